@@ -62,7 +62,7 @@ def run_command(command: str, guest: Caller) -> str:
         said, complaint = (_beginning(file) for file in (output, errors))
     if problem:
         _log.warning("the command of the door %s for %s: %s", problem, guest.name, complaint or said)
-        raise Refusal("The door did not open. Try again, or ask the host.")
+        raise Refusal("The door did not open. Try again, or ask the host.", code="door-failed")
     return said
 
 

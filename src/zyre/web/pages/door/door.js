@@ -1,6 +1,6 @@
 // Connects the forms of the door to its program, and keeps the page up to date.
 import { showDevices, showGuests } from "./lists.js";
-import { enter, find, remembered } from "./page.js";
+import { caveats, enter, explain, find, make, remembered, t } from "./page.js";
 import { offerText, outcomeOf } from "./words.js";
 import { showCodes, sleep, trying, write } from "./zyre-kit.js";
 import { reported } from "./zyre-safari.js";
@@ -12,6 +12,7 @@ const room = await enter({ asks: false });
 const isHost = Boolean(room.page?.isHost);
 /** @type {import("./words.js").Door} */
 let door = await reported(room.call("about"));
+const remedy = make("code", { lang: "en" });
 let updatedAt = Date.now();
 let lastAsked = 0;
 let lastAnswered = 0;
@@ -41,10 +42,19 @@ function drawInternet(internet) {
   const { own, device, terms, obstacle, shortUrl } = internet;
   const mayUseCode = device && terms.devices > 1 && (!own || own.status === "ended");
   find("#with-code").hidden = !mayUseCode;
-  find("#obstacle").hidden = !obstacle;
-  write(find("#obstacle"), obstacle ?? "");
-  for (const element of document.querySelectorAll(".short-url")) write(element, shortUrl);
+  showObstacle(obstacle ?? "");
+  write(find(".short-url"), shortUrl);
+  write(find("#see-code"), t("see-code", { address: shortUrl }));
   showDevices(internet, act);
+}
+
+/** @param {string} obstacle one sentence, and for the host the remedy in the words of the terminal */
+function showObstacle(obstacle) {
+  const [, sentence, rest] = /^([^.]*\.?) ?(.*)/s.exec(obstacle) ?? [];
+  write(remedy, rest);
+  if (isHost) return caveats(find("#obstacle"), explain(sentence), rest && remedy);
+  find("#obstacle").hidden = !obstacle;
+  write(find("#obstacle"), explain(obstacle));
 }
 
 /** The kernel ends the access even if the program was killed, so the page counts on without an answer. */
@@ -83,15 +93,14 @@ async function keepFresh() {
 function onSubmit(form, send, after) {
   const button = find(`${form} button`);
   const problem = find(`${form} [role=alert]`);
-  const label = button.textContent;
   find(form).onsubmit = async (/** @type {Event} */ event) => {
     event.preventDefault();
     if (button.ariaBusy === "true") return;
-    Object.assign(button, { textContent: "Wait …", ariaBusy: "true" });
+    Object.assign(button, { textContent: t("wait"), ariaBusy: "true" });
     write(problem, "");
-    await send().catch(({ message }) => write(problem, message));
+    await send().catch((error) => write(problem, explain(error)));
     await refresh(); // the door may have opened although its answer was lost
-    Object.assign(button, { textContent: label, ariaBusy: "false" });
+    Object.assign(button, { textContent: t(button.dataset.t), ariaBusy: "false" });
     after?.();
   };
 }
@@ -116,19 +125,29 @@ async function sendAddress() {
   find("#address").value = "";
 }
 
+/**
+ * @param {string} selector
+ * @param {string} key
+ */
+function relabel(selector, key) {
+  find(selector).dataset.t = key;
+  write(find(selector), t(key));
+}
+
 find("#guest").value = remembered("zyre-name");
 find("#host").hidden = !isHost;
 find("#door").classList.toggle("for-host", isHost);
-if (door.kind === "list") write(find("#welcome button"), "Put me on the list");
+if (door.kind === "list") relabel("#welcome button", "list-me");
 if (door.kind === "internet") {
-  document.title = "Internet";
-  write(find("h1"), document.title);
+  relabel("title", "internet");
+  relabel("h1", "internet");
   keepFresh();
 }
 onSubmit("#welcome", sendName, showAdmission);
 onSubmit("#with-code", () => room.call("use_code", { code: find("#code").value }), showAdmission);
 onSubmit("#by-address", sendAddress);
 draw();
+addEventListener("zyre-language", draw);
 room.on("welcome", refresh);
 if (isHost) (await reported(room.state())).subscribe(refresh);
 showCodes(find("aside"));

@@ -6,6 +6,7 @@ import logging
 import secrets
 from dataclasses import asdict, dataclass
 from datetime import datetime
+from functools import partial
 from pathlib import Path
 from typing import Final, Literal, NamedTuple
 
@@ -27,9 +28,9 @@ _FORGET_AFTER: Final = 12 * 3600.0
 #: Guests in the list. It bounds the store and the table, far above the devices that one access point serves.
 _MOST_GUESTS: Final = 2000
 _REFUSALS: Final = {
-    "online": "This device was let in already.",
-    "ended": "Your time is over. Ask the host for more.",
-    "removed": "The host has ended the access of this device.",
+    "online": partial(Refusal, "This device was let in already.", code="access-online"),
+    "ended": partial(Refusal, "Your time is over. Ask the host for more.", code="access-ended"),
+    "removed": partial(Refusal, "The host has ended the access of this device.", code="access-removed"),
 }
 
 _log = logging.getLogger("zyre")
@@ -103,9 +104,11 @@ class GuestList:
     def check_newcomer(self, device: str, browser: str, now: float) -> None:
         """Refuse a device that cannot become a new guest."""
         if known := self.owner(device, browser):
-            raise Refusal(_REFUSALS[known.status(now)])
+            raise _REFUSALS[known.status(now)]()
         if len(self.by_id) >= _MOST_GUESTS or len(self.online(now)) >= (self._places or _MOST_GUESTS):
-            raise Refusal("All places are taken. Use the code of your first device, or ask the host.")
+            raise Refusal(
+                "All places are taken. Use the code of your first device, or ask the host.", code="internet-full"
+            )
 
     def add(self, caller: Caller, device: str, said: str, now: float) -> Guest:
         """Begin the access of a new guest."""
@@ -134,21 +137,22 @@ class GuestList:
         self._guesses = [(time, sender) for time, sender in self._guesses if now - time < _GUESS_WINDOW]
         own = sum(sender == device for _, sender in self._guesses)
         if own >= _MOST_GUESSES or len(self._guesses) >= _MOST_GUESSES_OF_ALL:
-            raise Refusal(f"Too many wrong codes. Try again in {_GUESS_WINDOW / 60:.0f} minutes.")
+            minutes = round(_GUESS_WINDOW / 60)
+            raise Refusal(f"Too many wrong codes. Try again in {minutes} minutes.", code="many-codes", count=minutes)
         digits = "".join(str(int(char)) for char in code[: 4 * _CODE_DIGITS] if char.isdecimal())  # of any script
         for guest in self.online(now):
             if secrets.compare_digest(guest.code, digits):
                 return guest
         self._guesses.append((now, device))
-        raise Refusal("This code is wrong, or its time is over.")
+        raise Refusal("This code is wrong, or its time is over.", code="wrong-code")
 
     def add_device(self, guest: Guest, device: str, address: str, now: float, browser: str = "") -> None:
         """Let a further device share the place and the end of a guest."""
         former = self.owner(device, browser)
         if former and former.status(now) != "ended":
-            raise Refusal(_REFUSALS[former.status(now)])
-        if len(guest.devices) >= self.terms.devices:
-            raise Refusal(f"A guest can have only {counted(self.terms.devices, 'device')}.")
+            raise _REFUSALS[former.status(now)]()
+        if len(guest.devices) >= (most := self.terms.devices):
+            raise Refusal(f"A guest can have only {counted(most, 'device')}.", code="many-devices", count=most)
         if former:
             del former.devices[device]
             if not former.devices:
@@ -158,7 +162,7 @@ class GuestList:
     def remove_device(self, guest: Guest, device: str) -> None:
         """Take a further device out. It knows the code, so the guest gets a new one."""
         if device not in list(guest.devices)[1:]:
-            raise Refusal("This is none of your further devices.")
+            raise Refusal("This is none of your further devices.", code="foreign-device")
         del guest.devices[device]
         guest.code = self._new_code()
 

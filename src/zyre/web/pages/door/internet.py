@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import logging
 import threading
+import unicodedata
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import replace
@@ -108,7 +109,7 @@ class _InternetDoor:
                 self._guests.check_newcomer(device, caller.uuid, clock.now())
             self.diagnose()
             if obstacle := self._in_settings.internet:  # the guest's time would run without Internet
-                raise Refusal(f"{obstacle.sentence} Ask the host.")
+                raise Refusal(f"{obstacle.sentence} Ask the host.", code="no-internet", cause=obstacle.sentence)
             said = run_command(self._command, caller) if self._command else ""
             with self._change() as now:
                 guest = self._guests.add(caller, device, said, now)
@@ -127,12 +128,13 @@ class _InternetDoor:
 
     def add_device(self, caller: Caller, address: str) -> None:
         """Let a device without a browser through, by its IP or MAC address."""
-        wanted = address.strip().lower().replace("-", ":")
+        typed = unicodedata.normalize("NFKC", address).strip().lower().replace("-", ":")
+        wanted = "".join(str(unicodedata.decimal(char, char)) for char in typed)  # digits of any script
         with self._change() as now:
             guest = self._guest_of(caller, now)
             found = next((pair for pair in neighbours(self._gate.interface).items() if wanted in pair), None)
             if found is None:
-                raise Refusal("No device here has this address. Connect it to this Wi-Fi first.")
+                raise Refusal("No device here has this address. Connect it to this Wi-Fi first.", code="unknown-device")
             address, device = found
             self._guests.add_device(guest, device, address, now)
         self._page.report("device", "", uuid=guest.browser, name=guest.name, address=address, mac=device)
@@ -145,12 +147,12 @@ class _InternetDoor:
     def _device_of(self, caller: Caller) -> str:
         if device := hardware_address(caller.address, self._gate.interface):
             return device
-        raise Refusal("This device is not in the network for guests. Join its Wi-Fi first.")
+        raise Refusal("This device is not in the network for guests. Join its Wi-Fi first.", code="other-network")
 
     def _guest_of(self, caller: Caller, now: float) -> Guest:
         guest = self._guests.owner(self._device_of(caller))
         if guest is None or guest.status(now) != "online":
-            raise Refusal("This device has no access itself.")
+            raise Refusal("This device has no access itself.", code="no-access")
         return guest
 
     # -- calls of the host ---------------------------------------------------------------------------------------
@@ -171,9 +173,9 @@ class _InternetDoor:
 
     def _chosen_by_host(self, caller: Caller, id: str) -> Guest:
         if not caller.is_host:
-            raise Refusal("Only the host can do this.")
+            raise Refusal("Only the host can do this.", code="only-host")
         if id not in self._guests.by_id:
-            raise Refusal("This guest is not on the list any more.")
+            raise Refusal("This guest is not on the list any more.", code="guest-gone")
         return self._guests.by_id[id]
 
     # -- upkeep --------------------------------------------------------------------------------------------------
@@ -189,7 +191,9 @@ class _InternetDoor:
             except NetworkError as error:
                 self._guests.by_id = before
                 _log.warning("the door cannot change the firewall: %s", error)
-                raise Refusal("The firewall did not take the change. Try again, or ask the host.") from None
+                raise Refusal(
+                    "The firewall did not take the change. Try again, or ask the host.", code="firewall-failed"
+                ) from None
             self._guests.save()
             self._changes += 1
             self._page.state["changes"] = self._changes

@@ -1,16 +1,16 @@
 // The host's list of guests, and a guest's list of devices.
-import { each, find, make } from "./page.js";
-import { accessText, dateText } from "./words.js";
-import { counted, write } from "./zyre-kit.js";
+import { each, find, format, make, t } from "./page.js";
+import { accessText } from "./words.js";
+import { write } from "./zyre-kit.js";
 
 /**
  * @typedef {(call: string, id: string) => unknown} Act
  * @typedef {{id: string, name: string, detail: string, action?: {label: string, call: string}}} Row
  */
 
-const REMOVE = { label: "Remove", call: "remove" };
-const RESTORE = { label: "Let in again", call: "restore" };
-const REMOVE_DEVICE = { label: "Remove", call: "remove_device" };
+const REMOVE = { label: "remove", call: "remove" };
+const RESTORE = { label: "restore", call: "restore" };
+const REMOVE_DEVICE = { label: "remove", call: "remove_device" };
 
 function makeRow() {
   const parts = { name: make("bdi"), detail: make("div", { className: "soft" }), button: make("button") };
@@ -28,7 +28,7 @@ function showRows(list, rows, act) {
     write(parts.detail, detail);
     parts.button.hidden = !action;
     if (!action) return;
-    write(parts.button, action.label);
+    write(parts.button, t(action.label));
     parts.button.onclick = ({ detail: clicks }) => {
       if (clicks < 2) act(action.call, id); // the second half of a double click would undo the first
     };
@@ -40,9 +40,9 @@ function showRows(list, rows, act) {
  * @param {Act} act
  */
 export function showGuests(door, act) {
-  write(find("#host h2"), `${counted(door.guests.length, "guest")} so far`);
+  write(find("#host h2"), t("guests", { count: door.guests.length }));
   if (door.kind !== "internet") {
-    const rows = door.guests.map(({ id, name, time }) => ({ id, name, detail: dateText(time) }));
+    const rows = door.guests.map(({ id, name, time }) => ({ id, name, detail: format.date(time) }));
     showRows(find("#host ol"), rows.reverse(), act);
     return;
   }
@@ -64,10 +64,10 @@ export function showDevices({ own, device, terms }, act) {
   find("#devices").hidden = own?.status !== "online" || terms.devices === 1;
   if (!own) return;
   write(find("#own-code"), `${own.code.slice(0, 3)} ${own.code.slice(3)}`);
-  write(find("#device-count"), `${own.devices.length} of ${counted(terms.devices, "device")}`);
+  write(find("#device-count"), t("devices-used", { used: own.devices.length, count: terms.devices }));
   const rows = own.devices.map(({ id, address }, index) => ({
     id,
-    name: id === device ? "This device" : `Device ${index + 1}`,
+    name: id === device ? t("this-device") : t("device", { number: index + 1 }),
     detail: address,
     action: index > 0 ? REMOVE_DEVICE : undefined,
   }));

@@ -92,11 +92,13 @@ class _Door:
     def enter(self, guest: Caller, name: str) -> dict[str, Any]:
         """Let a guest in, and return its entry."""
         with self._guard:
-            if guest.uuid in self.guests:
+            if guest.uuid in self.guests and self._command:
                 once = "You were let in already. This page opens once for each guest."
-                raise Refusal(once if self._command else "You are on the list already.")
+                raise Refusal(once, code="entered-already")
+            if guest.uuid in self.guests:
+                raise Refusal("You are on the list already.", code="listed-already")
             if self._places is not None and len(self.guests) >= self._places:
-                raise Refusal("All places are taken. Ask the host.")
+                raise Refusal("All places are taken. Ask the host.", code="door-full")
             guest = guest._replace(name=tidy_name(name))
             said = run_command(self._command, guest) if self._command else ""
             time = datetime.now().astimezone().isoformat(timespec="seconds")

@@ -1,5 +1,5 @@
 // The answer of the call "about", and the sentences that follow from it.
-import { counted } from "./zyre-kit.js";
+import { format, t } from "./page.js";
 
 /**
  * @typedef {{id: string, address: string}} Device
@@ -26,20 +26,18 @@ const MINUTE = 60;
 const HOUR = 60 * MINUTE;
 const DAY = 24 * HOUR;
 
-/** @param {string | number} time */
-export const dateText = (time) => new Date(time).toLocaleString(undefined, { dateStyle: "medium", timeStyle: "short" });
-
 /** @param {Access} access */
-const endText = ({ left }) => dateText(Date.now() + 1000 * left);
+const endText = ({ left }) => format.date(Date.now() + 1000 * left);
 
 /** @param {number} seconds */
 function durationText(seconds) {
-  if (seconds > 3 * DAY) return counted(Math.round(seconds / DAY), "day");
-  if (seconds < MINUTE) return counted(Math.ceil(seconds), "second");
+  if (seconds > 3 * DAY) return format.unit(Math.round(seconds / DAY), "day");
+  if (seconds < MINUTE) return format.unit(Math.ceil(seconds), "second");
   const total = Math.round(seconds / MINUTE);
-  const hours = Math.floor(total / 60);
-  const minutes = total % 60;
-  return [hours && counted(hours, "hour"), minutes && counted(minutes, "minute")].filter(Boolean).join(" ");
+  const hours = format.unit(Math.floor(total / 60), "hour");
+  const minutes = format.unit(total % 60, "minute");
+  if (total < 60) return minutes;
+  return total % 60 ? t("duration", { hours, minutes }) : hours;
 }
 
 /**
@@ -47,9 +45,9 @@ function durationText(seconds) {
  * @param {Door} door
  */
 export function offerText(door) {
-  if (door.kind === "list") return "This door opens nothing. It only tells the host that you are here.";
+  if (door.kind === "list") return t("offer-list");
   if (door.kind !== "internet" || door.obstacle) return "";
-  return `One tap gives you Internet for ${durationText(door.terms.seconds)}.`;
+  return t("offer-internet", { duration: durationText(door.terms.seconds) });
 }
 
 /**
@@ -57,9 +55,9 @@ export function offerText(door) {
  * @param {Access} access
  */
 export function accessText(access) {
-  const status = { online: `Until ${endText(access)}`, ended: "Time is over", removed: "Removed" }[access.status];
+  const status = t(`status-${access.status}`, { time: endText(access) });
   const addresses = access.devices.map(({ address }) => address);
-  return `${status} · ${counted(addresses.length, "device")}: ${addresses.join(", ")}`;
+  return `${status} · ${t("devices", { count: addresses.length })}: ${addresses.join(", ")}`;
 }
 
 /**
@@ -72,9 +70,9 @@ export function outcomeOf(door) {
   if (!door.own) return null;
   const { said, time } = door.own;
   if (door.kind === "list") {
-    return { icon: "📝", title: "You are on the list", detail: `${dateText(time)}. This door opens nothing.` };
+    return { icon: "📝", title: t("listed"), detail: t("listed-detail", { time: format.date(time) }) };
   }
-  return { icon: "✅", title: "You are in", said, detail: `${dateText(time)}. This page opens once for each guest.` };
+  return { icon: "✅", title: t("in"), said, detail: t("in-detail", { time: format.date(time) }) };
 }
 
 /**
@@ -82,15 +80,15 @@ export function outcomeOf(door) {
  * @returns {Outcome | null}
  */
 function internetOutcome({ own, device, obstacle, isStale }) {
-  if (!device) return { icon: "📶", title: "Join the Wi-Fi for guests", detail: "This device is in another network." };
+  if (!device) return { icon: "📶", title: t("outside"), detail: t("outside-detail") };
   if (!own) return null;
-  if (own.status === "removed") return { icon: "🚫", title: "No Internet", detail: "The host has ended your access." };
-  if (own.status === "ended") return { icon: "⌛", title: "Your time is over", detail: "Ask the host for more." };
-  const detail = `Your access ends in ${durationText(own.left)}: ${endText(own)}.`;
+  if (own.status === "removed") return { icon: "🚫", title: t("removed"), detail: t("removed-detail") };
+  if (own.status === "ended") return { icon: "⌛", title: t("ended"), detail: t("ended-detail") };
+  const detail = t("online-detail", { duration: durationText(own.left), time: endText(own) });
   if (isStale) {
-    const latest = `Your access ends at the latest on ${endText(own)}.`;
-    return { icon: "⚠️", title: "The door does not answer", said: own.said, detail: latest };
+    const latest = t("silent-detail", { time: endText(own) });
+    return { icon: "⚠️", title: t("silent"), said: own.said, detail: latest };
   }
-  if (obstacle) return { icon: "⚠️", title: "No Internet at the moment", said: own.said, detail };
-  return { icon: "✅", title: "You have Internet", said: own.said, detail };
+  if (obstacle) return { icon: "⚠️", title: t("interrupted"), said: own.said, detail };
+  return { icon: "✅", title: t("online"), said: own.said, detail };
 }
