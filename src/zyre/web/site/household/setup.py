@@ -20,6 +20,7 @@ from starlette.routing import Mount, Route
 
 from zyre.support.closing import Closing
 from zyre.support.disk.syncing import write_file
+from zyre.web.files.languages import LANGUAGE_SCRIPT, language_script
 from zyre.web.files.site_files import SiteFiles
 from zyre.web.http.ports import listen
 from zyre.web.http.server_thread import ServerThread
@@ -49,6 +50,7 @@ class Setup(Closing):
                 Route("/", SiteFiles(PAGES / "household")),
                 Route("/about", self._send_about),
                 Route("/household.crt", self._send_certificate),
+                Route(f"/{LANGUAGE_SCRIPT}", self._send_texts),
                 Mount("/", SiteFiles(PAGES / "shared")),
             ]
             listener = stack.enter_context(listen(address, None, port + 1))  # a lower one may be in bookmarks
@@ -70,6 +72,9 @@ class Setup(Closing):
 
     def _send_about(self, request: Request) -> Response:
         return JSONResponse({"name": self._authority.name, "fingerprint": self.fingerprint, "port": self._port})
+
+    def _send_texts(self, request: Request) -> Response:
+        return language_script(request, PAGES / "household" / "texts")
 
     def _send_certificate(self, request: Request) -> Response:
         # Safari offers a profile only for this type. Android refuses to install it from a browser, and must save it.
