@@ -30,7 +30,9 @@ def test_a_namesake_sees_only_the_files_that_it_has_sent_itself(web, guest, tmp_
     assert (seen(mia), seen(other), sorted(files(inbox))) == ("ab", "ac", ["Mia 2/c", "Mia/a", "Mia/b", "Tom/a"])
     mia.http.put(f"{mia.base}dav/a", auth=login(mia), content="private")
     assert seen(other) == "c"
-    assert all("not there" in other.post("preview", path=path).text for path in ("Mia/a", "Mia/b"))
+    assert all(
+        "not there" in other.post(call, path=f"Mia/{name}").text for name in "ab" for call in ("preview", "original")
+    )
     assert other.post("passwords").status_code == 409
     for wrong in ("", "Mia", host.record("webdav")["password"]):
         assert other.post("recover", password=wrong).status_code == 409

@@ -1,5 +1,5 @@
 // The WebDAV account of this phone. It is made at its first use, so that people can name their folder before.
-import { find, make, remembered } from "./page.js";
+import { find, make, remembered, t } from "./page.js";
 import { copyButton } from "./zyre-invite.js";
 import { trying } from "./zyre-kit.js";
 
@@ -24,6 +24,7 @@ export function offerAccount(room) {
   });
   find("#owner").value = remembered("zyre-name");
   find("#app").ontoggle = trying(async () => show(await getAccount()));
+  addEventListener("zyre-language", () => account && show(account));
   find("#return form").onsubmit = trying(async (/** @type {Event} */ event) => {
     event.preventDefault();
     await room.call("recover", { password: find("#password").value });
@@ -37,11 +38,11 @@ export function offerAccount(room) {
 }
 
 /** @param {Account} account */
-function show({ address, user, password }) {
-  const rows = Object.entries({ Address: address, User: user, Password: password }).flatMap(([label, text]) => {
-    const copy = copyButton("Copy", text);
-    copy.setAttribute("aria-label", `Copy the ${label.toLowerCase()}`);
-    return [make("dt", {}, label), make("dd", {}, make("code", {}, text), copy)];
+function show(account) {
+  const rows = Object.entries(account).flatMap(([label, text]) => {
+    const copy = copyButton(t("copy"), text);
+    copy.setAttribute("aria-label", t(`copy-${label}`));
+    return [make("dt", {}, t(label)), make("dd", {}, make("code", {}, text), copy)];
   });
   find("#app dl").replaceChildren(...rows);
 }

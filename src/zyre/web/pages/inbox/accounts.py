@@ -70,7 +70,7 @@ class Accounts:
 
     def _check_room(self) -> None:
         if len(self._accounts) >= _MOST_ACCOUNTS:
-            raise Refusal("This inbox has no room for another phone.")
+            raise Refusal("This inbox has no room for another phone.", code="inbox-full")
 
     def account(self, guest: Caller, name: str | None = None) -> dict[str, Any]:
         """Return the account of a guest, and the number of files that have arrived in it since the start. The folder of
@@ -100,7 +100,7 @@ class Accounts:
             valid = (one for one in self._accounts.values() if one["folder"] and one["link"] == self._key)
             wanted = next((one for one in valid if hmac.compare_digest(given, one["password"].encode())), None)
             if wanted is None:
-                raise Refusal("No folder has this password.")
+                raise Refusal("No folder has this password.", code="wrong-password")
             if wanted["folder"] in self.folders_of(guest):
                 return
             self._check_room()
@@ -111,7 +111,7 @@ class Accounts:
     def passwords(self, guest: Caller) -> dict[str, str]:
         """Return a valid password for each folder, which the host passes on to a returning guest."""
         if not guest.is_host:
-            raise Refusal("Only the host can do this.")
+            raise Refusal("Only the host can do this.", code="only-host")
         with self._guard:
             uuids = {one["folder"]: uuid for uuid, one in self._accounts.items() if uuid != HOST}
             for folder, uuid in uuids.items():

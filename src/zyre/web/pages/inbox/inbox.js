@@ -1,7 +1,7 @@
 // The inbox: sends the chosen photos, and follows them until they are safe.
 import { offerAccount } from "./account.js";
 import { showOverview, showSilence } from "./overview.js";
-import { enter, find } from "./page.js";
+import { enter, find, t } from "./page.js";
 import { upload } from "./upload.js";
 import { sendFiles, sleep, trying } from "./zyre-kit.js";
 
@@ -50,17 +50,17 @@ async function send(file, progress) {
 
 /** Returns the words for the end of an upload. */
 function finish(count = 0) {
-  const parts = [];
-  if (count > repeated) parts.push(`${count - repeated} sent`);
-  if (repeated) parts.push(`${repeated} ${repeated === 1 ? "was" : "were"} already there`);
+  const first = count > repeated && t("sent", { count: count - repeated });
+  const second = repeated > 0 && t("repeated", { count: repeated });
   repeated = 0;
   start = 0;
   refresh();
-  return count ? `✓ ${parts.join(", ")}` : "";
+  return count ? `✓ ${first && second ? t("pair", { first, second }) : first || second}` : "";
 }
 
 sendFiles(find("#add [type=file]"), find("#state"), send, finish);
 find("#newer").onclick = () => turn(-1);
 find("#older").onclick = () => turn(1);
 find("#retry").onclick = trying(() => room.call("retry"));
+addEventListener("zyre-language", refresh);
 follow();

@@ -1,6 +1,6 @@
 // Shows which files have arrived, and which are safe.
-import { each, find, make } from "./page.js";
-import { write } from "./zyre-kit.js";
+import { each, explain, find, format, make, t } from "./page.js";
+import { trying, write } from "./zyre-kit.js";
 
 /**
  * @typedef {object} Item
@@ -8,11 +8,13 @@ import { write } from "./zyre-kit.js";
  * @property {string} version
  * @property {string} name
  * @property {keyof typeof ICONS} kind
- * @property {keyof typeof STANDINGS} standing
+ * @property {"safe" | "waiting" | "failed" | "here"} standing
  * @property {string} cause why its copy has failed
  *
  * @typedef {object} Overview
- * @property {string} summary
+ * @property {string} summary in English
+ * @property {Record<string, number>} amounts by kind
+ * @property {string} targetFolder the name of the folder for the copies; empty for a cloud
  * @property {number} total
  * @property {number} safe
  * @property {string} where the place of the copies; empty if the computer makes none
@@ -27,47 +29,67 @@ import { write } from "./zyre-kit.js";
 /** The status with which the computer tells why a file has no small picture. */
 const REFUSED = 409;
 const ICONS = { photo: "🖼️", video: "🎞️", file: "📄" };
-const STANDINGS = { safe: "✓ Safe", waiting: "Waiting", failed: "✗ Not copied", here: "Arrived" };
+
+/** @type {Item[]} */
+let shown = [];
 
 /**
  * @param {import("./zyre.js").Room} room
  * @param {Overview} overview
  */
 export function showOverview(room, overview) {
-  const { summary, total, safe, where, folder, problem, start, step, files } = overview;
-  write(find("#summary"), summary);
+  const { total, safe, where, folder, problem, start, step, files } = overview;
+  shown = files;
+  delete find("#summary").dataset.t; // a switch of the language must not bring the first words back
+  write(find("#summary"), summaryOf(overview));
   find("#summary").classList.toggle("safe", total > 0 && safe === total);
   write(find("#note"), noteFor(overview));
   Object.assign(find("progress"), { max: total || 1, value: safe, hidden: !where || safe === total });
   find("#trouble").hidden = !problem;
   find("#retry").hidden = !where;
-  write(find("#problem"), problem);
+  write(find("#problem"), explain(problem));
   find("#naming").hidden = Boolean(folder);
-  const place = folder ? `the folder “${folder}”` : "a folder of your own";
-  const readers = room.page?.isHost ? "As the host, you see the files of all." : "Other guests cannot see them.";
-  write(find("#where"), `Your files arrive unchanged in ${place} on the computer. ${readers}`);
+  const place = folder ? t("in-folder", { name: folder }) : t("in-own-folder");
+  const readers = room.page?.isHost ? t("host-sees-all") : t("private");
+  write(find("#where"), `${t("arrival", { where: place })} ${readers}`);
 
   const items = files.map((file) => ({ ...file, id: `${file.path} ${file.version}` }));
   each(find("#files"), items, (item) => makeTile(room, item), updateTile);
   find("#pages").hidden = total <= step;
   find("#newer").disabled = start === 0;
   find("#older").disabled = start + step >= total;
-  write(find("#range"), `${start + 1} to ${start + files.length} of ${total}`);
+  write(find("#range"), t("range", { first: start + 1, last: start + files.length, total }));
 }
 
 /** Takes back the words about work in progress, because the computer may be off. */
 export function showSilence() {
-  write(find("#note"), "The computer does not answer. This is the last known state.");
+  write(find("#note"), t("silence"));
   find("#trouble").hidden = true;
 }
 
 /** @param {Overview} overview */
-function noteFor({ total, safe, where, problem, needsCable }) {
-  if (!where) return total ? "The computer makes no further copy." : "Photos that you choose go to the computer.";
-  if (!total) return `Photos that you choose go to the computer, which puts a copy ${where}.`;
-  if (safe === total) return "Each copy was read back and checked.";
-  if (needsCable) return "The copies wait until the computer has a network cable.";
-  return problem ? "The computer tries again by itself." : "The computer is copying and checking.";
+const targetOf = ({ targetFolder }) => (targetFolder ? t("in-folder", { name: targetFolder }) : t("in-cloud"));
+
+/** @param {Overview} overview */
+function summaryOf(overview) {
+  const { summary, total, safe } = overview;
+  if (!total) return t("summary-empty");
+  const parts = Object.entries(overview.amounts).map(([kind, count]) => t(`amount-${kind}`, { count }));
+  if (format.language === "en" && parts.length > 2) return summary; // Intl would add a comma that the terminal lacks
+  const values = { amounts: format.list(parts), where: targetOf(overview), safe };
+  if (!overview.where) return t("summary-here", values);
+  if (safe === total) return t("summary-all", { ...values, count: total });
+  return safe ? t("summary-some", values) : t("summary-none", values);
+}
+
+/** @param {Overview} overview */
+function noteFor(overview) {
+  const { total, safe, where, problem, needsCable } = overview;
+  if (!where) return total ? t("no-copy") : t("intro");
+  if (!total) return t("intro-copy", { where: targetOf(overview) });
+  if (safe === total) return t("checked");
+  if (needsCable) return t("needs-cable");
+  return problem ? t("retrying") : t("copying");
 }
 
 /**
@@ -75,14 +97,16 @@ function noteFor({ total, safe, where, problem, needsCable }) {
  * @param {Item} item
  */
 function makeTile(room, { path, version, name, kind }) {
-  const frame = make("div", { className: "picture", ariaHidden: "true" }, ICONS[kind]);
+  const frame = make("button", { type: "button", className: "picture" }, ICONS[kind]);
+  frame.setAttribute("aria-label", name);
+  frame.onclick = trying(() => openViewer(room, path));
   if (kind !== "file") {
     const picture = make("img", { alt: "", loading: "lazy", src: room.address("preview", { path, version }) });
     picture.onerror = async () => {
       picture.remove();
       const answer = await fetch(picture.src).catch(() => null);
       if (answer?.status === REFUSED)
-        frame.parentElement?.append(make("small", { className: "soft" }, await answer.text()));
+        frame.parentElement?.append(make("small", { className: "soft" }, explain(await answer.text())));
     };
     frame.append(picture);
   }
@@ -95,6 +119,22 @@ function makeTile(room, { path, version, name, kind }) {
  */
 function updateTile(tile, { standing, cause }) {
   tile.className = standing;
-  write(tile.querySelector("b"), STANDINGS[standing]);
-  write(tile.querySelector("small"), cause);
+  write(tile.querySelector("b"), t(`standing-${standing}`));
+  write(tile.querySelector("small"), explain(cause));
+}
+
+/**
+ * @param {import("./zyre.js").Room} room
+ * @param {string} chosen the path of a file
+ */
+async function openViewer(room, chosen) {
+  const position = shown.findIndex(({ path }) => path === chosen);
+  const files = shown.map(({ name, kind, path, version }) => ({
+    name,
+    kind,
+    picture: room.address("preview", { path, version, large: true }),
+    original: room.address("original", { path, version }),
+  }));
+  const { view } = await import("./viewer.js").catch(() => Promise.reject(new Error(t("refusal-no-answer"))));
+  view(files, position);
 }

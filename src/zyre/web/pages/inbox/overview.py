@@ -6,6 +6,7 @@ import os
 from collections import Counter
 from collections.abc import Iterable
 from functools import cached_property
+from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from urllib.parse import quote, unquote_to_bytes
 
@@ -47,6 +48,7 @@ class _View(NamedTuple):
     safe: int
     summary: str
     names: frozenset[str]
+    amounts: dict[str, int]
 
 
 def _kind_of(name: str) -> str:
@@ -54,10 +56,14 @@ def _kind_of(name: str) -> str:
     return "photo" if name.endswith(_PHOTOS) else "video" if name.endswith(FILMS) else "file"
 
 
-def _amounts(names: Iterable[str]) -> str:
-    """Return words such as "19 photos and 2 videos"."""
+def _count(names: Iterable[str]) -> dict[str, int]:
     kinds = Counter(map(_kind_of, names))
-    *first, last = (counted(kinds[kind], kind) for kind in ("photo", "video", "file") if kinds[kind])
+    return {kind: kinds[kind] for kind in ("photo", "video", "file") if kinds[kind]}
+
+
+def _words(amounts: dict[str, int]) -> str:
+    """Return words such as "19 photos and 2 videos"."""
+    *first, last = (counted(number, kind) for kind, number in amounts.items())
     return f"{', '.join(first)} and {last}" if first else last
 
 
@@ -87,6 +93,8 @@ class Overview:
             copier.watch()
         return {
             "summary": view.summary or "No photo yet",
+            "amounts": view.amounts,
+            "targetFolder": copier.target.folder_name if copier else "",
             "total": len(view.files),
             "safe": view.safe,
             "where": _where(copier) if copier else "",
@@ -98,10 +106,14 @@ class Overview:
             "files": [self._describe(file, guest) for file in view.files[start : start + _PAGE]],
         }
 
-    def preview(self, guest: Caller, path: str, version: str = "") -> Response:
-        """Return a small picture. ``version`` only gives a changed file another address."""
+    def preview(self, guest: Caller, path: str, version: str = "", large: bool = False) -> Response:
+        """Return a picture for a tile or a screen. ``version`` only gives a changed file another address."""
         name = self._visible(guest, path)
-        return preview_answer(self._page, self._previews, self._contents.folder / name, _shown(name, guest))
+        return preview_answer(self._page, self._previews, self._contents.folder / name, _shown(name, guest), large)
+
+    def original(self, guest: Caller, path: str, version: str = "") -> Path:
+        """Return a file as it has arrived."""
+        return self._contents.folder / self._visible(guest, path)
 
     def retry(self, guest: Caller) -> None:
         """Try the failed copies again at once."""
@@ -130,8 +142,9 @@ class Overview:
     def _visible(self, guest: Caller, path: str) -> str:
         """Return the name of a file, if the guest may see it."""
         name = os.fsdecode(unquote_to_bytes(path))
-        if name not in self._view_of(guest).names:
-            raise Refusal("This file is not there any more.")
+        is_own = guest.is_host or name.startswith(tuple(f"{folder}/" for folder in self._accounts.folders_of(guest)))
+        if name not in (self._contents if is_own else self._view_of(guest).names):  # each upload outdates a view
+            raise Refusal("This file is not there any more.", code="file-gone")
         return name
 
     def _view_of(self, guest: Caller) -> _View:
@@ -152,8 +165,9 @@ class Overview:
             files = [self._judge(*file) for file in present if file[0].startswith(prefixes) or file in found]
             files.sort(key=lambda file: (_STANDINGS.index(file.standing), -file.state[2]))  # the last arrival first
             safe = sum(file.standing == "safe" for file in files)
-            summary, names = self._summary(files, safe) if files else "", frozenset(file.name for file in files)
-            known = self._views[folders] = version, _View(files, safe, summary, names)
+            amounts = _count(names := frozenset(file.name for file in files))
+            summary = self._summary(_words(amounts), len(files), safe) if files else ""
+            known = self._views[folders] = version, _View(files, safe, summary, names, amounts)
         return known[1]
 
     def _judge(self, name: str, state: State) -> _File:
@@ -164,12 +178,11 @@ class Overview:
         failure = self._copier.failures.get(name)
         return _File(name, state, "failed", failure.problem.cause) if failure else _File(name, state, "waiting")
 
-    def _summary(self, files: list[_File], safe: int) -> str:
-        amounts = _amounts(file.name for file in files)
+    def _summary(self, amounts: str, total: int, safe: int) -> str:
         if self._copier is None:
             return f"{amounts} on the computer"
         where = _where(self._copier)
-        if safe == len(files):
+        if safe == total:
             return f"{amounts}, all {where}" if safe > 1 else f"{amounts}, {where}"
         return f"{amounts}, {safe:,} {where}" if safe else f"{amounts} on the computer, not yet {where}"
 

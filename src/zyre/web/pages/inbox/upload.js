@@ -1,4 +1,5 @@
 // Sends a chosen file by WebDAV. The computer finds a free name, and knows a repeated file by its content.
+import { t } from "./page.js";
 import { sleep } from "./zyre-kit.js";
 
 /** Attempts for one file, and the seconds between them: a minute, for a restart or a gap in the Wi-Fi. */
@@ -7,12 +8,10 @@ const PAUSE = 3;
 /** No answer, or that of a proxy whose computer is away. */
 const INTERRUPTED = [0, 502, 503, 504];
 /** @type {Record<number, string>} */
-const REFUSALS = {
-  401: "This link is no longer valid.",
-  403: "The computer does not accept this name, or may not write to its folder.",
-  413: "It is too large for the proxy.",
-  507: "The disk of the computer is full or missing.",
-};
+const CODES = { 401: "account-ended", 403: "upload-forbidden", 413: "upload-too-large", 507: "upload-no-room" };
+
+/** @param {string} code */
+const refusal = (code) => Object.assign(new Error(t(`refusal-${code}`)), { code });
 
 /**
  * Resolves to whether the file was new to the computer.
@@ -24,11 +23,10 @@ export async function upload(account, file, progress) {
   for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
     const answer = await put(account, file, progress);
     if (answer.status === 201 || answer.status === 204) return answer.getResponseHeader("X-Zyre-Add") !== "known";
-    if (!INTERRUPTED.includes(answer.status))
-      throw new Error(REFUSALS[answer.status] ?? "The computer cannot store it.");
+    if (!INTERRUPTED.includes(answer.status)) throw refusal(CODES[answer.status] ?? "upload-not-stored");
     await sleep(PAUSE);
   }
-  throw new Error("It did not arrive. Choose it again.");
+  throw refusal("upload-not-arrived");
 }
 
 /**
