@@ -21,15 +21,15 @@ def seen(phone):
 
 
 @pytest.mark.slow
-def test_a_namesake_sees_only_the_files_that_it_has_sent_itself(web, guest, tmp_path):
+def test_a_namesake_has_its_own_copies_and_learns_nothing_of_the_other_folder(web, guest, tmp_path):
     host = web("inbox", inbox := tmp_path / "inbox")
     mia, other, tom = guest(host.url), guest(host.url), guest(host.url, name="Tom")
     assert [send(mia, name, name) for name in "ab"] == ["new", "new"]
     assert (other.call("account")["folder"], seen(other)) == ("Mia 2", "")
-    assert [send(other, "a", "a"), send(other, "c", "c"), send(tom, "a", "a")] == ["known", "new", "new"]
-    assert (seen(mia), seen(other), sorted(files(inbox))) == ("ab", "ac", ["Mia 2/c", "Mia/a", "Mia/b", "Tom/a"])
-    mia.http.put(f"{mia.base}dav/a", auth=login(mia), content="private")
-    assert seen(other) == "c"
+    assert [send(other, "a", "a"), send(other, "c", "c"), send(tom, "a", "a")] == ["new", "new", "new"]
+    assert sorted(files(inbox)) == ["Mia 2/a", "Mia 2/c", "Mia/a", "Mia/b", "Tom/a"]
+    mia.http.delete(f"{mia.base}dav/a", auth=login(mia))
+    assert (seen(mia), seen(other)) == ("b", "ac")
     assert all(
         "not there" in other.post(call, path=f"Mia/{name}").text for name in "ab" for call in ("preview", "original")
     )
@@ -52,7 +52,7 @@ def test_only_a_valid_password_opens_the_folder_again(web, guest, tmp_path):
     assert (after.post("recover", password=old).status_code, seen(after)) == (409, "ac")
     after.call("recover", password=guest(host.host_url, "").call("passwords")["Mia"].upper() + " ")
     send(after, "d", "d")
-    assert (seen(before), seen(after)) == ("abd", "abcd")
+    assert (seen(before), seen(after)) == ("abd", "aabcd")
     assert after.http.get(f"{after.base}dav/c", auth=app).text == "c"
 
 

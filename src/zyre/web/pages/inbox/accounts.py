@@ -16,7 +16,6 @@ from pathlib import Path
 from typing import Any, Final
 
 from zyre.support.disk.checked_text import read_records, write_records
-from zyre.support.folders.changes import State
 from zyre.support.folders.names import composed, is_system_file
 from zyre.support.folders.walk import Walk
 from zyre.web.access.new_links import new_key
@@ -37,19 +36,16 @@ _LONGEST_FOLDER: Final = 60
 
 class Accounts:
     """The accounts, by the uuid of their guest. Each has a user, a password, a folder, and the key of the link with
-    which it was made. The password of a guest is valid only as long as the site has this link. ``found``
-    has the files that it has sent, but that lie in the folder of a namesake, each with its state. Earlier accounts of
-    a guest are under "UUID FOLDER"."""
+    which it was made. The password of a guest is valid only as long as the site has this link.
+    Earlier accounts of a guest are under "UUID FOLDER"."""
 
     def __init__(self, page: Page, folder: Path) -> None:
         self._page, self._folder, self._path = page, folder, page.data / "accounts.secret"
         self._guard = threading.Lock()
-        self.version = 0
-        """Grows with each change."""
         self._arrived: Counter[Path] = Counter()
         loss = "the passwords of the other accounts are no longer valid, but their files stay"
         remedy = "Their phones get new accounts on the page of the inbox"
-        self._accounts: dict[str, dict[str, Any]] = read_records(self._path, _TITLE, loss=loss, remedy=remedy) or {}
+        self._accounts: dict[str, dict[str, str]] = read_records(self._path, _TITLE, loss=loss, remedy=remedy) or {}
         self._key, former = page.surroundings.key, page.surroundings.former_key
         if not all("link" in one for one in self._accounts.values()):  # of an earlier version
             link = self._key if former is None else former
@@ -60,13 +56,12 @@ class Accounts:
 
     def _add(self, uuid: str, user: str, folder: str) -> None:
         account = {"user": user, "password": new_key(_PASSWORD), "folder": folder, "link": self._key}
-        self._store({uuid: self._accounts.get(uuid, {}) | account})
+        self._store({uuid: account})
 
-    def _store(self, changes: dict[str, dict[str, Any]]) -> None:
+    def _store(self, changes: dict[str, dict[str, str]]) -> None:
         accounts = self._accounts | changes
         write_records(self._path, _TITLE, accounts)
         self._accounts = accounts
-        self.version += 1
 
     def _check_room(self) -> None:
         if len(self._accounts) >= _MOST_ACCOUNTS:
@@ -119,29 +114,9 @@ class Accounts:
                     self._add(uuid, self._accounts[uuid]["user"], folder)
             return {folder: self._accounts[uuid]["password"] for folder, uuid in sorted(uuids.items())}
 
-    def namesakes(self, folder: Path) -> list[Path]:
-        """Return the folders of the other accounts that were given the same name, such as "Mia" for "Mia 2"."""
-        if folder == self._folder:
-            return []
-        others = {one["folder"] for one in self._accounts.values()} - {"", folder.name}
-        wish = re.sub(r" \d+$", "", folder.name)
-        pattern = re.compile(rf"{re.escape(wish)}( \d+)?", re.IGNORECASE)
-        return [self._folder / name for name in sorted(others) if wish != folder.name and pattern.fullmatch(name)]
-
-    def on_found(self, folder: Path, name: str, state: State) -> None:
-        """Let an account see a file of a namesake, as long as that has the content which the account has sent."""
-        with self._guard:
-            uuid, one = next(item for item in self._accounts.items() if item[1]["folder"] == folder.name)
-            self._store({uuid: one | {"found": one.get("found", {}) | {name: state}}})
-
     def folders_of(self, guest: Caller) -> frozenset[str]:
         """Return the names of all folders that a guest sees."""
         return frozenset(one["folder"] for key, one in self._accounts.items() if key.partition(" ")[0] == guest.uuid)
-
-    def found_by(self, folders: frozenset[str]) -> set[tuple[str, tuple[int, ...]]]:
-        """Return the names and states of the files that these accounts see outside of their folders."""
-        own = (one.get("found", {}) for one in self._accounts.values() if one["folder"] in folders)
-        return {(name, tuple(state)) for found in own for name, state in found.items()}
 
     def folder_name(self, guest: Caller) -> str:
         """Return the name of a guest's folder, or an empty text if it has no account yet."""

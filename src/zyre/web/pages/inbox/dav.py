@@ -5,7 +5,7 @@ from __future__ import annotations
 import io
 import logging
 import re
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from pathlib import Path
 from typing import Any, Final
@@ -17,7 +17,6 @@ from starlette.types import Message, Receive, Scope, Send
 
 from zyre.web.access.link_validity import NotAdmitted
 from zyre.web.http.proxy import arrival_of, host_name
-from zyre.web.pages.inbox.accounts import Accounts
 from zyre.web.pages.inbox.contents import Contents
 from zyre.web.pages.inbox.dav_files import ANSWER_HEADERS, STAND_INS, Provider, is_forbidden, request
 from zyre.web.pages.inbox.logins import Logins
@@ -76,10 +75,10 @@ def _new_app(storage: Storage) -> Any:
 
 
 class Dav:
-    """An ASGI application."""
+    """An ASGI application. ``on_file`` is called with the folder of an account after a file has arrived."""
 
-    def __init__(self, contents: Contents, accounts: Accounts) -> None:
-        self._contents, self._logins, self._accounts = contents, Logins(accounts.logins), accounts
+    def __init__(self, contents: Contents, logins: Logins, on_file: Callable[[Path], None]) -> None:
+        self._contents, self._logins, self._on_file = contents, logins, on_file
         self._apps: dict[Path, Any] = {}
         self._threads: Any = WSGIMiddleware(self._answer, workers=_THREADS)
 
@@ -97,7 +96,7 @@ class Dav:
             start_response("507 Insufficient Storage", [("Content-Type", "text/plain; charset=utf-8")])
             return [f"The computer cannot store files: {error.strerror}.\n".encode()]
         if folder not in self._apps:
-            storage = Storage(folder, self._contents, self._accounts)
+            storage = Storage(folder, self._contents, lambda: self._on_file(folder))
             self._apps.setdefault(folder, _new_app(storage))  # another thread may have been faster
         environ["wsgidav.auth.user_name"] = environ["wsgidav.user_name"] = folder.name
         environ[ANSWER_HEADERS] = []

@@ -47,7 +47,6 @@ class _View(NamedTuple):
     files: list[_File]
     safe: int
     summary: str
-    names: frozenset[str]
     amounts: dict[str, int]
 
 
@@ -81,7 +80,7 @@ class Overview:
 
     def __init__(self, page: Page, contents: Contents, accounts: Accounts, copier: Copier | None) -> None:
         self._page, self._contents, self._accounts, self._copier = page, contents, accounts, copier
-        self._views: dict[frozenset[str] | None, tuple[tuple[int, int, int], _View]] = {}
+        self._views: dict[frozenset[str] | None, tuple[tuple[int, int], _View]] = {}
         self.status = ""
         """The summary of the whole inbox, as of the last ``refresh``."""
 
@@ -143,7 +142,7 @@ class Overview:
         """Return the name of a file, if the guest may see it."""
         name = os.fsdecode(unquote_to_bytes(path))
         is_own = guest.is_host or name.startswith(tuple(f"{folder}/" for folder in self._accounts.folders_of(guest)))
-        if name not in (self._contents if is_own else self._view_of(guest).names):  # each upload outdates a view
+        if not is_own or name not in self._contents:
             raise Refusal("This file is not there any more.", code="file-gone")
         return name
 
@@ -157,17 +156,16 @@ class Overview:
 
     def _view(self, folders: frozenset[str] | None) -> _View:
         """Return the view of the accounts with these folders, or with None that of the host."""
-        version = self._contents.version, self._accounts.version, self._copier.version if self._copier else 0
+        version = self._contents.version, self._copier.version if self._copier else 0
         known = self._views.get(folders)
         if known is None or known[0] != version:
             prefixes = ("",) if folders is None else tuple(f"{folder}/" for folder in folders)
-            found, present = self._accounts.found_by(folders or frozenset()), self._contents.files().items()
-            files = [self._judge(*file) for file in present if file[0].startswith(prefixes) or file in found]
+            files = [self._judge(*file) for file in self._contents.files().items() if file[0].startswith(prefixes)]
             files.sort(key=lambda file: (_STANDINGS.index(file.standing), -file.state[2]))  # the last arrival first
             safe = sum(file.standing == "safe" for file in files)
-            amounts = _count(names := frozenset(file.name for file in files))
+            amounts = _count(file.name for file in files)
             summary = self._summary(_words(amounts), len(files), safe) if files else ""
-            known = self._views[folders] = version, _View(files, safe, summary, names, amounts)
+            known = self._views[folders] = version, _View(files, safe, summary, amounts)
         return known[1]
 
     def _judge(self, name: str, state: State) -> _File:

@@ -10,6 +10,7 @@ from zyre.errors import InvalidConfig
 from zyre.web.pages.inbox.accounts import Accounts
 from zyre.web.pages.inbox.contents import Contents
 from zyre.web.pages.inbox.dav import Dav
+from zyre.web.pages.inbox.logins import Logins
 from zyre.web.pages.inbox.overview import Overview
 from zyre.web.pages.results import make_home_folder
 from zyre.web.site.page import Page
@@ -32,7 +33,7 @@ def start(page: Page, folder: Path | None = None, to: str | None = None, cable: 
     accounts, contents = Accounts(page, folder), Contents(folder, is_copied=bool(to))
     copier = _copier(page, contents, to, cable) if to else None
     overview = Overview(page, contents, accounts, copier)
-    page.mounts["dav"] = dav = Dav(contents, accounts)
+    page.mounts["dav"] = dav = Dav(contents, Logins(accounts.logins), accounts.on_file)
     page.on_end(dav.close)
     for call in (accounts.account, accounts.recover, accounts.passwords):
         page.call(call)

@@ -11,6 +11,7 @@ import os
 import re
 import shutil
 import threading
+from collections.abc import Callable
 from contextlib import suppress
 from datetime import date
 from itertools import takewhile
@@ -20,9 +21,7 @@ from typing import Final
 from zyre.files.names import free_name, numbered
 from zyre.support.disk.busy_files import remove_file
 from zyre.support.disk.syncing import sync_folder
-from zyre.support.folders.changes import State
 from zyre.support.folders.names import is_litter
-from zyre.web.pages.inbox.accounts import Accounts
 from zyre.web.pages.inbox.contents import Contents
 
 __all__ = ["Storage"]
@@ -38,10 +37,10 @@ def _is_same(one: Path, other: Path) -> bool:
 
 
 class Storage:
-    """The ``folder`` of one account. All calls raise OSError."""
+    """The ``folder`` of one account. ``on_file`` is called after a file has arrived. All calls raise OSError."""
 
-    def __init__(self, folder: Path, contents: Contents, accounts: Accounts) -> None:
-        self.folder, self.contents, self._accounts = folder, contents, accounts
+    def __init__(self, folder: Path, contents: Contents, on_file: Callable[[], None]) -> None:
+        self.folder, self.contents, self._on_file = folder, contents, on_file
         self._guard = threading.RLock()
 
     def put(self, source: Path, place: Path) -> None:
@@ -53,7 +52,7 @@ class Storage:
             shutil.move(source, place)
             self.contents.note(source)
             if self.contents.note(place) and not was_complete:
-                self._accounts.on_file(self.folder)
+                self._on_file()
         with suppress(OSError):  # some network drives cannot sync folders
             sync_folder(place.parent)
 
@@ -61,31 +60,14 @@ class Storage:
         """Like ``put``, but with a free name: phones call many photos "image.jpg". Returns False, and does nothing, if
         the file has arrived before."""
         with self._guard:
-            if self._earlier(source, place):
+            earlier = list(map(Path, takewhile(os.path.lexists, numbered(str(place)))))
+            if _MADE_UP.fullmatch(place.stem):
+                size, files = source.stat().st_size, self.contents.files()
+                earlier += [self.contents.folder / name for name, state in files.items() if state[0] == size]
+            if any(path.parent == place.parent and _is_same(path, source) for path in earlier):
                 return False
-            for folder in self._accounts.namesakes(self.folder):  # the same phone, at a former address of the computer
-                if found := self._earlier_content(source, folder / place.relative_to(self.folder)):
-                    self._accounts.on_found(self.folder, *found)
-                    return False
             self.put(source, free_name(place))
             return True
-
-    def _earlier(self, source: Path, place: Path) -> Path | None:
-        """Return the file that an earlier upload of this content to ``place`` has become."""
-        earlier = list(map(Path, takewhile(os.path.lexists, numbered(str(place)))))
-        if _MADE_UP.fullmatch(place.stem):
-            size, files = source.stat().st_size, self.contents.files()
-            earlier += [self.contents.folder / name for name, state in files.items() if state[0] == size]
-        return next((path for path in earlier if path.parent == place.parent and _is_same(path, source)), None)
-
-    def _earlier_content(self, source: Path, place: Path) -> tuple[str, State] | None:
-        """Like ``_earlier``, but only for a file that is shown and copied. Its owner may be replacing it, so its state
-        is that from before the comparison."""
-        files = self.contents.files()
-        with suppress(OSError, KeyError):
-            if path := self._earlier(source, place):
-                return (name := path.relative_to(self.contents.folder).as_posix()), files[name]
-        return None
 
     def remove(self, place: Path) -> None:
         """Move a file or folder to the replaced ones. Placeholders and the litter of file managers are deleted."""
