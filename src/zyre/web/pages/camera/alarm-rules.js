@@ -2,8 +2,12 @@
 
 /** @typedef {"picture" | "sound" | "noise" | "trial"} Cause */
 
-/** Time without a piece after which it is lost. For the picture, this leaves 2 s of the promised 5 s for delays. */
+/** Time without a piece after which it is lost. */
 const LOST = { picture: 3, sound: 10 };
+/** Time that a piece may take from the camera to this screen. */
+const DELAY = 2;
+/** The promised limit for the age of a picture that counts as live. */
+export const OLDEST = LOST.picture + DELAY;
 /** After "Stop", lasting noise raises the next alarm after this time. */
 const SNOOZE = 60;
 /** The snooze ends when the room was quiet for this time, which is longer than a breath between two cries. */
@@ -21,12 +25,18 @@ export class AlarmRules {
   #snoozeEnd = -Infinity;
   #trialEnd = -Infinity;
 
-  /** @param {"picture" | "sound"} kind @param {number} now */
-  onPiece(kind, now) {
-    const isBack = kind === "picture" && !this.arrives(kind, now);
-    if (isBack) this.#dueAt.sound = Math.max(this.#dueAt.sound, now + LOST.sound); // the sound may return later
-    this.#arrivedAt[kind] = now;
-    this.#dueAt[kind] = now + LOST[kind];
+  /**
+   * A piece may have waited in the network or in a busy browser, so it proves only that the camera worked `age` ago.
+   * @param {"picture" | "sound"} kind @param {number} now @param {number} age
+   */
+  onPiece(kind, now, age = 0) {
+    if (!this.arrives(kind, now)) {
+      const isFromBeforeLoss = now - age < this.#arrivedAt[kind] + LOST[kind];
+      if (isFromBeforeLoss || age > DELAY) return;
+      this.#dueAt.sound = Math.max(this.#dueAt.sound, now + LOST.sound); // the sound may return after the picture
+    }
+    this.#arrivedAt[kind] = Math.max(this.#arrivedAt[kind], now - Math.max(0, age - DELAY));
+    this.#dueAt[kind] = this.#arrivedAt[kind] + LOST[kind];
   }
 
   /** @param {"picture" | "sound"} kind @param {number} now */

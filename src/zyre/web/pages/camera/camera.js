@@ -1,5 +1,6 @@
 // The page of `zyre web camera`: shows the room, and connects the alarm and the sender.
 import { connectPanel, drawPanel } from "./alarm-panel.js";
+import { OLDEST } from "./alarm-rules.js";
 import { fillScreen, seconds } from "./device.js";
 import { timeText } from "./history.js";
 import { Monitor } from "./monitor.js";
@@ -21,18 +22,18 @@ const canvas = /** @type {HTMLCanvasElement} */ (find("canvas"));
 const pieces = new Pieces(room, secret);
 const monitor = new Monitor();
 const sender = new Sender(room, secret, () => monitor.disarm()); // the camera must never wake the room
-let shownAt = 0;
+let takenAt = 0;
 let isOutdated = false;
 
-/** @param {Uint8Array<ArrayBuffer>} jpeg */
-async function showPicture(jpeg) {
+/** @param {Uint8Array<ArrayBuffer>} jpeg @param {() => number} age */
+async function showPicture(jpeg, age) {
   const picture = await createImageBitmap(new Blob([jpeg], { type: "image/jpeg" }));
   const { width, height } = picture;
   if (canvas.width !== width || canvas.height !== height) Object.assign(canvas, { width, height });
   canvas.getContext("2d")?.drawImage(picture, 0, 0);
   picture.close();
-  shownAt = Date.now();
-  monitor.onPicture();
+  takenAt = Date.now() - 1000 * age();
+  if (room.online) monitor.onPicture(age()); // the end of the connection is later news than this picture
 }
 
 function wantedPictures() {
@@ -46,7 +47,7 @@ function whyNoPicture() {
   const { hasSource, hasSecret, problem } = state.data;
   if (pieces.hasWrongSecret || (hasSecret && !secret))
     return "This link is not complete. Scan the code on the computer.";
-  if (shownAt) return `No picture since ${timeText(shownAt)}.`;
+  if (takenAt) return `No picture since ${timeText(takenAt)}.`;
   if (!problem || sender.isOn) return "Waiting for the camera …";
   if (isSecureContext && !hasSource) return `${problem} Tap “Be the camera” on the device that stays in the room.`;
   return `${problem} The terminal of the computer says what to do.`;
@@ -71,7 +72,8 @@ function update() {
     isOutdated = false;
     location.reload();
   }
-  const isLive = monitor.rules.arrives("picture", seconds());
+  // The clock of the rules may have stood still while the phone slept.
+  const isLive = monitor.rules.arrives("picture", seconds()) && Date.now() - takenAt < 1000 * OLDEST;
   const viewers = persons(room).length;
   const [summary, explanation] = privacy();
   write(find("#why"), isLive ? "" : whyNoPicture()); // covers an old picture, which would look like a quiet room
@@ -94,7 +96,7 @@ addEventListener("zyre-reload", (event) => {
   isOutdated = true;
 });
 pieces.follow("picture", wantedPictures, showPicture);
-pieces.follow("sound", wantedSound, (bytes) => monitor.onSound(samplesOf(bytes)));
+pieces.follow("sound", wantedSound, (bytes, age) => monitor.onSound(samplesOf(bytes), age()));
 for (const type of ["click", "visibilitychange"]) document.addEventListener(type, update);
 setInterval(update, UPDATE);
 update();

@@ -4,6 +4,12 @@ import { isWebKit } from "./zyre-safari.js";
 /** Monotonic time. */
 export const seconds = () => performance.now() / 1000;
 
+/** Returns a function for the seconds since this call. It also asks the wall clock, which goes on while a phone sleeps. */
+export function stopwatch() {
+  const [start, wallStart] = [seconds(), Date.now()];
+  return () => Math.max(seconds() - start, (Date.now() - wallStart) / 1000);
+}
+
 /** Whether this is an iPhone or iPad that is too old for `useSound`. */
 export const obeysSilentSwitch = () => isWebKit() && navigator.maxTouchPoints > 0 && !("audioSession" in navigator);
 

@@ -63,15 +63,16 @@ export class Monitor {
     attempt(() => sessionStorage.removeItem(ARMED));
   }
 
-  onPicture() {
-    this.rules.onPiece("picture", seconds());
+  /** @param {number} age in seconds */
+  onPicture(age) {
+    this.rules.onPiece("picture", seconds(), age);
     this.update();
   }
 
-  /** @param {Float32Array<ArrayBuffer>} samples */
-  onSound(samples) {
-    this.rules.onPiece("sound", seconds());
-    this.noise.add(samples);
+  /** @param {Float32Array<ArrayBuffer>} samples @param {number} age in seconds */
+  onSound(samples, age) {
+    this.rules.onPiece("sound", seconds(), age);
+    this.noise.add(samples); // a late cry still raises the alarm
     if (this.isArmed && this.noise.isLouderThan(this.limit)) this.rules.onLoud(seconds());
     if (this.isListening) this.#speaker?.play(samples);
   }

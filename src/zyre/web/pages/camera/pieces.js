@@ -1,5 +1,6 @@
 // Fetches the pictures and the sound of the room, in the form that program.py describes.
 import { unseal } from "./cipher.js";
+import { stopwatch } from "./device.js";
 import { sleep } from "./zyre-kit.js";
 import { fetchSignedIn } from "./zyre-login.js";
 import { timeLimit } from "./zyre-safari.js";
@@ -34,7 +35,7 @@ export class Pieces {
    * Passes each piece of a kind to `use`, and then asks for the next one.
    * @param {"picture" | "sound"} kind
    * @param {() => "all" | "few" | "none"} wanted the program paces "few", because a hidden page has slow timers
-   * @param {(content: Uint8Array<ArrayBuffer>) => unknown} use
+   * @param {(content: Uint8Array<ArrayBuffer>, age: () => number) => unknown} use `age` is an upper limit in seconds
    */
   async follow(kind, wanted, use) {
     let last = 0;
@@ -42,11 +43,11 @@ export class Pieces {
       const isWanted = this.#room.online && wanted() !== "none";
       const pieces = isWanted && (await this.#fetch({ kind, last, slowly: wanted() === "few" }).catch(() => undefined));
       if (!pieces) await sleep(RETRY);
-      for (const { number, content } of pieces || []) {
+      for (const { number, content, age } of pieces || []) {
         last = number;
         this.hasWrongSecret = !content;
         try {
-          if (content) await use(content);
+          if (content) await use(content, age);
         } catch {
           // A damaged piece counts as a missing one.
         }
@@ -56,13 +57,16 @@ export class Pieces {
 
   /** @param {Record<string, unknown>} fields */
   async #fetch(fields) {
+    const sinceQuestion = stopwatch();
     const answer = await fetchSignedIn(this.#room.address("next", fields), { signal: timeLimit(1000 * TIMEOUT) });
     if (!answer.ok) return undefined;
+    const taken = Number(answer.headers.get("Zyre-Taken")); // 0 from earlier versions
+    const age = () => sinceQuestion() - taken;
     const view = new DataView(await answer.arrayBuffer());
     const pieces = [];
     for (let at = 0; at < view.byteLength; ) {
       const sealed = new Uint8Array(view.buffer, at + HEAD, view.getUint32(at + 4));
-      pieces.push({ number: view.getUint32(at), content: unseal(this.#secret, sealed) });
+      pieces.push({ number: view.getUint32(at), content: unseal(this.#secret, sealed), age });
       at += HEAD + sealed.length;
     }
     return pieces;

@@ -5,6 +5,9 @@ old ones. It all uses the port of the page, which works wherever the page does.
 
 A piece is a JPEG, or 16-bit samples at 16 kHz, after four zero bytes. With a secret, it is encrypted with ChaCha20
 (RFC 8439), and follows its random nonce of 12 bytes. The secret is in the link, and pages never send it.
+
+A late piece is no sign of life. So the header ``Zyre-Taken`` has the seconds from the question to the recording of the
+newest piece, which may be negative. With it, a viewer knows the age of the piece without a common clock.
 """
 
 from __future__ import annotations
@@ -16,7 +19,7 @@ import sys
 import time
 from collections import deque
 from itertools import count
-from typing import Final
+from typing import Final, NamedTuple
 
 from cryptography.hazmat.primitives.ciphers import Cipher, algorithms
 from starlette.responses import Response
@@ -97,14 +100,31 @@ def _secret(page: Page) -> str:
     return secret
 
 
+class _Piece(NamedTuple):
+    """The times are those of ``time.monotonic``."""
+
+    number: int
+    data: bytes
+    arrived_at: float
+    taken_at: float
+
+
+def _answer(pieces: list[_Piece], asked_at: float) -> Response:
+    body = b"".join(piece.number.to_bytes(4) + len(piece.data).to_bytes(4) + piece.data for piece in pieces)
+    headers = {"Cache-Control": "no-store"}
+    if pieces:
+        headers["Zyre-Taken"] = f"{pieces[-1].taken_at - asked_at:.3f}"
+    return Response(body, media_type="application/octet-stream", headers=headers)
+
+
 class _Camera:
-    """The latest pieces, each with a number and the time of its arrival."""
+    """The latest pieces."""
 
     def __init__(self, page: Page, secret: str) -> None:
         self._key = secret.encode().ljust(32, b"\0") if secret else b""
         self._page, self._problem, self._sender = page, "", ""
         self._source: Source | None = None
-        self._pieces: dict[str, deque[tuple[int, float, bytes]]] = {
+        self._pieces: dict[str, deque[_Piece]] = {
             "picture": deque(maxlen=1),
             "sound": deque(maxlen=64),
         }
@@ -143,7 +163,7 @@ class _Camera:
 
     def _age(self) -> float:
         pictures = tuple(self._pieces["picture"])
-        return time.monotonic() - pictures[0][1] if pictures else float("inf")
+        return time.monotonic() - pictures[0].arrived_at if pictures else float("inf")
 
     def status(self) -> str:
         """Return whether there is a live picture."""
@@ -157,7 +177,8 @@ class _Camera:
             piece = nonce + Cipher(algorithms.ChaCha20(self._key, bytes(4) + nonce), None).encryptor().update(piece)
         if kind == "picture":
             self._problem = ""
-        self._pieces[kind].append((next(self._numbers), time.monotonic(), piece))
+        now = time.monotonic()
+        self._pieces[kind].append(_Piece(next(self._numbers), piece, now, now))
 
     def on_problem(self, problem: str) -> None:
         """Tell the host why there is no picture, once."""
@@ -165,24 +186,27 @@ class _Camera:
             self._problem = problem
             _log.warning("the camera has no picture, and is tried again: %s", problem)
 
-    async def put(self, guest: Caller, kind: str, body: bytes) -> None:
-        """Add a piece from a page, which has encrypted it."""
+    async def put(self, guest: Caller, kind: str, body: bytes, taken: float = 0.0) -> float:
+        """Add a piece from a page, which has encrypted it. Returns the time from which the page computes ``taken`` for
+        its next piece."""
         if self._source or (guest.uuid != self._sender and self._age() < _RESERVED):
             raise Refusal("Another device is the camera.")
+        now = time.monotonic()
         if kind in self._pieces:
             self._sender = guest.uuid
-            self._pieces[kind].append((next(self._numbers), time.monotonic(), body))
+            self._pieces[kind].append(_Piece(next(self._numbers), body, now, min(taken or now, now)))
+        return now
 
     async def next(self, guest: Caller, kind: str, last: int, slowly: bool = False) -> Response:
         """Return the pieces after the number ``last``, each after its number and its size in four bytes."""
+        asked_at = time.monotonic()
         if slowly:
             await asyncio.sleep(_SLOW)
         end = time.monotonic() + _WAIT
         while True:
             pieces, now = tuple(self._pieces.get(kind, ())), time.monotonic()
-            last = last if pieces and last <= pieces[-1][0] else 0  # the number is from before a restart
-            news = [(number, data) for number, at, data in pieces if number > last and now - at < _OLDEST[kind]]
+            last = last if pieces and last <= pieces[-1].number else 0  # the number is from before a restart
+            news = [piece for piece in pieces if piece.number > last and now - piece.arrived_at < _OLDEST[kind]]
             if news or now > end:
-                body = b"".join(number.to_bytes(4) + len(data).to_bytes(4) + data for number, data in news)
-                return Response(body, media_type="application/octet-stream", headers={"Cache-Control": "no-store"})
+                return _answer(news, asked_at)
             await asyncio.sleep(_LOOK)

@@ -29,6 +29,8 @@ export class Sender {
   /** @type {AbortController | undefined} */
   #run;
   #tappedAt = 0;
+  /** @type {number | undefined} seconds by which the computer's clock is at least ahead; earlier versions do not say it */
+  #offset;
 
   /** @param {import("./zyre.js").Room} room @param {string} secret @param {() => void} onAccepted */
   constructor(room, secret, onAccepted) {
@@ -82,7 +84,9 @@ export class Sender {
   /** @param {string} kind @param {Uint8Array} bytes @param {AbortController} run */
   async #put(kind, bytes, run) {
     try {
-      await this.#room.call("put", { kind, body: seal(this.#secret, bytes) });
+      const date = this.#offset === undefined ? {} : { taken: seconds() + this.#offset };
+      const time = await this.#room.call("put", { kind, ...date, body: seal(this.#secret, bytes) });
+      this.#offset = typeof time === "number" ? time - seconds() : undefined;
     } catch (error) {
       const { message } = /** @type {Error} */ (error);
       if (!message.startsWith("Another")) return sleep(RETRY); // an interruption

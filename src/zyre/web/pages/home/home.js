@@ -15,6 +15,9 @@ import { showCodes, sleep, write } from "./zyre-kit.js";
 
 const STORED_TILES = "zyre-tiles";
 const SECONDS_BETWEEN_UPDATES = 2;
+/** Milliseconds after its question for which a status is shown. "camera is live" must not outlast its computer. */
+const STATUS_LASTS = 8000;
+let expiry = 0;
 
 /** @param {Tile} tile */
 function makeTile({ name, title, icon }) {
@@ -66,9 +69,12 @@ function drawStoredTiles() {
 
 /** @param {import("./zyre.js").Room} room */
 async function update(room) {
+  const end = Date.now() + STATUS_LASTS;
   /** @type {Tile[]} */
   const tiles = await room.call("tiles");
   draw(tiles);
+  clearTimeout(expiry);
+  expiry = window.setTimeout(() => draw(tiles.map((tile) => ({ ...tile, status: "" }))), end - Date.now());
   remembered(STORED_TILES, JSON.stringify(tiles.map((tile) => ({ ...tile, status: "", obstacle: "" }))));
 }
 
