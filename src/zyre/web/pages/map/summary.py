@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import unicodedata
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from typing import Any, Final, TypedDict
@@ -27,13 +28,13 @@ class MapNode(TypedDict):
 
 def summarize(nodes: Sequence[MapNode], traffic: Iterable[tuple[str, str, int]], search: str) -> dict[str, Any]:
     """Return the picture of the nodes that have ``search`` in their name or in a group."""
-    wanted = search.strip().casefold()
-    found = [node for node in nodes if any(wanted in text.casefold() for text in (node["name"], *node["groups"]))]
+    wanted = _searchable(search).strip()
+    found = [node for node in nodes if any(wanted in _searchable(text) for text in (node["name"], *node["groups"]))]
     members: dict[str, list[str]] = {}
     for node in found:
         for group in node["groups"] or [""]:
             members.setdefault(group, []).append(node["name"])
-    ranked = sorted(members, key=lambda group: (wanted not in group.casefold(), -len(members[group]), group))
+    ranked = sorted(members, key=lambda group: (wanted not in _searchable(group), -len(members[group]), group))
     hubs = set([group for group in ranked if group][:_HUBS])
     bundles = _bundles(found, hubs)
     places = {node["id"]: key for key, bundle in bundles.items() for node in bundle}
@@ -62,6 +63,11 @@ def summarize(nodes: Sequence[MapNode], traffic: Iterable[tuple[str, str, int]],
             ],
         },
     }
+
+
+def _searchable(text: str) -> str:
+    """Keyboards differ: a Japanese one types wide Latin letters, and an accent may be a character of its own."""
+    return unicodedata.normalize("NFKC", text).casefold()
 
 
 def _bundles(nodes: Sequence[MapNode], hubs: set[str]) -> dict[str, list[MapNode]]:

@@ -6,7 +6,6 @@ import { sleep, toast, write } from "./zyre-kit.js";
 import { reported } from "./zyre-safari.js";
 
 const LOOK = 2; // seconds between two searches for the texts of tabs that have ended
-const COMPOSING = 2000; // ms for which the text of others waits for a word that the keyboard composes
 
 const room = await enter({ asks: false });
 const state = await reported(room.state());
@@ -15,12 +14,19 @@ const status = /** @type {HTMLElement} */ (find("#saved"));
 const draft = new Draft(room);
 /** @type {Set<string>} the keys of leftovers that cannot be sent */
 const offered = new Set();
-let isComposing = false;
-let typedAt = 0;
+/** @type {string | undefined} the text at the start of the word that the keyboard composes */
+let beforeWord;
+/** Whether edits of others wait for the end of that word. */
+let isBehind = false;
 let hasFailed = false;
+
+// Any edit by a script ends a composition, and leaves its syllables in the text. Android's keyboards also compose a
+// word that the cursor only touches, so a composition counts from its first change.
+const isComposing = () => beforeWord !== undefined && beforeWord !== area.value && document.activeElement === area;
 
 function statusText() {
   if (state.data.unsaved) return `The computer cannot write ${state.data.name}. Save a copy.`;
+  if (isBehind && room.online && !hasFailed) return "Finish your word to see new text.";
   if (!draft.isUnsent) return `Saved in ${state.data.name}`;
   if (room.online && !hasFailed) return "Saving …";
   return draft.isUnstored ? "Not sent yet, and this browser cannot store it. Keep the page open." : "Not sent yet";
@@ -50,11 +56,13 @@ function download(text) {
 async function exchange() {
   const answer = await draft.send();
   draft.change(area.value);
-  const isTyping = isComposing && performance.now() - typedAt < COMPOSING;
-  if (!answer || draft.isUnsent || (isTyping && answer.edits.length)) return false;
+  if (!answer || draft.isUnsent) return false;
+  isBehind = isComposing() && answer.edits.length > 0;
+  if (isBehind) return false;
   const { scrollTop } = area;
   for (const [start, end, text] of answer.edits.reverse()) area.setRangeText(text, start, end, "preserve");
   area.scrollTop = scrollTop;
+  if (answer.edits.length) beforeWord = undefined; // not all browsers report this end of a composition
   draft.follow(area.value);
   return true;
 }
@@ -83,7 +91,8 @@ async function keepEqual() {
   for (let announced, isCurrent = false; ; await sleep(0.1)) {
     draft.change(area.value);
     draw();
-    const isDue = announced !== state.data.version || !isCurrent || draft.isUnsent;
+    const isOutdated = announced !== state.data.version || !isCurrent;
+    const isDue = draft.isUnsent || (isOutdated && !(isBehind && isComposing()));
     if (!room.online || !isDue || draft.refused === draft.text) continue;
     announced = state.data.version;
     try {
@@ -98,13 +107,13 @@ async function keepEqual() {
   }
 }
 
-for (const type of ["compositionstart", "compositionend"]) {
+for (const type of ["compositionstart", "compositionupdate", "compositionend", "blur"]) {
   area.addEventListener(type, () => {
-    isComposing = type === "compositionstart";
+    if (type === "compositionupdate") beforeWord ??= area.value;
+    else beforeWord = type === "compositionstart" ? area.value : undefined;
   });
 }
 area.oninput = () => {
-  typedAt = performance.now();
   draft.change(area.value);
   draw();
 };

@@ -11,9 +11,11 @@ from typing import Final, NamedTuple
 
 __all__ = ["Edit", "applied", "edits_between", "merged_edits"]
 
+#: The Unicode blocks of scripts without spaces between words: Thai and Lao, Myanmar, Khmer, kana, and Han.
+_UNSPACED: Final = "\u0e00-\u0eff\u1000-\u109f\u1780-\u17ff\u3040-\u30ff\u3400-\u9fff\U00020000-\U0003ffff"
 #: Lines, then words within changed lines. Equal letters within changed words are only sought at their ends, because
-#: chance makes most others equal.
-_UNITS: Final = (re.compile(r"[^\n]*\n|[^\n]+"), re.compile(r"\w+|\W"))
+#: chance makes most others equal. Without spaces, a "word" is a whole clause, so there each character is compared.
+_UNITS: Final = (re.compile(r"[^\n]*\n|[^\n]+"), re.compile(r"\w+|\W"), re.compile(f"[^{_UNSPACED}]+|."))
 #: Largest product of the numbers of units in two texts that are compared; the time grows with it.
 _MOST_PAIRS: Final = 4_000_000
 
