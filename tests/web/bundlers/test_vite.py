@@ -233,6 +233,23 @@ def test_the_chat_of_the_manual_shows_waiting_records(project, browser, node):
         assert "Waiting" not in page.text()
 
 
+@pytest.mark.full
+def test_two_people_change_different_fields_of_one_item(project, browser, node):
+    project.write(recipe("Two people change one item"))
+    project.build()
+    with serve(node, project.dist, key="w7hq3mzk") as site:
+        mia, ben = browser.open(site.url), browser.open(site.url)
+        mia.click("Add")
+        ben.says("Open")
+    mia.fill("input", "soup")  # without the site, neither sees the other's change
+    ben.click("Open")
+    with serve(node, project.dist, key="w7hq3mzk", port=site.port):
+        for page in (mia, ben):
+            page.until("document.querySelector('input')?.value === 'soup' && document.body.innerText.includes('Done')")
+        ben.click("Remove")
+        mia.until("!document.querySelector('input')")
+
+
 def use_recipe(project, name):
     plugin = {
         "Vue": 'react from "@vitejs/plugin-vue"',
@@ -305,11 +322,11 @@ def test_a_recipe_is_hot_reloaded(project, browser, node, name):
 @pytest.mark.full
 def test_the_types_accept_the_apps_and_find_mistakes(project):
     project.write({"chat.tsx": recipe("A name and a chat")["src/App.tsx"]})
+    project.write({"list.tsx": recipe("Two people change one item")["src/App.tsx"]})
     project.write({"probe.tsx": (BUNDLERS_SOURCE / "probe.tsx").read_text()})
     options = ("--noEmit", "--strict", "--skipLibCheck", "--jsx", "react-jsx", "--module", "preserve")
-    project.run(
-        BUNDLERS / "node_modules" / ".bin" / "tsc", *options, "src/main.tsx", "probe.tsx", "chat.tsx", "vite.config.ts"
-    )
+    files = ("src/main.tsx", "probe.tsx", "chat.tsx", "list.tsx", "vite.config.ts")
+    project.run(BUNDLERS / "node_modules" / ".bin" / "tsc", *options, *files)
 
 
 def test_a_server_imports_all_modules_and_renders_the_fallback(project):
