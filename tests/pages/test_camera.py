@@ -96,3 +96,8 @@ def test_a_camera_that_fails_is_named_without_its_password(web, guest):
     line = host.process.stderr.readline().decode()
     assert ("the camera has no picture" in line, "hunter2" in line) == (True, False)
     until(lambda: guest(host.url.rpartition(".")[0]).post("next", kind="picture", last=0).content == b"")
+
+
+@pytest.mark.full
+def test_a_device_that_is_not_there_yet_is_waited_for(web):
+    assert "sends no picture" in web("camera", "/dev/v4l/by-id/late").record("obstacle")["text"]

@@ -59,7 +59,8 @@ def start(page: Page, source: str = "", format: str = "") -> None:
     page.keep_private()
     if source and not has_ffmpeg():
         raise InvalidConfig(f"the camera cannot be read: {MISSING}")
-    if source and not format and ":" not in source and not os.path.exists(source):
+    may_appear = source.startswith(("/dev/video", "/dev/v4l/"))  # at boot, a USB camera comes late
+    if source and not format and ":" not in source and not may_appear and not os.path.exists(source):
         raise InvalidConfig(
             f"there is no camera {source!r}; give a device such as {_DEVICE}, an address such as rtsp://..., or a "
             "file. Other sources of ffmpeg need --format, as in '--format lavfi testsrc'"
