@@ -4,7 +4,7 @@ import { OLDEST } from "./alarm-rules.js";
 import { fillScreen, seconds } from "./device.js";
 import { timeText } from "./history.js";
 import { Monitor } from "./monitor.js";
-import { enter, find } from "./page.js";
+import { enter, explain, find, t } from "./page.js";
 import { Pieces, samplesOf } from "./pieces.js";
 import { Sender } from "./sender.js";
 import { countAsCamera, countAsPerson, persons } from "./zyre-devices.js";
@@ -24,6 +24,7 @@ const monitor = new Monitor();
 const sender = new Sender(room, secret, () => monitor.disarm()); // the camera must never wake the room
 let takenAt = 0;
 let isOutdated = false;
+let reloadTimer = 0;
 
 /** @param {Uint8Array<ArrayBuffer>} jpeg @param {() => number} age */
 async function showPicture(jpeg, age) {
@@ -45,23 +46,17 @@ const wantedSound = () => (sender.isOn || (document.hidden && !monitor.isArmed) 
 
 function whyNoPicture() {
   const { hasSource, hasSecret, problem } = state.data;
-  if (pieces.hasWrongSecret || (hasSecret && !secret))
-    return "This link is not complete. Scan the code on the computer.";
-  if (takenAt) return `No picture since ${timeText(takenAt)}.`;
-  if (!problem || sender.isOn) return "Waiting for the camera …";
-  if (isSecureContext && !hasSource) return `${problem} Tap “Be the camera” on the device that stays in the room.`;
-  return `${problem} The terminal of the computer says what to do.`;
+  if (pieces.hasWrongSecret || (hasSecret && !secret)) return t("link-incomplete");
+  if (takenAt) return t("no-picture-since", { time: timeText(takenAt) });
+  if (!problem || sender.isOn) return t("waiting");
+  return `${explain(problem)} ${t(isSecureContext && !hasSource ? "remedy-phone" : "remedy-terminal")}`;
 }
 
 /** Returns a summary and its explanation. */
 function privacy() {
-  if (location.protocol === "https:") return ["Encrypted", "Only people with the link can watch."];
-  if (!state.data.hasSecret)
-    return ["Not encrypted: others in this Wi-Fi could watch", "“zyre web camera” encrypts it."];
-  return [
-    "Encrypted: a listener in this Wi-Fi gets nothing",
-    "That does not stop a device that forges this page. The host's option --encrypt does.",
-  ];
+  if (location.protocol === "https:") return [t("encrypted"), t("encrypted-more")];
+  if (!state.data.hasSecret) return [t("open"), t("open-more", { command: "zyre web camera" })];
+  return [t("sealed"), t("sealed-more", { option: "--encrypt" })];
 }
 
 function update() {
@@ -77,7 +72,7 @@ function update() {
   const viewers = persons(room).length;
   const [summary, explanation] = privacy();
   write(find("#why"), isLive ? "" : whyNoPicture()); // covers an old picture, which would look like a quiet room
-  write(find("#count"), viewers && room.online ? `${viewers} watching` : "");
+  write(find("#count"), viewers && room.online ? t("watching", { count: viewers }) : "");
   write(find("#privacy"), summary);
   write(find("#promise"), explanation);
   find("#live").hidden = !isLive;
@@ -93,8 +88,12 @@ find("#send").onclick = trying(() => sender.toggle());
 // After a reload, the browser may allow no sound until the next tap. Pieces arrive without the reload, too.
 addEventListener("zyre-reload", (event) => {
   event.preventDefault();
-  isOutdated = true;
+  reloadTimer = window.setTimeout(() => {
+    isOutdated = true;
+  });
 });
+// This follows the switch's "zyre-reload" at once. It needs no later reload either: `update` writes all texts.
+addEventListener("zyre-language", () => clearTimeout(reloadTimer));
 pieces.follow("picture", wantedPictures, showPicture);
 pieces.follow("sound", wantedSound, (bytes, age) => monitor.onSound(samplesOf(bytes), age()));
 for (const type of ["click", "visibilitychange"]) document.addEventListener(type, update);

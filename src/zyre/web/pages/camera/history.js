@@ -1,4 +1,5 @@
 // Remembers the things that happened while nobody looked at the page.
+import { format, t } from "./page.js";
 
 /** Lines that fit below the picture. */
 const MOST_LINES = 3;
@@ -8,24 +9,19 @@ const SHORTEST = 2000;
 const FROZEN = 5000;
 
 /** @param {number} time */
-export const timeText = (time) => new Date(time).toLocaleTimeString();
-
-/** @type {Record<string, (span: string) => string>} */
-const SENTENCES = {
-  lost: (span) => `The picture was missing ${span}.`,
-  loud: (span) => `The room was loud ${span}.`,
-  hidden: (span) => `This page was in the background ${span}. A locked phone may not warn you.`,
-  silenced: (span) => `Sound was blocked ${span}: this device could not warn you.`,
-  frozen: (span) => `This device was locked or asleep ${span}, and could not warn you.`,
-};
+export const timeText = (time) => format.date(time, { timeStyle: "medium" });
 
 /** Uses the wall clock, because the monotonic one may stop while a phone sleeps. */
 export class History {
-  /** @type {string[]} the newest first */
-  lines = [];
+  /** @type {{kind: string, from: number, to: number}[]} the newest first */
+  #ended = [];
   /** @type {Map<string, number>} the start of each present spell */
   #since = new Map();
   #updatedAt = Infinity;
+
+  get lines() {
+    return this.#ended.map(({ kind, from, to }) => t(`history-${kind}`, { from: timeText(from), to: timeText(to) }));
+  }
 
   /** @param {Record<"lost" | "loud" | "hidden" | "silenced", boolean>} spells @param {number} now */
   update(spells, now) {
@@ -43,6 +39,6 @@ export class History {
 
   /** @param {string} kind @param {number} from @param {number} to */
   #add(kind, from, to) {
-    this.lines = [SENTENCES[kind](`from ${timeText(from)} to ${timeText(to)}`), ...this.lines].slice(0, MOST_LINES);
+    this.#ended = [{ kind, from, to }, ...this.#ended].slice(0, MOST_LINES);
   }
 }

@@ -191,7 +191,7 @@ class _Camera:
         """Add a piece from a page, which has encrypted it. Returns the time from which the page computes ``taken`` for
         its next piece."""
         if self._source or (guest.uuid != self._sender and self._age() < _RESERVED):
-            raise Refusal("Another device is the camera.")
+            raise Refusal("Another device is the camera.", code="camera-taken")
         now = time.monotonic()
         if kind in self._pieces:
             self._sender = guest.uuid

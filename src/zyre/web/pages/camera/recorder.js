@@ -1,6 +1,6 @@
 // Reads the camera and the microphone of this device.
 import { lastingSound } from "./device.js";
-import { make } from "./page.js";
+import { make, t } from "./page.js";
 import { RATE } from "./pieces.js";
 import { sleep, toast } from "./zyre-kit.js";
 
@@ -77,7 +77,7 @@ async function sendSound(stream, context, send, goesOn) {
 export async function record(stream, send, signal) {
   const context = lastingSound(RATE);
   const goesOn = () => !signal.aborted && stream.getTracks().every(({ readyState }) => readyState === "live");
-  sendSound(stream, context, send, goesOn).catch(() => goesOn() && toast("This device sends pictures, but no sound."));
+  sendSound(stream, context, send, goesOn).catch(() => goesOn() && toast(t("sends-no-sound")));
   try {
     await sendPictures(stream, send, goesOn);
   } finally {

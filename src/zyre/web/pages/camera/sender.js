@@ -1,7 +1,7 @@
 // Lets this device be the camera, with a dark screen that stays on.
 import { seal } from "./cipher.js";
 import { seconds, useSound } from "./device.js";
-import { find } from "./page.js";
+import { explain, find, t } from "./page.js";
 import { TIMEOUT } from "./pieces.js";
 import { openCamera, record } from "./recorder.js";
 import { Awake } from "./zyre-awake.js";
@@ -14,9 +14,10 @@ const AIMING = 15;
 const RETRY = 0.5;
 /** @type {Record<string, string>} */
 const FAILURES = {
-  NotAllowedError: "Allow this page to use the camera, in the settings of the browser.",
-  NotFoundError: "This device has no camera.",
-  NotReadableError: "The camera does not open. Close other apps that use it.",
+  NotAllowedError: "camera-forbidden",
+  NotFoundError: "camera-missing",
+  NotReadableError: "camera-busy",
+  AbortError: "camera-busy",
 };
 
 export class Sender {
@@ -58,7 +59,7 @@ export class Sender {
       await this.#record(this.#run);
     } catch (error) {
       const { name, message } = /** @type {Error} */ (error);
-      throw new Error(FAILURES[name] ?? message);
+      throw new Error(name in FAILURES ? t(FAILURES[name]) : message);
     } finally {
       this.#run.abort();
       this.#run = undefined;
@@ -88,9 +89,9 @@ export class Sender {
       const time = await this.#room.call("put", { kind, ...date, body: seal(this.#secret, bytes) });
       this.#offset = typeof time === "number" ? time - seconds() : undefined;
     } catch (error) {
-      const { message } = /** @type {Error} */ (error);
-      if (!message.startsWith("Another")) return sleep(RETRY); // an interruption
-      if (!run.signal.aborted) toast(message);
+      const { code } = /** @type {{code?: string}} */ (error);
+      if (code !== "camera-taken") return sleep(RETRY); // an interruption
+      if (!run.signal.aborted) toast(explain(error));
       run.abort();
     }
     if (this.isOn || run.signal.aborted) return;
@@ -103,11 +104,11 @@ export class Sender {
   draw(isLive, viewers) {
     document.body.classList.toggle("sends", this.isOn);
     document.body.classList.toggle("aims", this.isAiming);
-    write(find("#send"), this.#run ? "Stop the camera" : "Be the camera");
+    write(find("#send"), this.#run ? t("stop-camera") : t("be-camera"));
     const lines = [
-      isLive ? `Live, ${viewers || "nobody is"} watching` : "No picture reaches the computer.",
-      this.isAiming ? "Plug this device in, and do not lock it." : "Tap to see the picture.",
-      this.#awake.holds ? "" : "Turn off auto-lock in the settings.",
+      isLive ? t(viewers ? "sends-watched" : "sends-unwatched", { count: viewers }) : t("sends-nothing"),
+      this.isAiming ? t("plug-in") : t("tap-to-aim"),
+      this.#awake.holds ? "" : t("no-auto-lock"),
     ];
     write(find("#sending"), lines.join("\n"));
   }
