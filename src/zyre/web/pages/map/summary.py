@@ -91,4 +91,5 @@ def _drawn(key: str, bundle: Sequence[MapNode], hubs: set[str]) -> dict[str, Any
         "groups": sorted(hubs.intersection(group for node in bundle for group in node["groups"])),
         "isPhone": all(node["isPhone"] for node in bundle),
         "isBundle": len(bundle) > 1,
+        "size": len(bundle),
     }

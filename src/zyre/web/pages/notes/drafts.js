@@ -143,7 +143,7 @@ export class Draft {
 }
 
 /** @param {any} error */
-export const isFull = ({ why, message }) => why === "call" && message.includes("full");
+export const isFull = ({ code }) => code === "notes-full";
 
 /**
  * An unsent text of another page. Without `send`, it is damaged or of another link.

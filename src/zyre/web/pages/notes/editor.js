@@ -1,6 +1,6 @@
 // Keeps the textarea and the notes of the computer equal.
 import { Draft, isFull, leftovers, ofOtherLinks } from "./drafts.js";
-import { enter, find, make } from "./page.js";
+import { enter, explain, find, make, t } from "./page.js";
 import { persons } from "./zyre-devices.js";
 import { sleep, toast, write } from "./zyre-kit.js";
 import { reported } from "./zyre-safari.js";
@@ -25,17 +25,17 @@ let hasFailed = false;
 const isComposing = () => beforeWord !== undefined && beforeWord !== area.value && document.activeElement === area;
 
 function statusText() {
-  if (state.data.unsaved) return `The computer cannot write ${state.data.name}. Save a copy.`;
-  if (isBehind && room.online && !hasFailed) return "Finish your word to see new text.";
-  if (!draft.isUnsent) return `Saved in ${state.data.name}`;
-  if (room.online && !hasFailed) return "Saving …";
-  return draft.isUnstored ? "Not sent yet, and this browser cannot store it. Keep the page open." : "Not sent yet";
+  if (state.data.unsaved) return t("unsaved", { name: state.data.name });
+  if (isBehind && room.online && !hasFailed) return t("finish-word");
+  if (!draft.isUnsent) return t("saved", { name: state.data.name });
+  if (room.online && !hasFailed) return t("saving");
+  return draft.isUnstored ? t("unstored") : t("unsent");
 }
 
 function peopleText() {
   const present = persons(room);
-  if (present.every(({ uuid }) => uuid === room.uuid)) return "only you";
-  return present.length === 1 ? "1 person" : `${present.length} people`;
+  if (present.every(({ uuid }) => uuid === room.uuid)) return t("only-you");
+  return t("people", { count: present.length });
 }
 
 function draw() {
@@ -43,7 +43,6 @@ function draw() {
   write(find("#count"), peopleText());
   write(status, statusText());
   status.classList.toggle("unsure", isUnsure);
-  status.classList.toggle("line", !isUnsure);
 }
 
 /** @param {string} text */
@@ -70,7 +69,7 @@ async function exchange() {
 /** @type {(leftover: import("./drafts.js").Leftover, cause: string) => void} */
 function offer({ key, text, forget }, cause) {
   offered.add(key);
-  toast(`An earlier text of this browser was not sent. ${cause}`, "Save it", () => {
+  toast(t("leftover", { cause }), t("save-leftover"), () => {
     download(text);
     forget();
   });
@@ -81,8 +80,8 @@ async function sendLeftovers() {
   if (!room.online || !draft.isCounted) return false;
   const found = (await leftovers(room, draft)).filter(({ key }) => !offered.has(key));
   for (const leftover of found) {
-    if (leftover.send) await leftover.send().catch((error) => isFull(error) && offer(leftover, error.message));
-    else offer(leftover, "It is damaged.");
+    if (leftover.send) await leftover.send().catch((error) => isFull(error) && offer(leftover, explain(error)));
+    else offer(leftover, t("damaged"));
   }
   return found.length > 0;
 }
@@ -101,7 +100,7 @@ async function keepEqual() {
       area.readOnly = hasFailed = false;
     } catch (error) {
       [isCurrent, hasFailed] = [false, true];
-      if (isFull(error)) toast(/** @type {Error} */ (error).message);
+      if (isFull(error)) toast(explain(error));
       await sleep(0.5);
     }
   }
@@ -119,7 +118,7 @@ area.oninput = () => {
 };
 find("#save")?.addEventListener("click", () => download(area.value));
 keepEqual();
-for (const leftover of await ofOtherLinks(room)) offer(leftover, "It was written with another link.");
+for (const leftover of await ofOtherLinks(room)) offer(leftover, t("other-link"));
 for (;;) {
   await sleep(LOOK);
   await sendLeftovers();

@@ -191,7 +191,9 @@ class _Notes:
 
     def _accept(self, base: str, text: str, is_repeated: bool) -> None:
         if len(text) > len(base) and len(self._text()) + len(text) - len(base) > _LONGEST:
-            raise Refusal(f"The notes are full: they have at most {_LONGEST:,} characters.")
+            raise Refusal(
+                f"The notes are full: they have at most {_LONGEST:,} characters.", code="notes-full", count=_LONGEST
+            )
         self._merge(base, text.replace("\0", ""), is_repeated)
 
     def _accept_counted(self, base: str, text: str, span: Span, is_repeated: bool) -> int:
