@@ -1,5 +1,5 @@
 // The home page: the tiles of all pages, under headings that say what people want to do.
-import { each, enter, find, make, remembered } from "./page.js";
+import { each, enter, explain, find, format, make, remembered, t } from "./page.js";
 import { showCodes, sleep, write } from "./zyre-kit.js";
 
 /**
@@ -10,6 +10,7 @@ import { showCodes, sleep, write } from "./zyre-kit.js";
  * @property {string} icon
  * @property {string} status A few words, such as "9 votes".
  * @property {string} [heading] Tiles that an earlier version has stored have none.
+ * @property {"zyre" | "host"} [author]
  * @property {string} [obstacle] The reason why the page cannot do its job.
  */
 
@@ -17,16 +18,34 @@ const STORED_TILES = "zyre-tiles";
 const SECONDS_BETWEEN_UPDATES = 2;
 /** Milliseconds after its question for which a status is shown. "camera is live" must not outlast its computer. */
 const STATUS_LASTS = 8000;
+/** The parts of the inbox's status that are translated. Its page says where the copies are. */
+const OF_INBOX = /\d[\d,]* (photo|video|file)s?\b|waiting for a cable$/g;
 let expiry = 0;
+/** @type {Tile[]} */
+let drawn = [];
+
+/** Tiles arrive in the English of the terminal. The texts of a host's own page stay as they are. @param {Tile} tile */
+function inOwnLanguage(tile) {
+  if (tile.author === "host" || format.language === "en") return tile;
+  const parts = tile.name === "inbox" ? (tile.status.match(OF_INBOX) ?? []) : tile.status.split(", ");
+  const obstacle = explain(tile.obstacle);
+  return {
+    ...tile,
+    title: explain(tile.title),
+    about: explain(tile.about),
+    status: parts.map(explain).join(t("comma")),
+    // The many causes of inbox and door are only in the catalogues of those pages.
+    obstacle: obstacle && obstacle === tile.obstacle ? t("see-page") : obstacle,
+  };
+}
 
 /** @param {Tile} tile */
-function makeTile({ name, title, icon }) {
+function makeTile({ name, icon }) {
   const link = make(
     "a",
     { href: `${encodeURIComponent(name)}/${location.hash}` },
     make("i", { ariaHidden: true }, icon),
-    make("b", { dir: "auto" }, title),
-    make("small", { className: "line" }),
+    make("div", {}, make("b", { dir: "auto" }), make("small", { dir: "auto" })),
     make("span", { className: "soft", dir: "auto" }),
   );
   return make("li", {}, link);
@@ -36,20 +55,23 @@ function makeTile({ name, title, icon }) {
  * @param {HTMLElement} item
  * @param {Tile} tile
  */
-function updateTile(item, { about, status, obstacle }) {
+function updateTile(item, { title, about, status, obstacle }) {
+  write(item.querySelector("b"), title);
   item.classList.toggle("hindered", Boolean(obstacle));
-  write(item.querySelector("small"), obstacle ? "Not ready" : status);
+  write(item.querySelector("small"), obstacle ? t("not-ready") : status);
   write(item.querySelector("span"), obstacle || about);
 }
 
 /** @param {Tile[]} tiles */
 function draw(tiles) {
-  const items = tiles.map((tile) => ({ heading: "Pages", ...tile, id: tile.name }));
+  const items = tiles.map((tile) => ({ heading: "Pages", ...inOwnLanguage(tile), id: tile.name }));
+  drawn = tiles;
   each(
     find("#tiles"),
     new Set(items.map(({ heading }) => heading)),
-    (heading) => make("section", {}, make("h2", {}, heading), make("ul", { className: "card" })),
+    () => make("section", {}, make("h2"), make("ul", { className: "card" })),
     (section, heading) => {
+      write(section.children[0], explain(heading));
       const below = items.filter((item) => item.heading === heading);
       each(section.children[1], below, makeTile, updateTile);
     },
@@ -87,6 +109,7 @@ async function follow(room) {
   }
 }
 
+addEventListener("zyre-language", () => draw(drawn));
 const joining = enter({ asks: false, crowd: true });
 if (navigator.serviceWorker?.controller) drawStoredTiles();
 follow(await joining);

@@ -7,6 +7,7 @@ from typing import Final
 
 from zyre.support.disk.textfiles import read_bytes
 from zyre.web.files.page_sources import decode_for_page
+from zyre.web.site.app import PAGES
 from zyre.web.site.page import Page
 from zyre.web.site.page_loading import first_file
 
@@ -46,4 +47,11 @@ def tile_of(page: Page) -> dict[str, str]:
     found = head.found
     title, icon = found.get("title") or page.name, found.get("zyre-icon") or "\N{PAGE FACING UP}"
     heading = next((heading for heading, names in HEADINGS.items() if page.name in names), _OF_OWN_PAGES)
-    return {"name": page.name, "title": title, "about": found.get("description", ""), "icon": icon, "heading": heading}
+    return {
+        "name": page.name,
+        "title": title,
+        "about": found.get("description", ""),
+        "icon": icon,
+        "heading": heading,
+        "author": "zyre" if page.source.parent == PAGES else "host",
+    }
