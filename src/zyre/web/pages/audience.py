@@ -1,0 +1,45 @@
+"""Tells the stage of a vote or talk how many people have joined. Pages in a crowd do not see each other."""
+
+from __future__ import annotations
+
+from time import monotonic
+from typing import Final
+
+from zyre.web.site.page import Page
+from zyre.web.stores.devices import is_person
+
+__all__ = ["Audience", "count_audience"]
+
+#: Seconds between two counts in a small room.
+_PAUSE: Final = 1.0
+#: Further seconds for each guest. Every phone gets a new number, so this limits a hall to 100 messages in a second.
+_PAUSE_PER_GUEST: Final = 0.01
+
+
+def count_audience(page: Page) -> None:
+    """Keep the number of people at the key ``people`` of the map ``audience``."""
+    audience = Audience(page)
+    page.every(_PAUSE, lambda: audience.count(monotonic()))
+
+
+class Audience:
+    """The people on a page, without screens and the host's phone."""
+
+    def __init__(self, page: Page) -> None:
+        self._page, self._map = page, page.state.map("audience")
+        self._seen: set[str] = set()
+        self._number: int | None = None
+        self._next_at = 0.0
+
+    def count(self, now: float) -> None:
+        """Write the number if it has changed."""
+        if now < self._next_at:
+            return
+        guests = self._page.people
+        self._next_at = now + _PAUSE_PER_GUEST * len(guests)
+        seen = {uuid for uuid, shown in guests.items() if is_person(shown) and not shown.get("zyreHost")}
+        number = len(seen & self._seen)  # a screen looks like a person until its first fields arrive
+        # Only after a change here: two computers that count differently would overwrite each other without end.
+        if number not in (self._number, self._map.get("people", 0)):
+            self._map["people"] = number
+        self._seen, self._number = seen, number

@@ -1,0 +1,1 @@
+"""Vote, talk and game on a TV."""
