@@ -26,6 +26,8 @@ __all__ = ["Bundles", "without_version"]
 _TOGETHER: Final = (("zyre.js",), ("page.js", "zyre-invite.js"), ("files.js",), ("zyre-kit.js", "zyre-question.js"))
 #: Scripts that no page imports. They are served as they are.
 _UNBUNDLED: Final = ("zyre-develop.js", "zyre-fallback.js", "zyre-language.js", "zyre-node.js", "zyre-worker.js")
+#: Styles that are served at the end of another one.
+_APPENDED: Final = {"zyre-pages.css": "zyre-stage.css"}
 
 _VERSION_DIGITS: Final = 12
 _VERSION: Final = re.compile(rf"^zyre-[0-9a-f]{{{_VERSION_DIGITS}}}-")
@@ -49,7 +51,8 @@ class Bundles:
     unknown form of import or export, and for a circle of imports."""
 
     def __init__(self, sources: Mapping[str, str]) -> None:
-        self._sources = sources
+        joined = {name: sources[name] + sources[end] for name, end in _APPENDED.items() if end in sources}
+        self._sources = {**sources, **joined}
         self._imports = {
             name: [found["module"] for found in _IMPORT.finditer(text) if found["module"]]
             for name, text in sorted(sources.items())

@@ -13,7 +13,8 @@ const SMALL_SCREEN = ["fine", "none"]
 /** Browsers of TVs and their sticks. They may report the remote control as a coarse pointer, like a finger. */
 const TV = /\bTV\b|SmartTV|HbbTV|GoogleTV|BRAVIA|Web0S|CrKey|\bAFT[A-Z]/;
 
-const looksLikeScreen = () => matchMedia(`${STAGE}, ${SMALL_SCREEN}`).matches || TV.test(navigator.userAgent);
+export const isTV = () => TV.test(navigator.userAgent);
+const looksLikeScreen = () => matchMedia(`${STAGE}, ${SMALL_SCREEN}`).matches || isTV();
 
 /** The shown field that is "screen" or "camera". A person has none. */
 const FIELD = "zyreDevice";

@@ -4,6 +4,7 @@ import { explain, make } from "./page.js";
 
 export { showCodes } from "./zyre-invite.js";
 export { sendFiles } from "./zyre-sending.js";
+export { fillStage, isStage, Stage } from "./zyre-stage.js";
 
 export const counted = (number, noun) => `${number.toLocaleString("en")} ${noun}${number === 1 ? "" : "s"}`;
 export const sleep = (seconds) => new Promise((resolve) => setTimeout(resolve, seconds * 1000));
