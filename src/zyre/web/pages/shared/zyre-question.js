@@ -1,10 +1,13 @@
 // One question of a vote or a talk, with its answers: see questions.py. No interface for other pages.
-import { each, make } from "./page.js";
+import { each, format, make, t, translated } from "./page.js";
 import { countAsPerson } from "./zyre-devices.js";
-import { counted, stage, steady, toast, write } from "./zyre-kit.js";
+import { steady, toast, write } from "./zyre-kit.js";
 import { keepAnswer } from "./zyre-rounds.js";
+import { isStage } from "./zyre-stage.js";
 
 const MOST_WORDS = 3, LONGEST_WORD = 30, MOST_SHOWN = 60;
+const MOST_IN_A_COLUMN = 6; // options on a stage
+const COMMAS = /[,;，；、､،؛]/; // also those of Chinese, Japanese and Arabic keyboards
 const listOf = (answer) => [answer].flat().filter((text) => typeof text === "string" && text);
 
 /** Returns the number of guests for each option or text, and the number of all that have answered. */
@@ -21,23 +24,26 @@ function count({ options, kind, result }, { values, items, guests }) {
   return [counts, hasLists || !options.length ? guests : total];
 }
 
-function choices({ options, kind, text }, answer) {
+function choices({ options, kind, text }, answer, labelOf) {
   const rows = options.map((option) => {
     const percent = make("span", { className: "percent" }), number = make("small"), bar = make("i"), mark = make("em");
     const toggled = (own) => (own.includes(option) ? own.filter((other) => other !== option) : [...own, option]);
     const onclick = () => answer((own) => (kind === "several" ? toggled(own) : option));
-    const button = make("button", { onclick }, make("bdi", {}, option), make("b", {}, percent, number), bar, mark);
+    const button = make("button", { onclick }, make("bdi"), make("b", {}, percent, number), bar, mark);
     return { option, button, percent, number, bar, mark };
   });
-  const element = make("div", { className: `options ${kind}`, role: "group", ariaLabel: text }, ...rows.map(({ button }) => button));
-  const draw = ({ counts, total, own, isClosed, right }) => rows.forEach(({ option, button, percent, number, bar, mark }) => {
-    const part = `${Math.round((100 * counts.get(option)) / (total || 1))}%`;
-    write(percent, part);
-    write(number, counted(counts.get(option), "vote"));
-    write(mark, right.includes(option) ? "Right" : "");
-    bar.style.setProperty("--part", part);
+  const element = make("div", { className: `options ${kind}`, role: "group", ariaLabel: labelOf(text) }, ...rows.map(({ button }) => button));
+  element.classList.toggle("many", options.length > MOST_IN_A_COLUMN);
+  const draw = ({ counts, total, own, isClosed, right, winning }) => rows.forEach(({ option, button, percent, number, bar, mark }) => {
+    const votes = counts.get(option), part = Math.round((100 * votes) / (total || 1));
+    write(button.firstChild, labelOf(option));
+    write(percent, format.percent(part / 100));
+    write(number, t("question-votes", { count: votes }));
+    write(mark, right.includes(option) ? t("question-right") : "");
+    bar.style.setProperty("--part", `${part}%`);
     button.ariaPressed = own.includes(option);
-    button.className = !right.length ? "" : right.includes(option) ? "right" : "wrong";
+    const rank = !winning ? "" : votes === winning ? "winner" : "beaten";
+    button.className = !right.length ? rank : right.includes(option) ? "right" : "wrong";
     if (isClosed !== button.wasClosed) button.disabled = button.wasClosed = isClosed;
   });
   return [element, draw];
@@ -45,20 +51,22 @@ function choices({ options, kind, text }, answer) {
 
 /** `hide` is a function if this page may take an answer off all screens. */
 function texts({ kind }, answer, hide) {
-  const isWords = kind === "words", label = isWords ? "A word" : "Your answer";
-  const input = make("input", { ariaLabel: label, placeholder: label, dir: "auto", maxLength: isWords ? 90 : 280, required: true, autocomplete: "off" });
-  const form = make("form", { className: "row" }, input, make("button", { className: "main" }, "Send"));
-  const list = make("ul", { className: `answers ${kind}`, ariaLabel: "Answers" });
+  const isWords = kind === "words";
+  const input = make("input", { dir: "auto", maxLength: isWords ? 90 : 280, required: true, autocomplete: "off" });
+  const form = make("form", { className: "row zyre-control" }, input, translated(make("button", { className: "main" }), "question-send"));
+  const list = make("ul", { className: `answers ${kind}` });
   form.onsubmit = (event) => {
     event.preventDefault();
     const text = input.value.trim().normalize().replace(/\s+/g, " ");
-    const words = text.toLowerCase().split(/[,;]/).map((word) => [...word.trim()].slice(0, LONGEST_WORD).join("")).filter(Boolean);
+    const words = text.toLowerCase().split(COMMAS).map((word) => [...word.trim()].slice(0, LONGEST_WORD).join("")).filter(Boolean);
     if (text) answer((own) => (isWords ? [...new Set([...own, ...words])].slice(-MOST_WORDS) : text));
     input.value = "";
   };
-  const item = (text) => make("li", { dir: "auto" }, hide ? make("button", { title: "Hide this answer", onclick: () => hide(text) }, text) : text);
+  const item = (text) => make("li", { dir: "auto" }, hide ? make("button", { title: t("question-hide"), onclick: () => hide(text) }, text) : text);
   const arrange = hide ? steady(() => {}) : (items) => items;
   const draw = ({ counts, own, hidden }) => {
+    const label = isWords ? t("question-word") : t("question-answer");
+    if (input.placeholder !== label) (input.ariaLabel = input.placeholder = label), (list.ariaLabel = t("question-list"));
     const best = [...counts].filter(([text]) => !hidden.includes(text)).sort(([, one], [, other]) => other - one).slice(0, MOST_SHOWN), most = best[0]?.[1];
     each(list, arrange(best.map(([text]) => text).sort().map((id) => ({ id }))), ({ id }) => item(id), (item, { id: text, isGone }) => {
       if (item.classList.toggle("gone", Boolean(isGone))) return;
@@ -71,7 +79,7 @@ function texts({ kind }, answer, hide) {
 
 /** Shows a question in `parent`. Results appear after the own answer, on a stage, and at the end. Returns `update`,
  * which takes the question with its `result` or its `right` options, and `close`. */
-export function showQuestion(parent, { room, state, question, isHost, onAnswer = () => {} }) {
+export function showQuestion(parent, { room, state, question, isHost, onAnswer = () => {}, labelOf = (text) => text }) {
   const answers = state.map(`answers ${question.id}`), status = make("p", { className: "soft status", role: "status" });
   const total = make("p", { className: "total" });
   const isLeftBehind = keepAnswer(room, state, answers, () => Boolean(question.result));
@@ -86,28 +94,31 @@ export function showQuestion(parent, { room, state, question, isHost, onAnswer =
   const hidden = () => state.data[`hidden ${question.id}`] ?? [];
   const hide = (text) => {
     state.set({ [`hidden ${question.id}`]: [...hidden(), text] });
-    toast("The answer is hidden.", "Undo", () => state.set({ [`hidden ${question.id}`]: hidden().filter((other) => other !== text) }));
+    toast(t("question-hidden"), t("question-undo"), () => state.set({ [`hidden ${question.id}`]: hidden().filter((other) => other !== text) }));
   };
-  const [element, drawAnswers] = (question.options.length ? choices : texts)(question, answer, isHost && hide);
+  const [element, drawAnswers] = question.options.length ? choices(question, answer, labelOf) : texts(question, answer, isHost && hide);
 
   const draw = () => {
     const own = listOf(answers.data[room.uuid]), [counts, number] = count(question, answers.tally.data);
     const isClosed = Boolean(question.result || question.right), isUnsure = room.unsent > 0 && own.length > 0;
-    const isShown = own.length > 0 || isClosed || isOver || isHost || stage.matches;
+    const isShown = own.length > 0 || isClosed || isOver || isHost || isStage();
     parent.classList.toggle("counts", isShown && (!question.isQuiz || isClosed || isOver)); // else all copy the majority
     parent.classList.toggle("unsure", isUnsure);
-    drawAnswers({ counts, total: number, own, isClosed, right: question.right ?? [], hidden: hidden() });
+    const isDecided = (question.result || isOver) && !question.isQuiz && question.kind !== "scale";
+    const winning = isDecided ? Math.max(0, ...counts.values()) : 0;
+    drawAnswers({ counts, total: number, own, isClosed, winning, right: question.right ?? [], hidden: hidden() });
     const mean = [...counts].reduce((sum, [option, votes]) => sum + option * votes, 0) / number;
-    const noun = question.kind === "one" ? "vote" : "answer";
-    write(total, isShown ? counted(number, noun) + (question.kind === "scale" && number ? `, on average ${mean.toFixed(1)}` : "") : "");
-    const invitation = { several: "Tap all that apply.", words: `Send up to ${MOST_WORDS} words, with commas between them.`, text: "Your name is not shown." }[question.kind];
-    write(status, isUnsure ? "Not counted yet: yours is on its way."
-      : question.right && own.length ? (`${[...own].sort()}` === `${[...question.right].sort()}` ? "✓ Your answer is right." : "✗ Your answer is not right.")
-      : isClosed || isOver ? "This is the result."
-      : isHost && !question.options.length && !stage.matches ? "Tap an answer to hide it from all."
-      : own.length ? "Yours counts. You can still change it."
-      : isLeftBehind() ? "The host has begun a new round. Answer again."
-      : stage.matches ? "" : (invitation ?? "Tap your choice."));
+    const all = question.kind === "one" ? t("question-votes", { count: number }) : t("question-answers", { count: number });
+    const average = question.kind === "scale" && number && format.number(mean, { minimumFractionDigits: 1, maximumFractionDigits: 1 });
+    write(total, !isShown ? "" : average ? t("question-average", { answers: all, average }) : all);
+    const invitation = { several: t("question-tap-several"), words: t("question-send-words", { most: MOST_WORDS }), text: t("question-anonymous") }[question.kind];
+    write(status, isUnsure ? t("question-unsent")
+      : question.right && own.length ? (`${[...own].sort()}` === `${[...question.right].sort()}` ? t("question-is-right") : t("question-is-wrong"))
+      : isClosed || isOver ? t("question-result")
+      : isHost && !question.options.length && !isStage() ? t("question-tap-to-hide")
+      : own.length ? t("question-counts")
+      : isLeftBehind() ? t("question-new-round")
+      : isStage() ? "" : (invitation ?? t("question-tap-one")));
   };
 
   room.on("offline", ({ code }) => ((isOver = code === 4002), parent.contains(element) && draw()));

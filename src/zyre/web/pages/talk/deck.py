@@ -55,6 +55,11 @@ class Deck:
         except (Unreadable, OSError) as error:
             raise InvalidConfig(f"{path} cannot be read: {reason_of(error)}") from None
 
+    @property
+    def is_example(self) -> bool:
+        """Whether these are zyre's own slides, which pages translate."""
+        return self._path == EXAMPLE
+
     def update(self) -> None:
         """Read the file and its pictures again if they have changed."""
         before, self._seen = self._seen, file_state(self._path)

@@ -1,7 +1,7 @@
 // A film on a slide. The speaker's pages start and stop it through the state, and only the speaker's projector sounds.
 // The phones of the room play it on a tap: fifty streams at once would stall the projector's.
-import { make } from "./page.js";
-import { stage, write } from "./zyre-kit.js";
+import { make, t } from "./page.js";
+import { isStage, write } from "./zyre-kit.js";
 
 /**
  * @typedef {object} Playback The value `film` of the state.
@@ -15,7 +15,6 @@ import { stage, write } from "./zyre-kit.js";
 const SLACK = 1.5;
 /** Milliseconds until a pause counts. A phone that is being locked also pauses, and must not stop the projector. */
 const LOCKING = 400;
-const NO_SOUND = 'The projector is silent. Click "Sound on" there.';
 
 class SharedFilm {
   /**
@@ -109,16 +108,16 @@ class SharedFilm {
  */
 export function showFilm(room, state, video) {
   const isHost = Boolean(room.page?.isHost);
-  const isProjector = isHost && stage.matches;
-  const follows = isHost || stage.matches;
+  const isProjector = isHost && isStage();
+  const follows = isHost || isStage();
   const film = new SharedFilm(room, state, video);
   const play = make("button", { className: "play main", hidden: !isHost, onclick: () => film.toggle() });
-  const sound = make("button", { onclick: () => Object.assign(video, { muted: false }) }, "Sound on");
-  const hint = make("span", { className: "notice" }, NO_SOUND);
+  const sound = make("button", { onclick: () => Object.assign(video, { muted: false }) }, t("sound-on"));
+  const hint = make("span", { className: "notice" }, t("silent"));
   const frame = make("span", { className: "film" });
   const draw = () => {
-    write(play, film.isPlaying ? "Pause the film" : "Play the film");
-    sound.hidden = !(stage.matches && video.muted);
+    write(play, film.isPlaying ? t("pause-film") : t("play-film"));
+    sound.hidden = !(isStage() && video.muted);
     hint.hidden = !isHost || state.data.mutedFilm !== film.name;
   };
   const tellSound = () => {
@@ -130,8 +129,8 @@ export function showFilm(room, state, video) {
   video.preload = isProjector ? "auto" : "metadata";
   video.addEventListener("touchend", (event) => event.stopPropagation()); // a drag along its time is no swipe
   video.replaceWith(frame);
-  frame.append(video, make("span", { className: "row" }, play, sound));
-  if (!stage.matches) frame.append(hint);
+  frame.append(video, make("span", { className: "row zyre-control" }, play, sound));
+  if (!isStage()) frame.append(hint);
   if (isHost) film.lead();
   video.onplaying = tellSound;
   const unsubscribe = state.subscribe(() => {

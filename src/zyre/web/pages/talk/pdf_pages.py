@@ -91,17 +91,17 @@ class PdfPages:
     def _draw(self, index: int) -> PageText:
         name = f"{self._path.name}, page {index + 1}"
         if (failure := self._failures.get(index)) and time.monotonic() < failure[0]:
-            raise Refusal(failure[1])
+            raise Refusal(failure[1], code="bad-page", number=index + 1)
         try:
             text, small, large = read_apart(draw_page, self._copy, index)
             self._file(index, False).write_bytes(small)
             self._file(index, True).write_bytes(large)
         except (Unreadable, OSError) as error:
             if not self._copy.exists():
-                raise Refusal("The slides have changed.") from None
+                raise Refusal("The slides have changed.", code="slides-changed") from None
             sentence = self._page.unreadable(name, reason_of(error))
             self._failures[index] = time.monotonic() + _RETRY, sentence
-            raise Refusal(sentence) from None
+            raise Refusal(sentence, code="bad-page", number=index + 1) from None
         if text.has_film:
             sentence = self._page.unreadable(f"The film in {name}", "films play only on slides in Markdown")
             return text._replace(notes=f"{sentence}\n{text.notes}")

@@ -14,6 +14,7 @@ from starlette.responses import Response
 from zyre.support.plain_text import counted
 from zyre.web.access.ties import PAGE, digest_of
 from zyre.web.files.digests import file_item
+from zyre.web.pages.audience import count_audience
 from zyre.web.pages.questions import answers_name, count_answers
 from zyre.web.pages.results import Rows, save_results
 from zyre.web.pages.rounds import Round
@@ -49,13 +50,17 @@ def start(page: Page, path: Path | None = None, out: Path | None = None, is_fres
     page.status = talk.status
     page.every(_LOOK, talk.update)
     page.every(_PREPARE, talk.prepare)
+    count_audience(page)
     result = save_results(page, out, ("slide", "question", "answer", "votes"), talk.rows)
     this_round.follow(talk.rows, talk.is_over, result)
 
 
 def _require_speaker(guest: Caller) -> None:
     if not guest.is_host:
-        raise Refusal("Only the speaker can change questions, at the computer that has printed the speaker's link.")
+        raise Refusal(
+            "Only the speaker can change questions, at the computer that has printed the speaker's link.",
+            code="only-speaker",
+        )
 
 
 class _Talk:
@@ -117,7 +122,7 @@ class _Talk:
         _require_speaker(guest)
         slides, question = self._deck.slides, checked_question(text, kind, options, right)
         if not 0 <= slide < len(slides):
-            raise Refusal("This slide is not there any more.")
+            raise Refusal("This slide is not there any more.", code="slide-gone")
         self._typed.add(Typed(slide, slides[slide].title, question, right))
         self._announce()
         self._state["question"] = question["id"]
@@ -180,6 +185,8 @@ class _Talk:
             fields["files"] = {name: self._deck.files.describe(name) for name in slide.pictures}
         if pdf := self._deck.pdf:
             fields["pdf"] = pdf.version
+        if self._deck.is_example:
+            fields["isExample"] = True
         return fields
 
     def _current(self) -> int:
@@ -200,7 +207,7 @@ class _Talk:
     def _pdf_for(self, guest: Caller, index: int) -> PdfPages:
         pdf = self._deck.pdf
         if pdf is None or not 0 <= index < pdf.count:
-            raise Refusal("The slides have no such page.")
+            raise Refusal("The slides have no such page.", code="no-page")
         if index > self._current() and not guest.is_host:
-            raise Refusal("The speaker has not reached this page yet.")
+            raise Refusal("The speaker has not reached this page yet.", code="page-ahead")
         return pdf

@@ -1,7 +1,6 @@
 // The form in which the speaker types a question for the current slide.
-import { each, find, make } from "./page.js";
+import { each, explain, find, make, t } from "./page.js";
 
-const DEFAULT_OPTIONS = ["Yes", "No"];
 const SCALE = ["1", "2", "3", "4", "5"];
 
 const hasChoices = () => ["one", "several"].includes(find("#kind").value);
@@ -11,7 +10,7 @@ function options() {
   /** @type {string[]} */
   const lines = find("#options").value.split("\n");
   const typed = [...new Set(lines.map((line) => line.trim()).filter(Boolean))];
-  return typed.length ? typed : DEFAULT_OPTIONS;
+  return typed.length ? typed : t("yes-no").split("\n");
 }
 
 function drawChoices() {
@@ -44,7 +43,7 @@ export function offerQuestionForm(room, currentSlide) {
       form.reset();
       find("#typing").close();
     } catch (error) {
-      Object.assign(find("#refusal"), { textContent: /** @type {Error} */ (error).message, hidden: false });
+      Object.assign(find("#refusal"), { textContent: explain(/** @type {Error} */ (error)), hidden: false });
     } finally {
       find("#send").disabled = false;
     }

@@ -1,5 +1,5 @@
 // The questions of the room to the speaker, with the most liked first.
-import { each, find, make } from "./page.js";
+import { each, find, format, make, t, translated } from "./page.js";
 import { steady, write } from "./zyre-kit.js";
 
 /** @typedef {{ id: string, text: string, count: number, isGone?: boolean }} Asked */
@@ -21,15 +21,15 @@ export function showRoomQuestions(room, state) {
   function create({ id, text }) {
     const own = `${room.uuid} ${id}`;
     const toggle = () => likes.set({ [own]: likes.data[own] ? undefined : true });
-    const like = make("button", { className: "like", title: "I want to know this, too", onclick: toggle });
-    const remove = make("button", { hidden: !isHost, onclick: () => asked.set({ [id]: undefined }) }, "Remove");
-    return make("li", {}, make("bdi", {}, text), remove, like);
+    const like = make("button", { className: "like", title: t("like"), onclick: toggle });
+    const remove = make("button", { hidden: !isHost, onclick: () => asked.set({ [id]: undefined }) });
+    return make("li", {}, make("bdi", {}, text), translated(remove, "remove"), like);
   }
 
   /** @param {HTMLElement} item @param {Asked} question */
   function update(item, { id, count, isGone }) {
     item.classList.toggle("gone", Boolean(isGone));
-    write(item.lastElementChild, `▲ ${count}`);
+    write(item.lastElementChild, `▲ ${format.number(count)}`);
     item.lastElementChild?.setAttribute("aria-pressed", String(`${room.uuid} ${id}` in likes.data));
   }
 
@@ -39,10 +39,11 @@ export function showRoomQuestions(room, state) {
       .map(([id, text]) => ({ id, text: `${text}`.slice(0, LONGEST), count: counts.get(id) ?? 0 }))
       .sort((one, other) => other.count - one.count);
     each(find("#asked"), arrange(all, !find("#asking").open), create, update);
-    const label = isHost ? "Questions" : "Ask the speaker";
-    write(find("#ask"), all.length ? `${label} (${all.length})` : label);
+    const label = isHost ? t("questions") : t("ask-speaker");
+    write(find("#ask"), all.length ? `${label} (${format.number(all.length)})` : label);
   }
 
+  addEventListener("zyre-language", draw);
   asked.subscribe(draw);
   likes.tally.subscribe(draw);
   find("#ask").onclick = () => {

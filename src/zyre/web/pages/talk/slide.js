@@ -1,7 +1,7 @@
 // Shows one slide: its text, its pictures and films, or a page of a PDF.
 import { showFilm } from "./film.js";
-import { find, make } from "./page.js";
-import { sleep, stage } from "./zyre-kit.js";
+import { explain, find, make, t } from "./page.js";
+import { isStage, sleep } from "./zyre-kit.js";
 
 /** @typedef {import("./zyre.js").Room} Room */
 /** @typedef {import("./zyre.js").State<Record<string, any>>} State */
@@ -18,6 +18,7 @@ import { sleep, stage } from "./zyre-kit.js";
  * @property {Poll[]} [typed]
  * @property {Record<string, { version?: string, problem?: string }>} [files]
  * @property {string} [pdf] the version of the PDF
+ * @property {boolean} [isExample]
  */
 
 /** Seconds until a page of a PDF is requested again. */
@@ -30,6 +31,22 @@ const notice = (sentence) => make("span", { className: "notice" }, sentence);
 
 /** @param {string} notes */
 const showNotes = (notes) => Object.assign(find("#notes"), { textContent: notes, hidden: !notes });
+
+/**
+ * Returns the function that gives a text of a slide as the guest reads it. Only zyre's own example is translated.
+ * @param {Slide} slide
+ * @returns {(text: string) => string}
+ */
+export const wordsOf =
+  ({ isExample }) =>
+  (text) =>
+    isExample ? text.replace(/\S(.*\S)?/, (words) => explain(words)) : text;
+
+/** @param {HTMLElement} parent @param {Slide} slide */
+function translateExample(parent, slide) {
+  const texts = document.createTreeWalker(parent, NodeFilter.SHOW_TEXT);
+  while (texts.nextNode()) texts.currentNode.nodeValue = wordsOf(slide)(texts.currentNode.nodeValue ?? "");
+}
 
 /** @param {HTMLElement} parent */
 function adaptText(parent) {
@@ -51,13 +68,12 @@ function loadFile(room, element, files) {
   const { version = "", problem } = files?.[name ?? ""] ?? {};
   /** @param {string} sentence */
   const fail = (sentence) => (element.closest(".film") ?? element).replaceWith(notice(sentence));
-  if (problem) return fail(problem);
+  if (problem) return fail(explain(problem));
   if (name === undefined) {
-    element.onerror = () =>
-      fail(`${element.src.slice(0, 100)} cannot be shown: it is no picture or film, or this device has no Internet.`);
+    element.onerror = () => fail(t("no-remote-file", { name: element.src.slice(0, 100) }));
     return;
   }
-  element.onerror = () => fail(`${name} cannot be shown: the connection was lost, or this browser cannot read it.`);
+  element.onerror = () => fail(t("no-file", { name }));
   element.src = room.address("picture", { name, version });
   if (element instanceof HTMLVideoElement) element.poster = room.address("picture", { name, version, is_poster: true });
 }
@@ -71,10 +87,11 @@ function loadFile(room, element, files) {
  */
 async function loadPage(room, picture, version, hasNext) {
   const index = Number(picture.dataset.page);
-  const isLarge = stage.matches && screen.width * devicePixelRatio > SMALL_WIDTH;
+  const isLarge = isStage() && screen.width * devicePixelRatio > SMALL_WIDTH;
   /** @param {number} page */
   const address = (page) => room.address("page_picture", { index: page, version, is_large: isLarge });
   const problem = notice("");
+  picture.alt = t("page", { number: index + 1 });
   while (picture.isConnected) {
     try {
       picture.src = address(index);
@@ -87,7 +104,9 @@ async function loadPage(room, picture, version, hasNext) {
       if (hasNext && room.page?.isHost) new Image().src = address(index + 1);
       return;
     } catch (error) {
-      problem.textContent = /** @type {Error} */ (error).message;
+      // The browser's own sentence for a picture that fails to load is English.
+      problem.textContent =
+        error instanceof DOMException ? t("no-file", { name: picture.alt }) : explain(/** @type {Error} */ (error));
       picture.hidden = true;
       picture.after(problem);
       await sleep(RETRY);
@@ -102,12 +121,14 @@ async function loadPage(room, picture, version, hasNext) {
  * @param {Slide} slide
  * @param {boolean} hasNext
  */
-export function showSlide(room, state, { html, notes = "", files, pdf }, hasNext) {
+export function showSlide(room, state, slide, hasNext) {
+  const { html, notes = "", files, pdf } = slide;
   /** @type {HTMLElement} */
   const parent = find("#slide");
   parent.innerHTML = html; // made from the host's Markdown, in which HTML stays text
   adaptText(parent);
-  showNotes(notes);
+  if (slide.isExample) translateExample(parent, slide);
+  showNotes(wordsOf(slide)(notes));
   for (const picture of parent.querySelectorAll("img")) {
     if (pdf) loadPage(room, picture, pdf, hasNext);
     else loadFile(room, picture, files);

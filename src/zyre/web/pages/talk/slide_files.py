@@ -89,23 +89,25 @@ class SlideFiles:
         """Return a file without its place, or one picture of a film. Raises Refusal, OSError."""
         file = self._files.get(name)
         if not file or not os.path.isfile(file.path) or is_among(file.path, [self._source]):
-            raise Refusal("The slides have no such picture.")
+            raise Refusal("The slides have no such picture.", code="no-picture")
         ending = file.path.suffix.lower()
         if (problem := self.describe(name).get("problem")) and ending not in PICTURES:  # a browser may read more
-            raise Refusal(problem)
+            raise Refusal(problem, code="not-shown", cause=problem)
         if is_poster or (file.needs_conversion and not file.is_film):
             return self._preview(file)
         path = self._films.path_of(file.path) if file.needs_conversion else file.path
         try:
             return FileAnswer(path, None if ending in _DRAWINGS else WithoutPlace(path))
         except Withheld as reason:
-            raise Refusal(self._fail(file, str(reason))) from None
+            problem = self._fail(file, str(reason))
+            raise Refusal(problem, code="not-shown", cause=problem) from None
 
     def _preview(self, file: _File) -> Response:
         try:
             return Response(self._previews.get(file.path, True), media_type="image/jpeg")
         except Unreadable as error:  # a film can play without a poster
-            raise Refusal(str(error) if file.is_film else self._fail(file, str(error))) from None
+            problem = str(error) if file.is_film else self._fail(file, str(error))
+            raise Refusal(problem, code="not-shown", cause=problem) from None
 
     def _checked(self, name: str) -> _File:
         places = _places(self._source.parent, name)

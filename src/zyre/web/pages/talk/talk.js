@@ -1,10 +1,10 @@
 // A talk: follows the speaker's slide and question in the shared state. See program.py for the calls.
-import { enter, find } from "./page.js";
+import { enter, explain, find, format, t } from "./page.js";
 import { arrangeProjector } from "./projector.js";
 import { offerQuestionForm } from "./question-form.js";
 import { showRoomQuestions } from "./room-questions.js";
-import { showSlide } from "./slide.js";
-import { onSwipe, showCodes, toast, trying, write } from "./zyre-kit.js";
+import { showSlide, wordsOf } from "./slide.js";
+import { onSwipe, Stage, toast, trying, write } from "./zyre-kit.js";
 import { showQuestion } from "./zyre-question.js";
 import { reported } from "./zyre-safari.js";
 
@@ -17,6 +17,7 @@ const STEPS = { ArrowRight: 1, PageDown: 1, " ": 1, ArrowLeft: -1, PageUp: -1 };
 const room = await enter({ asks: false, crowd: true });
 const state = await reported(room.state());
 const isHost = Boolean(room.page?.isHost);
+const stage = new Stage();
 
 /** @type {Slide[]} */
 let slides = [];
@@ -47,19 +48,19 @@ function openQuiz() {
 }
 
 function nextLabel() {
-  if (openQuiz()) return "Show the answer";
-  if (poll(1)) return "Next question";
-  return currentIndex() + 1 < slides.length ? "Next" : "The end";
+  if (openQuiz()) return t("show-answer");
+  if (poll(1)) return t("next-question");
+  return currentIndex() + 1 < slides.length ? t("next") : t("end");
 }
 
 /** @param {Slide} slide */
 function drawSlide(slide) {
-  const key = JSON.stringify([currentIndex(), slide.html, slide.notes, slide.files, slide.pdf]);
+  const key = JSON.stringify([currentIndex(), slide.html, slide.notes, slide.files, slide.pdf, format.language]);
   if (key !== shownSlide?.key) {
     shownSlide?.close();
     shownSlide = { key, close: showSlide(room, state, slide, currentIndex() + 1 < slides.length) };
   }
-  write(find("#problem"), slide.problem ? `${slide.problem} The former slides stay.` : "");
+  write(find("#problem"), slide.problem ? t("former-slides", { problem: explain(slide.problem) }) : "");
   find("#problem").hidden = !slide.problem;
 }
 
@@ -77,7 +78,13 @@ function drawQuestion(slide) {
     find("#question").replaceChildren();
     shownQuestion = question && {
       id: question.id,
-      ...showQuestion(find("#question"), { room, state, question, isHost }),
+      ...showQuestion(find("#question"), {
+        room,
+        state,
+        question,
+        isHost,
+        labelOf: isTyped ? undefined : wordsOf(slide),
+      }),
     };
     if (isTyped) find("#poll").scrollIntoView({ block: "nearest" });
   }
@@ -87,14 +94,14 @@ function drawQuestion(slide) {
 function draw() {
   const slide = slides[currentIndex()];
   if (!slide) return;
-  find("#room").classList.toggle("has-begun", currentIndex() > 0);
+  stage.isUnderway = find("#room").classList.toggle("has-begun", currentIndex() > 0);
   find("#back").hidden = find("#next").hidden = find("#new").hidden = !isHost;
   drawSlide(slide);
   drawQuestion(slide);
   arrangeProjector();
-  document.title = slides[0].title || "Talk";
+  document.title = (!slide.isExample && slides[0].title) || t("title");
   write(find("h1"), document.title);
-  write(find("#number"), `${currentIndex() + 1} / ${slides.length}`);
+  write(find("#number"), `${format.number(currentIndex() + 1)} / ${format.number(slides.length)}`);
   write(find("#next"), nextLabel());
 }
 
@@ -143,7 +150,7 @@ async function removeQuestion() {
   const question = poll()?.question.id;
   await room.call("remove", { question });
   const undo = () => room.call("remove", { question, is_removed: false });
-  toast("The question is removed.", "Undo", trying(undo));
+  toast(t("removed"), t("question-undo"), trying(undo));
 }
 
 /** After a restart of the computer, the speaker's page continues where it was. */
@@ -162,8 +169,9 @@ if (isHost) repeatSlide();
 find("#back").onclick = () => turn(-1);
 find("#next").onclick = () => turn(1);
 find("#remove").onclick = trying(removeQuestion);
-onSwipe(find("#slide"), turn);
+onSwipe(find("#slide"), (/** @type {number} */ step) => turn(format.isRightToLeft ? -step : step));
+addEventListener("zyre-language", draw);
 addEventListener("keydown", turnByKey);
 offerQuestionForm(room, currentIndex);
 showRoomQuestions(room, state);
-showCodes(find("aside"));
+stage.followAudience(room, state);

@@ -43,14 +43,19 @@ class Typed(NamedTuple):
 def checked_question(text: str, kind: str, options: list[str], right: list[str]) -> dict[str, Any]:
     """Return a new question for the fields of the speaker's form. Raises Refusal."""
     if kind not in KINDS or not all(isinstance(one, str) and one.strip() for one in (text, *options)):
-        raise Refusal("Write a question, and choose its kind.")
+        raise Refusal("Write a question, and choose its kind.", code="no-question")
     if max(map(len, (text, *options))) > _LONGEST or len(options) > _MOST_OPTIONS:
-        raise Refusal(f"A question can have {_MOST_OPTIONS} options, and each text {_LONGEST} characters.")
+        raise Refusal(
+            f"A question can have {_MOST_OPTIONS} options, and each text {_LONGEST} characters.",
+            code="long-question",
+            options=_MOST_OPTIONS,
+            most=_LONGEST,
+        )
     options = [] if kind in ("words", "text") else list(dict.fromkeys(options))
     if kind not in ("words", "text") and len(options) < 2:
-        raise Refusal("Write at least two options, one in each line.")
+        raise Refusal("Write at least two options, one in each line.", code="few-options")
     if not all(one in options for one in right):
-        raise Refusal("The right answer must be one of the options.")
+        raise Refusal("The right answer must be one of the options.", code="wrong-answer")
     kind = "several" if len(right) > 1 else kind
     return new_question(text.strip(), options, kind, secrets.token_hex(8)) | {"isQuiz": bool(right)}
 
@@ -69,7 +74,11 @@ class TypedQuestions:
             kept = dict(self.by_id)
             if len(kept) >= _MOST_QUESTIONS:
                 if not (oldest := next((name for name, one in kept.items() if one.is_removed), None)):
-                    raise Refusal(f"This talk has {_MOST_QUESTIONS} questions. Remove one first.")
+                    raise Refusal(
+                        f"This talk has {_MOST_QUESTIONS} questions. Remove one first.",
+                        code="many-questions",
+                        most=_MOST_QUESTIONS,
+                    )
                 del kept[oldest]
             self._save(kept | {typed.question["id"]: typed})
 
@@ -77,7 +86,7 @@ class TypedQuestions:
         """Take a question off its slide, or put it back. Raises Refusal."""
         with self._guard:
             if name not in self.by_id:
-                raise Refusal("This talk has no such question.")
+                raise Refusal("This talk has no such question.", code="question-gone")
             self._save(self.by_id | {name: self.by_id[name]._replace(is_removed=is_removed)})
 
     def _save(self, by_id: dict[str, Typed]) -> None:

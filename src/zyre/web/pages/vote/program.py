@@ -12,6 +12,7 @@ from typing import Any, Final
 from zyre.errors import InvalidConfig, PayloadError
 from zyre.events import Event, Shout
 from zyre.support.plain_text import counted
+from zyre.web.pages.audience import count_audience
 from zyre.web.pages.questions import answers_name, count_answers, new_question
 from zyre.web.pages.results import Rows, save_results
 from zyre.web.pages.rounds import Round
@@ -34,7 +35,7 @@ def start(
             "utf-8", "ignore"
         )
         if problem := _problem(question, options):
-            raise InvalidConfig(problem)
+            raise InvalidConfig(str(problem))
     this_round = Round(page, ascii((question, *options)), is_fresh)
     vote = _Vote(page)
     if question:
@@ -44,15 +45,18 @@ def start(
     page.on_event, page.status = vote.on_event, vote.status
     result = save_results(page, out, ("question", "answer", "votes"), vote.rows)
     this_round.follow(vote.rows, vote.is_over, result)
+    count_audience(page)
     page.on_end(vote.report)
 
 
-def _problem(text: str, options: Sequence[str]) -> str:
+def _problem(text: str, options: Sequence[str]) -> Refusal | None:
     if len(set(options)) < len(options) or len(options) < 2 or not all(options):
-        return "A vote needs at least two different options."
+        return Refusal("A vote needs at least two different options.", code="few-options")
     if len(text) + sum(len(option) + 8 for option in options) > _LONGEST:
-        return f"A question with its options has at most {_LONGEST:,} characters."
-    return "" if text.strip() else "The question is missing."
+        return Refusal(
+            f"A question with its options has at most {_LONGEST:,} characters.", code="long-question", most=_LONGEST
+        )
+    return None if text.strip() else Refusal("The question is missing.", code="no-question")
 
 
 class _Vote:
@@ -78,13 +82,13 @@ class _Vote:
         now = self._current()
         is_free = "first" not in self._state and (now is None or "result" in now or now.get("by") == guest.uuid)
         if not (guest.is_host or is_free):
-            raise Refusal("Only the host may end this question.")
+            raise Refusal("Only the host may end this question.", code="only-host")
 
     def ask(self, guest: Caller, text: str, options: list[Any]) -> None:
         """Replace the question on all phones."""
         texts = [str(option).strip() for option in options]
         if problem := _problem(text, texts):
-            raise Refusal(problem)
+            raise problem
         with self._guard:
             self.close(guest)
             self._state["question"] = new_question(text.strip(), texts, salt=os.urandom(8)) | {"by": guest.uuid}
