@@ -8,18 +8,18 @@ import { drawBoard, drawTime } from "./drawing.js";
 import { enter, find } from "./page.js";
 import { keepSeat, paintOf } from "./paints.js";
 import { Game } from "./rules.js";
-import { STAGE } from "./zyre-devices.js";
-import { showCodes } from "./zyre-invite.js";
+import { isStage, Stage } from "./zyre-kit.js";
 import { reported } from "./zyre-safari.js";
 
 /** Seconds by which a brush moves in one frame at most, so that a slow phone skips no field. */
 const LONGEST_STEP = 0.1;
 
-const plays = !matchMedia(STAGE).matches || location.search === "?play";
+const plays = !isStage() || location.search === "?play";
 /** @type {import("./rules.js").GameRoom} */
 const room = await enter({ asks: plays });
 const game = new Game(room.clock, await reported(room.state()));
 const brush = new Brush(find("#board"), () => game.isRunning);
+const stage = new Stage(!plays);
 let hasChanged = true;
 let lastFrameAt = 0;
 
@@ -35,7 +35,7 @@ function play(seconds) {
 function frame(now) {
   if (plays && game.isRunning) play(Math.min(LONGEST_STEP, (now - lastFrameAt) / 1000));
   lastFrameAt = now;
-  if (hasChanged) drawBoard(room, game);
+  if (hasChanged) drawBoard(room, game, stage);
   hasChanged = false;
   drawTime(game, room.clock.now());
   requestAnimationFrame(frame);
@@ -48,7 +48,7 @@ if (plays) {
 room.subscribe(() => {
   hasChanged = true;
 });
+addEventListener("zyre-language", () => drawBoard(room, game, stage));
 find("#start").onclick = () => game.start();
 Object.assign(find("#join"), { hidden: plays, href: `?play${location.hash}` });
 requestAnimationFrame(frame);
-showCodes(find("aside"));
