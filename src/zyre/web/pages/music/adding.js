@@ -1,5 +1,5 @@
 // Brings a song from this device into the queue.
-import { make } from "./page.js";
+import { make, t } from "./page.js";
 import { MOST_SECONDS } from "./party.js";
 
 const ENDING = /\.\w{1,5}$/;
@@ -40,7 +40,7 @@ async function lengthOf(song) {
  */
 function ask(room, call, fields) {
   return room.call(call, fields).catch((error) => {
-    if (error.why === "offline" || error.message.includes("has no call")) return {};
+    if (error.why === "offline" || error.code === "no-such-call") return {};
     throw error;
   });
 }
@@ -59,7 +59,7 @@ export async function addSong({ room, queue, names }, song, progress) {
   const seconds = facts.seconds ?? (await lengthOf(song));
   if (!(seconds > 0 && seconds < MOST_SECONDS)) {
     await ask(room, "discard", { file, name });
-    throw new Error("This is no song that browsers can play.");
+    throw Object.assign(new Error(t("no-song")), { code: "unplayable" });
   }
   const title = name.replace(ENDING, "").replaceAll("_", " ");
   const by = names.data[room.uuid] || room.name;

@@ -1,17 +1,19 @@
 // The page of `zyre web music`: the song that plays, and the controls.
 import { addSong } from "./adding.js";
-import { enter, find, remembered } from "./page.js";
+import { enter, explain, find, remembered, t } from "./page.js";
 import { isAnonymous, Party } from "./party.js";
 import { Player } from "./player.js";
 import { drawCover, QueueList } from "./queue-list.js";
 import { countAsPerson, persons } from "./zyre-devices.js";
-import { clockText, counted, sendFiles, showCodes, trying, write } from "./zyre-kit.js";
+import { clockText, sendFiles, showCodes, trying, write } from "./zyre-kit.js";
 import { reported } from "./zyre-safari.js";
 
 /** Milliseconds between two comparisons with the common clock. */
 const TICK = 50;
 /** Seconds for which the page says why a song was left out. */
 const EXPLAINED = 60;
+/** Characters of a title that fill two lines on a phone. A longer one gets smaller letters. */
+const LONG_TITLE = 32;
 
 const room = await enter({ asks: false });
 const [state] = await reported(Promise.all([room.state(), room.files.loaded]));
@@ -25,20 +27,19 @@ const wantsToSkip = ({ uuid }) => Boolean(party.now) && party.skips.data[uuid] =
 
 function loudspeaker() {
   const players = room.people.data.filter(({ plays, failed }) => plays && !(failed && failed === party.now?.id));
-  if (players.length > 1) return `${players.length} devices, in step`;
-  if (players.length) return players[0].uuid === room.uuid ? "this device" : "another device";
-  return state.data.hasComputer ? "the computer" : "";
+  if (players.length > 1) return t("on-devices", { count: players.length });
+  if (players.length) return players[0].uuid === room.uuid ? t("on-this") : t("on-another");
+  return state.data.hasComputer ? t("on-computer") : "";
 }
 
 function drawSong() {
   const { now } = party;
   const place = loudspeaker();
-  const activity = now ? "Playing" : "Ready";
-  write(
-    find("#where"),
-    place ? `${state.data.paused ? "Paused" : activity} on ${place}` : "No loudspeaker: tap “Play here”",
-  );
-  write(find("#title"), now?.title ?? "No song yet");
+  const activity = now ? t("playing", { place }) : t("ready", { place });
+  const where = state.data.paused ? t("paused", { place }) : activity;
+  write(find("#where"), place ? where : t("no-loudspeaker"));
+  find("#title").classList.toggle("long", `${now?.title}`.length > LONG_TITLE);
+  write(find("#title"), now?.title ?? t("nothing"));
   write(find("#artist"), now?.artist ?? "");
   write(find("#by"), now ? party.addedBy(now) : "");
   drawCover(find("#cover"), party.urlOf(now?.cover));
@@ -46,9 +47,10 @@ function drawSong() {
 
 function drawControls() {
   const voters = persons(room);
+  const votes = voters.filter(wantsToSkip).length;
   const needed = Math.floor(voters.length / 2) + 1;
-  write(find("#skip"), party.now && needed > 1 ? `Skip: ${voters.filter(wantsToSkip).length} of ${needed}` : "Skip");
-  write(find("#pause"), state.data.paused ? "Go on" : "Pause");
+  write(find("#skip"), party.now && needed > 1 ? t("skip-votes", { votes, needed }) : t("skip"));
+  write(find("#pause"), state.data.paused ? t("go-on") : t("pause"));
   find("#skip").ariaPressed = wantsToSkip(room);
   find("#plays").ariaPressed = Boolean(room.me.plays);
   find("#signature").hidden = !isAnonymous(room.name) || !voters.some(({ uuid }) => uuid === room.uuid);
@@ -64,7 +66,15 @@ function tick() {
   Object.assign(find("progress"), { max: now?.seconds ?? 1, value: Math.max(0, position) });
   write(played, clockText(position));
   write(length, clockText(Math.round(now?.seconds ?? 0)));
-  write(find("#problem"), room.clock.now() - skipped?.at < EXPLAINED ? skipped.text : (now?.warning ?? ""));
+  const problem = room.clock.now() - skipped?.at < EXPLAINED ? skipped.text : now?.warning;
+  write(find("#problem"), problem ? explain(`${problem}`) : "");
+}
+
+function draw() {
+  drawSong();
+  drawControls();
+  list.draw();
+  tick();
 }
 
 find("#plays").onclick = () => player.toggle();
@@ -79,17 +89,8 @@ nickname.onchange = () => {
   remembered("zyre-name", nickname.value.trim()); // pages that ask for a name suggest it
   nickname.blur();
 };
-sendFiles(
-  find("#add input"),
-  find("#state"),
-  addSong.bind(null, party),
-  (count = 0) => `${counted(count, "song")} added.`,
-);
+sendFiles(find("#add input"), find("#state"), addSong.bind(null, party), (count = 0) => t("added", { count }));
 showCodes(find("aside"));
-room.subscribe(() => {
-  drawSong();
-  drawControls();
-  list.draw();
-  tick();
-});
+room.subscribe(draw);
+addEventListener("zyre-language", draw);
 setInterval(tick, TICK);

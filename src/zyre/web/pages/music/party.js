@@ -1,4 +1,5 @@
 // The room and its shared state, which program.py describes.
+import { t } from "./page.js";
 
 /**
  * @typedef {object} Song
@@ -56,14 +57,21 @@ export class Party {
   /** Returns "Added by Mia". @param {Song} song */
   addedBy({ uuid = "", by = "" }) {
     const name = `${this.names.data[uuid] || by}`;
-    if (uuid === this.room.uuid && isAnonymous(name)) return "Added by you";
-    return name && `Added by \u2068${name === "guest" ? "a guest" : name}\u2069`; // the marks isolate its direction
+    if (uuid === this.room.uuid && isAnonymous(name)) return t("by-you");
+    const shown = isAnonymous(name) ? anonymousName(name) : name;
+    return name && t("by", { name: `\u2068${shown}\u2069` }); // the marks isolate its direction
   }
 
   /** Moves a song to the front, unless it has left the queue in the meantime. @param {string} id */
   playNext(id) {
     return this.queue.set((songs) => songs[id] && { [id]: { ...songs[id], at: this.waiting[0].at - 1 } });
   }
+}
+
+/** Translates "guest" or "guest 2". @param {string} name */
+function anonymousName(name) {
+  const number = Number(name.split(" ")[1]);
+  return number ? t("numbered-guest", { number }) : t("a-guest");
 }
 
 /** Whether a guest has only the name that the computer has given it. @param {string} name */

@@ -1,5 +1,6 @@
 // Lets this device be a loudspeaker, which follows the common clock.
 import { InStep } from "./in-step.js";
+import { t } from "./page.js";
 import { toast } from "./zyre-kit.js";
 import { isWebKit } from "./zyre-safari.js";
 
@@ -76,7 +77,7 @@ export class Player {
       return;
     }
     room.show({ failed: now.id }); // another loudspeaker plays the song, or the program skips it
-    toast(`This device cannot play “${now.title}”.`);
+    toast(t("cannot-play", { title: now.title }));
   }
 
   /** @param {Error} error */
@@ -84,6 +85,6 @@ export class Player {
     const { room } = this.#party;
     if (name !== "NotAllowedError" || !room.me.plays) return;
     room.show({ plays: false });
-    toast("This device wants a tap before it plays: tap “Play here”.");
+    toast(t("wants-tap"));
   }
 }

@@ -1,5 +1,5 @@
 // Shows the songs that wait.
-import { each, find, make } from "./page.js";
+import { each, explain, find, make, t, translated } from "./page.js";
 import { clockText, steady, toast, trying, write } from "./zyre-kit.js";
 
 /** @typedef {import("./party.js").Song & {isGone?: boolean}} Song */
@@ -32,24 +32,24 @@ export class QueueList {
   }
 
   /** @param {Song} song */
-  #makeRow({ id, title, artist, seconds, uuid, warning }) {
+  #makeRow({ id, title, artist, seconds, uuid }) {
     const { room } = this.#party;
     const words = make(
       "div",
       { className: "words" },
-      make("bdi", { className: "line" }, title),
+      make("bdi", {}, title),
       make(
         "span",
         { className: "soft line" },
         clockText(Math.round(seconds)),
         ...(artist ? [" · ", make("bdi", {}, artist)] : []),
       ),
-      make("span", { className: "soft line by" }),
-      make("span", { className: "soft warning" }, warning ?? ""),
+      make("span", { className: "soft by" }),
+      make("span", { className: "soft warning" }),
     );
-    const next = make("button", { className: "next", ariaLabel: `Play next: ${title}` }, "Play next");
+    const next = translated(make("button", { className: "next" }), "play-next");
     next.onclick = trying(() => this.#party.playNext(id).then(() => this.draw(true)));
-    const remove = make("button", { className: "remove", ariaLabel: `Remove ${title}`, title: "Remove" }, "✕");
+    const remove = make("button", { className: "remove" }, "✕");
     remove.onclick = () => this.#remove(id);
     remove.hidden = uuid !== room.uuid && !room.page?.isHost;
     return make("li", {}, make("span", { className: "cover", ariaHidden: "true" }), words, next, remove);
@@ -60,6 +60,10 @@ export class QueueList {
     row.classList.toggle("gone", Boolean(song.isGone));
     drawCover(row.children[0], this.#party.urlOf(song.cover));
     write(row.querySelector(".by"), this.#party.addedBy(song));
+    write(row.querySelector(".warning"), song.warning ? explain(`${song.warning}`) : "");
+    const [next, remove] = row.querySelectorAll("button");
+    next.ariaLabel = t("play-song-next", { title: song.title });
+    Object.assign(remove, { ariaLabel: t("remove-song", { title: song.title }), title: t("remove") });
   }
 
   /** @param {string} id */
@@ -67,6 +71,6 @@ export class QueueList {
     const { queue } = this.#party;
     const song = queue.data[id];
     queue.set({ [id]: undefined });
-    toast(`Removed: ${song.title}`, "Undo", () => queue.set({ [id]: song }));
+    toast(t("removed", { title: song.title }), t("undo"), () => queue.set({ [id]: song }));
   }
 }

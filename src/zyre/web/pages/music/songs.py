@@ -46,7 +46,7 @@ class Songs:
 
     def _refusal(self, name: str, cause: str | Exception) -> Refusal:
         self._page.unreadable(one_line(name), cause)
-        return Refusal(f"This is no song that can be played: {cause}.")
+        return Refusal(f"This is no song that can be played: {cause}.", code="no-song", cause=str(cause))
 
     def read(self, file: str, name: str, language: str = "", may_rewrite: bool = False) -> dict[str, Any]:
         """Return the fields that the file determines; ``seconds`` only with ffmpeg. Raises Unreadable, Refusal."""
