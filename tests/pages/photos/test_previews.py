@@ -6,7 +6,7 @@ import struct
 import zlib
 
 import pytest
-from PIL import Image, ImageCms
+from PIL import Image, ImageCms, PngImagePlugin
 
 from tests.pages.content import exif, ffmpeg, needs_ffmpeg, photo
 from zyre.web.files.media.previews import shrink
@@ -124,6 +124,27 @@ def test_a_dark_scan_stays_dark_and_is_upright(tmp_path, kind):
 def test_a_dark_photo_is_not_taken_for_14_bits():
     for data in (deep_tiff(40 * 257), saved(ramp("I;16", "<H", 10_000), icc_profile=b"any")):
         assert small(data).getpixel((63, 4)) == pytest.approx((39, 39, 39), abs=3)
+
+
+@pytest.mark.parametrize("value", [1000, 4000, 16_000, 16_383, 40_000])
+def test_an_even_scan_keeps_its_grey(value):
+    for mode, kind in (("I;16", "PNG"), ("I;16", "TIFF"), ("I", "TIFF"), ("F", "TIFF")):
+        assert small(saved(Image.new(mode, SIZE, value), kind)).getpixel((4, 4))[0] == pytest.approx(value / 257, abs=2)
+
+
+def test_14_bits_need_clipped_highlights_or_a_tag():
+    scan = ramp("I;16", "<H", 16_000)
+    for data in (saved(scan), deep_tiff(16_000)):
+        assert small(data).getpixel((63, 4)) == pytest.approx((62, 62, 62), abs=3)
+    assert is_ramp(small(saved(scan, tiffinfo={281: 16_383})))
+
+
+@pytest.mark.parametrize("kind", ["PNG", "AVIF"])
+def test_a_photo_in_hdr_is_not_pale(kind):
+    (notes := PngImagePlugin.PngInfo()).add(b"cICP", bytes((9, 16, 0, 1)))
+    data = saved(Image.new("RGB", SIZE, (116, 84, 65)), kind, pnginfo=notes, quality=100)  # in PQ and BT.2020
+    data = data.replace(b"nclx\0\1\0\x0d", b"nclx\0\x09\0\x10")
+    assert small(data).getpixel((9, 4)) == pytest.approx((180, 70, 50), abs=8)
 
 
 def test_a_jpeg_above_the_limit_of_pillow_is_shown(tmp_path, monkeypatch):

@@ -12,12 +12,16 @@ from typing import Final
 from PIL import Image, ImageOps
 from PIL.ExifTags import Base
 
-__all__ = ["for_screens", "white_of", "with_8_bits"]
+from zyre.web.files.media.tone_mapping import mapping_table, needs_mapping
+
+__all__ = ["for_screens", "is_even", "white_of", "with_8_bits"]
 
 #: The values of white that deep pictures use. Sensors store 10, 12 or 14 bits in 16 without saying so.
 _WHITES: Final = tuple(2**bits - 1 for bits in (8, 10, 12, 14, 16))
-#: The factor with which programs widen 8 bits to 16.
-_WIDENED: Final = 257
+#: The values at which the highlights of a sensor with 14 bits clip.
+_CLIPPED: Final = range(2**14 - 64, 2**14 + 1)
+#: A picture is an even area if its values differ by no more than this part of the brightest.
+_EVEN: Final = 0.1
 #: Floating-point pictures have white at 1, and may have highlights up to this value.
 _BRIGHTEST: Final = 2.0
 #: Pixels from which the range of a floating-point picture is taken.
@@ -38,9 +42,11 @@ def with_8_bits(picture: Image.Image) -> Image.Image:
     return picture
 
 
-def for_screens(picture: Image.Image) -> tuple[Image.Image, bytes | None]:
+def for_screens(picture: Image.Image, curve: str = "", primaries: str = "") -> tuple[Image.Image, bytes | None]:
     """Return a result of ``with_8_bits`` as RGB on white, and the colour profile that still applies to it."""
     profile = picture.info.get("icc_profile")
+    if picture.mode in ("RGB", "RGBA") and needs_mapping(curve, primaries):
+        picture, profile = picture.filter(mapping_table(curve, primaries)), None
     space = profile[16:20] if isinstance(profile, bytes) else b""
     if profile and (picture.mode, space) in (("CMYK", b"CMYK"), ("L", b"GRAY")):
         picture = _in_srgb(picture, profile)
@@ -49,11 +55,21 @@ def for_screens(picture: Image.Image) -> tuple[Image.Image, bytes | None]:
     return picture.convert("RGB"), profile if space == b"RGB " else None
 
 
-def white_of(brightest: float, picture: Image.Image) -> float:
-    """Return the value of white in a picture of whole numbers."""
+def is_even(*ranges: tuple[float, float]) -> bool:
+    """Whether a picture with these lowest and highest values of its colours has no detail that could be brightened."""
+    return max(high - low for low, high in ranges) <= _EVEN * max(high for _, high in ranges)
+
+
+def white_of(brightest: float, picture: Image.Image, *, has_detail: bool = True) -> float:
+    """Return the value of white in a picture of whole numbers. Fewer than 16 bits need evidence."""
+    tags = getattr(picture, "tag_v2", {})
+    stated = (*tags.get(Base.MaxSampleValue, ()), *(2**bits - 1 for bits in tags.get(Base.BitsPerSample, ())))
+    if fitting := [white for white in _WHITES[:-1] if white in stated and brightest <= white]:
+        return float(fitting[0])
     white = next((white for white in _WHITES if brightest <= white + 1), brightest)  # programs round up
-    is_developed = picture.info.get("icc_profile") or brightest % _WIDENED == 0
-    return 2**16 - 1 if white == 2**14 - 1 and is_developed else white  # a dark photo fits into 14 bits, too
+    # A dark photo fits into 14 bits, too. With fewer, it would be all black.
+    is_dark = white == 2**14 - 1 and (picture.info.get("icc_profile") or int(brightest) not in _CLIPPED)
+    return max(white, 2**16 - 1) if is_dark or not has_detail else white
 
 
 def _in_srgb(picture: Image.Image, profile: bytes) -> Image.Image:
@@ -69,7 +85,7 @@ def _grey(picture: Image.Image) -> Image.Image:
     """Scale deep grey to 8 bits. Pillow's own conversion makes every value above 255 white."""
     tags = getattr(picture, "tag_v2", {})
     deep = picture if picture.mode in ("I", "F") else picture.convert("I")
-    black, white = _range_of(deep)
+    black, white = _range_of(deep, picture)
     if black < 0 and deep.mode == "I" and tags.get(Base.SampleFormat, _UNSIGNED) == _UNSIGNED:
         highest_byte = 3 if sys.byteorder == "little" else 0  # Pillow has read 32 unsigned bits as signed ones
         grey = Image.frombytes("L", deep.size, deep.tobytes()[highest_byte::4])
@@ -84,7 +100,7 @@ def _grey(picture: Image.Image) -> Image.Image:
     return grey
 
 
-def _range_of(deep: Image.Image) -> tuple[float, float]:
+def _range_of(deep: Image.Image, original: Image.Image) -> tuple[float, float]:
     """Return the values that stand for black and white."""
     if deep.mode == "F":  # measurements mark their gaps with NaN or infinity
         sample = array("f", deep.resize(_SAMPLE, Image.Resampling.NEAREST).tobytes())
@@ -94,6 +110,9 @@ def _range_of(deep: Image.Image) -> tuple[float, float]:
     low, high = min(values), max(values)
     if low < 0:
         return low, max(high, 0)
-    if deep.mode == "F":
-        return 0, 1 if high <= _BRIGHTEST else high
-    return 0, white_of(high, deep)
+    has_detail = not is_even((low, high))
+    if deep.mode != "F":
+        return 0, white_of(high, original, has_detail=has_detail)
+    if high <= _BRIGHTEST:
+        return 0, 1
+    return 0, high if has_detail else max(high, 255 if high <= 255 else 2**16 - 1)

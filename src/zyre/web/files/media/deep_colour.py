@@ -7,11 +7,11 @@ import sys
 from collections.abc import Callable
 from typing import Final
 
-from PIL import Image, ImageChops, UnidentifiedImageError
+from PIL import Image, ImageChops, ImageStat, UnidentifiedImageError
 from PIL.ExifTags import Base
 from PIL.ImageFile import ImageFile
 
-from zyre.web.files.media.colours import white_of
+from zyre.web.files.media.colours import is_even, white_of
 
 __all__ = ["load_pixels"]
 
@@ -32,9 +32,16 @@ def load_pixels(picture: Image.Image, open_again: Callable[[], Image.Image]) -> 
     low = open_again()
     _load(low, [mode[:-1] + _OTHER_ORDER[mode[-1]] for mode in modes])
     beside_high = ImageChops.darker(low, picture.point(lambda byte: 255 * (byte == high)))
-    scale = 255 / white_of(256 * high + _brightest(beside_high), picture)
-    coarse = picture.point(lambda byte: min(255, 256 * byte * scale))
-    picture.paste(ImageChops.add(coarse, low.point(lambda byte: byte * scale)))
+    brightest = 256 * high + _brightest(beside_high)
+    scaled = _joined(picture, low, white_of(brightest, picture))
+    if is_even(*ImageStat.Stat(scaled).extrema):
+        scaled = _joined(picture, low, white_of(brightest, picture, has_detail=False))
+    picture.paste(scaled)
+
+
+def _joined(high: Image.Image, low: Image.Image, white: float) -> Image.Image:
+    scale = 255 / white
+    return ImageChops.add(high.point(lambda byte: min(255, 256 * byte * scale)), low.point(lambda byte: byte * scale))
 
 
 def _brightest(picture: Image.Image) -> int:

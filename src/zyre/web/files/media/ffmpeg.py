@@ -13,8 +13,21 @@ from pathlib import Path
 from typing import Any, Final, NamedTuple
 
 from zyre.support.folders.changes import file_state
+from zyre.web.files.media.film_length import is_whole_matroska, stated_end
 
-__all__ = ["FFMPEG", "MISSING", "Media", "Packet", "Track", "ffmpeg", "has_ffmpeg", "input_of", "packets", "probe"]
+__all__ = [
+    "FFMPEG",
+    "MISSING",
+    "Coding",
+    "Media",
+    "Packet",
+    "Track",
+    "ffmpeg",
+    "has_ffmpeg",
+    "input_of",
+    "packets",
+    "probe",
+]
 
 FFMPEG: Final = ("ffmpeg", "-nostdin", "-hide_banner", "-loglevel", "error")
 _INSTALLER: Final = {"win32": "winget", "darwin": "brew"}.get(sys.platform, "apt")
@@ -25,6 +38,10 @@ _PATIENCE: Final = 120.0
 _FORMATS: Final = "mov,matroska,avi,mpegts,mpeg,asf,flv,ogg,mp3,aac,flac,wav,aiff"
 #: Characters of a track's title or language that are kept, because a menu shows them.
 _LONGEST_TAG: Final = 80
+#: Seconds by which subtitles may outlast picture and sound without a correction of the length.
+_OVERHANG: Final = 1.0
+#: Timeout in seconds for a look at a film's end. A file without an index is read as a whole.
+_END_PATIENCE: Final = 4.0
 
 
 class Packet(NamedTuple):
@@ -45,10 +62,24 @@ class Track(NamedTuple):
     is_forced: bool = False
 
 
+class Coding(NamedTuple):
+    """The way in which a player must show the values of a film's pixels."""
+
+    curve: str = ""
+    primaries: str = ""
+    names_matrix: bool = False
+    is_hd: bool = False
+    is_interlaced: bool = False
+    is_turned: bool = False
+    pixel_shape: str = ""
+    """Width by height, such as "64/45". Empty for square pixels."""
+
+
 class Media(NamedTuple):
     """The content of a film or song. Codecs have the names that ffmpeg uses, and are empty if there is none."""
 
     seconds: float = 0.0
+    """The length of picture and sound. Subtitles may last longer."""
     container: str = ""
     video: str = ""
     audio: str = ""
@@ -60,6 +91,7 @@ class Media(NamedTuple):
     default_sound: int = 0
     subtitles: tuple[Track, ...] = ()
     frame_rate: float = 0.0
+    coding: Coding = Coding()
 
 
 def has_ffmpeg() -> bool:
@@ -94,20 +126,24 @@ def probe(path: Path) -> Media:
 def _probe(path: Path, state: tuple[int, ...]) -> Media:
     text = _run("ffprobe", "-loglevel", "error", "-of", "json", "-show_format", "-show_streams", *input_of(path))
     try:
-        return _media(json.loads(text.decode("utf-8", "replace")))
+        return _media(path, json.loads(text.decode("utf-8", "replace")))
     except (ValueError, KeyError):
         return Media()
 
 
-def _media(about: dict[str, Any]) -> Media:
+def _media(path: Path, about: dict[str, Any]) -> Media:
     streams: dict[str, list[dict[str, Any]]] = defaultdict(list)
     for stream in about["streams"]:
         if not stream.get("disposition", {}).get("attached_pic"):
             streams[stream.get("codec_type")].append(stream)
     video, sounds = (streams["video"] or [{}])[0], tuple(map(_track, streams["audio"]))
     default = next((number for number, sound in enumerate(sounds) if sound.is_default), 0)
+    seconds = float(about["format"].get("duration", 0))
+    if video and (streams["subtitle"] or streams["data"]):
+        end = stated_end([video, *streams["audio"]]) or _measured_end(path, seconds)
+        seconds = end if 0 < end < seconds - _OVERHANG else seconds
     return Media(
-        seconds=float(about["format"].get("duration", 0)),
+        seconds=seconds,
         container=about["format"]["format_name"].partition(",")[0],
         video=video.get("codec_name", ""),
         audio=sounds[default].codec if sounds else "",
@@ -117,6 +153,29 @@ def _media(about: dict[str, Any]) -> Media:
         default_sound=default,
         subtitles=tuple(map(_track, streams["subtitle"])),
         frame_rate=_rate(video.get("avg_frame_rate", "0/0")) or _rate(video.get("r_frame_rate", "0/0")),
+        coding=_coding(video),
+    )
+
+
+def _measured_end(path: Path, seconds: float) -> float:
+    """Return the time of the last picture or sound, or 0. A file that is cut off keeps the length that it states."""
+    pictures = packets(path, f"{seconds:.3f}%", "V:0", _END_PATIENCE) if is_whole_matroska(path) else None
+    if not pictures:
+        return 0.0
+    sounds = packets(path, f"{pictures[0].second:.3f}%", "a", _END_PATIENCE)
+    return 0.0 if sounds is None else max(packet.second for packet in (*pictures, *sounds))
+
+
+def _coding(video: dict[str, Any]) -> Coding:
+    shape = video.get("sample_aspect_ratio", "1:1")
+    return Coding(
+        curve=video.get("color_transfer", ""),
+        primaries=video.get("color_primaries", ""),
+        names_matrix=video.get("color_space", "unknown") not in ("unknown", "reserved"),
+        is_hd=video.get("width", 0) >= 1280 or video.get("height", 0) >= 720,
+        is_interlaced=video.get("field_order") in ("tt", "bb", "tb", "bt"),
+        is_turned=any(data.get("rotation") for data in video.get("side_data_list", ())),
+        pixel_shape="" if shape in ("1:1", "0:1") else shape.replace(":", "/"),
     )
 
 

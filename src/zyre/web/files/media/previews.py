@@ -21,9 +21,11 @@ from zyre.support.disk.busy_files import remove_file, replace_file
 from zyre.support.folders.changes import file_state
 from zyre.support.folders.walk import files_in
 from zyre.support.system.dates import local_time
+from zyre.web.files.media.colour_tags import colour_tags
 from zyre.web.files.media.colours import for_screens, with_8_bits
 from zyre.web.files.media.deep_colour import load_pixels
 from zyre.web.files.media.ffmpeg import ffmpeg, has_ffmpeg, input_of, probe
+from zyre.web.files.media.film_filters import filters_for_still
 from zyre.web.files.media.reading import Unreadable
 
 __all__ = ["FILMS", "PICTURES", "UNREADABLE", "Previews", "open_picture", "shrink", "taken_at"]
@@ -46,7 +48,7 @@ _LARGE: Final = 1920
 #: Size of the cache in bytes above which the oldest pictures are deleted at the start. It holds about 10,000 tiles.
 _CACHE: Final = 512 << 20
 #: Part of the names in the cache. Raise it when the same file gets another picture.
-_EDITION: Final = 3
+_EDITION: Final = 4
 #: Pictures that are decoded to more pixels take turns, because each needs over 200 MB.
 _MANY_PIXELS: Final = 50_000_000
 _large_turn: Final = threading.Lock()
@@ -161,7 +163,7 @@ def _small_jpeg(picture: Image.Image, file: BinaryIO, size: int) -> bytes:
         small.thumbnail((size, size), Image.Resampling.BILINEAR)
     with suppress(*UNREADABLE):  # damaged notes do not spoil the pixels
         ImageOps.exif_transpose(small, in_place=True)
-    small, profile = for_screens(small)
+    small, profile = for_screens(small, *colour_tags(picture, file))
     small.save(result := io.BytesIO(), "JPEG", quality=84, icc_profile=profile, comment=b"")
     return result.getvalue()
 
@@ -182,11 +184,13 @@ def _tiff_as_png(path: Path) -> bytes:
 
 def _frame(path: Path, size: int) -> bytes:
     """Return a picture from behind the opening titles."""
-    scale = f"scale='min({size},iw)':'trunc(ow/dar/2)*2'"
-    for second in (min(probe(path).seconds / 10, 300), 0):
-        coding = ("-frames:v", "1", "-vf", scale, "-q:v", "4", "-f", "mjpeg", "-")
+    media = probe(path)
+    filters = filters_for_still(media.coding, f"'min({size},iw)':'trunc(ow/dar/2)*2'")
+    stream = "0:V:0" if media.video else "0:v:0"  # a file with only sound may have a cover
+    coding = ("-map", stream, "-frames:v", "1", "-vf", filters, "-c:v", "bmp", "-f", "image2pipe", "-")
+    for second in (min(media.seconds / 10, 300), 0):
         if picture := ffmpeg("-noaccurate_seek", "-ss", f"{second:.2f}", *input_of(path), *coding):
-            return picture
+            return shrink(io.BytesIO(picture), size)
     if has_ffmpeg():
         raise Unreadable("it is damaged, or has no picture" if path.stat().st_size else "it is empty")
     return b""

@@ -26,6 +26,7 @@ from starlette.responses import Response
 from zyre.support.disk.busy_files import remove_file, replace_file
 from zyre.support.folders.changes import file_state
 from zyre.web.files.media.ffmpeg import FFMPEG, Media, Packet, ffmpeg, has_ffmpeg, input_of, packets, probe
+from zyre.web.files.media.film_filters import filters_for_film
 from zyre.web.site.page import Caller, Page, Refusal
 
 __all__ = ["WholeFilms", "format_of", "is_playable", "serve_streams"]
@@ -44,7 +45,7 @@ _LONGEST_COPY: Final = 30
 #: Seconds for which an unused converted file stays when another one is made. A season would otherwise fill the disk.
 _UNUSED: Final = 300
 #: At most 720 lines, because a small computer must convert faster than the film plays.
-_VIDEO: Final = ("-vf", "scale='trunc(oh*dar/2)*2':'min(720,trunc(ih/2)*2)',setsar=1,format=yuv420p", "-c:v", "libx264")
+_SIZE: Final = "'trunc(oh*dar/2)*2':'min(720,trunc(ih/2)*2)'"
 _AUDIO: Final = ("-c:a", "aac", "-aac_coder", "fast", "-ac", "2", "-ar", "48000", "-b:a", "160k")
 #: Sound is coded in frames of 1024 samples. Pieces that end within a frame would click.
 _FRAME: Final = 1024 / 48000
@@ -82,7 +83,7 @@ def _has_common_video(path: Path, state: tuple[int, ...]) -> bool:
     """Whether all browsers play the pictures. Chromium cannot jump in H.264 with open GOPs, as on many Blu-rays: there,
     the frame behind a key frame is shown before it."""
     media = probe(path)
-    if media.video != "h264" or media.has_deep_colours:
+    if media.video != "h264" or media.has_deep_colours or media.coding.is_interlaced:
         return False
     frames = packets(path, f"%+#{_SAMPLE}", "V:0", _KEY_PATIENCE) or ()
     return not any(one.is_key_frame and following.second < one.second for one, following in pairwise(frames))
@@ -91,7 +92,7 @@ def _has_common_video(path: Path, state: tuple[int, ...]) -> bool:
 def _streams(media: Media, sound: int) -> tuple[str, ...]:
     """Return the arguments that choose the pictures and one sound track. Raises Refusal."""
     if not -1 <= sound < max(1, len(media.sounds)):
-        raise Refusal("This film has no such sound track.")
+        raise Refusal("This film has no such sound track.", code="no-such-sound")
     return ("-map", "0:V:0", "-map", f"0:a:{media.default_sound if sound < 0 else sound}?")
 
 
@@ -114,7 +115,7 @@ def serve_streams(page: Page) -> None:
         with _slots:
             data = cut and ffmpeg(*cut, *streams, "-map_metadata", "-1", *_AUDIO, "-muxdelay", "0", "-f", "mpegts", "-")
         if not data:
-            raise Refusal("This part of the film cannot be converted.")
+            raise Refusal("This part of the film cannot be converted.", code="piece-not-converted")
         return Response(data, media_type="video/mp2t")
 
 
@@ -136,6 +137,10 @@ def _at_sound_frame(second: float) -> float:
     return round(second / _FRAME) * _FRAME
 
 
+def _coded_video(film: Path, preset: str) -> tuple[str, ...]:
+    return ("-vf", filters_for_film(probe(film).coding, _SIZE), "-c:v", "libx264", "-preset", preset)
+
+
 def _coded_piece(path: Path, number: int) -> tuple[str, ...]:
     """Return the arguments for a piece with newly coded pictures, or none if the film has no such piece."""
     count = _piece_count(probe(path).seconds)
@@ -143,7 +148,7 @@ def _coded_piece(path: Path, number: int) -> tuple[str, ...]:
         return ()
     start, end = (_at_sound_frame(index * _PIECE) for index in (number, number + 1))
     length = () if number == count - 1 else ("-t", f"{end - start:.6f}")
-    coding = (*_VIDEO, "-preset", "ultrafast", "-crf", "23")
+    coding = (*_coded_video(path, "ultrafast"), "-crf", "23")
     return ("-ss", f"{start:.6f}", *input_of(path), *length, *coding, "-output_ts_offset", f"{start + 1:.6f}")
 
 
@@ -152,6 +157,8 @@ def _key_frames(path: Path, state: tuple[int, ...]) -> tuple[Packet, ...]:
     """Return the frames with which pieces with copied pictures begin, or none if the pictures must be coded."""
     media = probe(path)
     if not (_has_common_video(path, state) and media.container in ("mov", "matroska")):
+        return ()
+    if media.coding.is_turned:  # MPEG-TS cannot say so, and the film would lie on its side
         return ()
     step = max(_KEY_STEP, math.ceil(media.seconds / _MOST_KEYS))
     places = ",".join(f"{second}%+#1" for second in ("", *range(step, int(media.seconds) - 1, step)))
@@ -167,8 +174,10 @@ def _copied_piece(path: Path, number: int) -> tuple[str, ...]:
     if not 0 <= number < len(borders) - 1:
         return ()
     (start, first_byte, _), (end, next_byte, _) = borders[number : number + 2]
+    shape = probe(path).coding.pixel_shape  # perhaps only the container has it
+    stretch = f"h264_metadata=sample_aspect_ratio={shape}," if shape else ""
     # Frames are stored out of order, so a cut by time would lose or repeat some. This filter needs ffmpeg 5.
-    pictures = ("-c:v", "copy", "-bsf:v", rf"noise=amount=0:drop=lt(pos\,{first_byte})+gte(pos\,{next_byte})")
+    pictures = ("-c:v", "copy", "-bsf:v", rf"{stretch}noise=amount=0:drop=lt(pos\,{first_byte})+gte(pos\,{next_byte})")
     sound = _sound_between(round(start / _FRAME), round(end / _FRAME))
     seek = ("-ss", f"{start - 1:.6f}") if start > 1 else ()
     return (*seek, *input_of(path), "-copyts", "-to", f"{end + 1:.6f}", *pictures, *sound, "-output_ts_offset", "1")
@@ -187,7 +196,7 @@ def _whole_video(film: Path, copy: bool) -> tuple[str, ...]:
         return ("-c:v", "copy", "-tag:v", "hvc1")
     if _has_common_video(film, file_state(film)) or (copy and media.video in ("vp9", "av1")):
         return ("-c:v", "copy")
-    return (*_VIDEO, "-preset", "veryfast")
+    return _coded_video(film, "veryfast")
 
 
 class WholeFilms:
@@ -219,7 +228,9 @@ class WholeFilms:
             self._finish()
             if target in self._failed:
                 self._failed.remove(target)
-                raise Refusal("This film could not be converted. Is the disk of the computer full?")
+                raise Refusal(
+                    "This film could not be converted. Is the disk of the computer full?", code="not-converted"
+                )
             if target.exists():
                 return 1.0
             if self._running is None:

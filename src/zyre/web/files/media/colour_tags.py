@@ -1,0 +1,29 @@
+"""Reads the numbers with which HEIC, AVIF and PNG name their colours in place of a profile (ITU-T H.273)."""
+
+from __future__ import annotations
+
+import re
+from typing import BinaryIO, Final
+
+from PIL import Image
+
+__all__ = ["colour_tags"]
+
+_CURVES: Final = {16: "smpte2084", 18: "arib-std-b67"}
+_PRIMARIES: Final = {1: "bt709", 9: "bt2020", 12: "smpte432"}
+#: Bytes at the start of a file that are searched. The tags stand before the pixels.
+_HEAD: Final = 1 << 16
+#: Only the first box counts. Later ones describe a gain map, or the picture that results from it.
+_BOX: Final = rb"colr(?:nclx\0(.)\0(.)|prof|rICC)"
+_PATTERNS: Final = {"HEIF": _BOX, "AVIF": _BOX, "PNG": rb"\0\0\0\x04cICP(.)(.)|IDAT"}
+
+
+def colour_tags(picture: Image.Image, file: BinaryIO) -> tuple[str, str]:
+    """Return the curve and the primaries of a loaded picture as ffmpeg names them, or empty texts."""
+    if (pattern := _PATTERNS.get(picture.format or "")) is None:
+        return "", ""
+    file.seek(0)
+    found = re.search(pattern, file.read(_HEAD), re.DOTALL)
+    if not found or not found[1]:
+        return "", ""
+    return _CURVES.get(ord(found[2]), ""), _PRIMARIES.get(ord(found[1]), "")

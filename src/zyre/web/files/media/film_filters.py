@@ -1,0 +1,37 @@
+"""The filters with which ffmpeg scales a film, so that the result looks as the film does in a player."""
+
+from __future__ import annotations
+
+from zyre.web.files.media.ffmpeg import Coding
+from zyre.web.files.media.tone_mapping import mapping_filters, needs_mapping
+
+__all__ = ["filters_for_film", "filters_for_still"]
+
+
+def filters_for_still(coding: Coding, size: str) -> str:
+    """Return the filters for a picture in RGB. ``size`` has the width and the height for ``scale``."""
+    return ",".join([_deinterlacer(coding), *_as_rgb(coding, size), "format=bgr24"])
+
+
+def filters_for_film(coding: Coding, size: str) -> str:
+    """Return the filters for a film that all browsers play."""
+    if needs_mapping(coding.curve, coding.primaries):
+        tags = "setparams=colorspace=bt709:color_primaries=bt709:color_trc=bt709"
+        colours = [*_as_rgb(coding, size), "scale=out_color_matrix=bt709:out_range=tv", "format=yuv420p", tags]
+    else:  # the film keeps its matrix and its tags, which saves the way through RGB
+        colours = [f"scale={size}:out_range=tv", "format=yuv420p"]
+    return ",".join([_deinterlacer(coding), *colours, "setsar=1"])
+
+
+def _deinterlacer(coding: Coding) -> str:
+    """Frames may be marked as interlaced although their container is not."""
+    return "yadif" if coding.is_interlaced else "yadif=deint=interlaced"
+
+
+def _as_rgb(coding: Coding, size: str) -> list[str]:
+    """Scale first, so that fewer pixels are mapped."""
+    is_mapped = needs_mapping(coding.curve, coding.primaries)
+    # Without a tag, ffmpeg takes the matrix of old TV, while players go by the size.
+    guess = "bt2020" if coding.primaries == "bt2020" else "bt709" if coding.is_hd else "bt601"
+    scale = f"scale={size}:in_color_matrix={'auto' if coding.names_matrix else guess}"
+    return [scale, *(mapping_filters(coding.curve, coding.primaries) if is_mapped else ())]

@@ -1,0 +1,41 @@
+"""Evidence for the length of a film. Its container states that of the longest track, which may be the subtitles."""
+
+from __future__ import annotations
+
+import re
+from contextlib import suppress
+from pathlib import Path
+from typing import Any, Final
+
+__all__ = ["is_whole_matroska", "stated_end"]
+
+#: The header of a Matroska file, and the ID of the segment behind it, which has all content (RFC 9559).
+_SEGMENT: Final = re.compile(rb"\x1a\x45\xdf\xa3.*?\x18\x53\x80\x67(?=[^\0])", re.DOTALL)
+#: Bytes that are read at each end of a file: more than that header.
+_BLOCK: Final = 4096
+
+
+def stated_end(streams: list[dict[str, Any]]) -> float:
+    """Return the second at which the last of these streams of ffprobe ends, or 0 unless all state it."""
+    ends = [*map(_end, streams)]
+    return max(ends) if all(ends) else 0.0
+
+
+def _end(stream: dict[str, Any]) -> float:
+    # Not "DURATION-eng", which ffmpeg copies unchanged when it cuts or joins films.
+    tag = re.fullmatch(r"(\d+):(\d\d):(\d\d(?:\.\d+)?)", stream.get("tags", {}).get("DURATION", ""))
+    length = 3600 * int(tag[1]) + 60 * int(tag[2]) + float(tag[3]) if tag else float(stream.get("duration", 0))
+    return length and length + float(stream.get("start_time", 0))
+
+
+def is_whole_matroska(path: Path) -> bool:
+    """Whether a file has all bytes that its segment announces. An unfinished download may have zeros there."""
+    with suppress(OSError), path.open("rb") as file:
+        if found := _SEGMENT.match(head := file.read(_BLOCK)):
+            width = 9 - head[found.end()].bit_length()
+            start = found.end() + width
+            end = start + int.from_bytes(head[found.end() : start]) % (1 << 7 * width)
+            if end <= path.stat().st_size:
+                file.seek(max(0, end - _BLOCK))
+                return any(file.read(_BLOCK))
+    return False
