@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.pages.content import ffmpeg, film, needs_ffmpeg
+from tests.pages.content import ffmpeg, film, needs_ffmpeg, photo
 from tests.pages.films.content import FRENCH, bilingual, hears, pick, reads, reopen
 from tests.pages.host import Host
 from tests.pages.test_films import VIDEO, plays_after
@@ -161,3 +161,22 @@ def test_a_film_of_several_pieces_with_its_index_at_the_end_plays(web, browser, 
     plays_after(phone, 5)
     phone.run(f"{VIDEO}.currentTime = 50")
     plays_after(phone, 51)
+
+
+@pytest.mark.full
+def test_in_the_car_a_child_first_sees_the_series_with_their_posters(web, browser, tmp_path):
+    for series in ("Otter", "Badger"):
+        film(tmp_path / series / "Season 1" / "S01E01.mp4", 2)
+    photo(tmp_path / "Otter" / "poster.jpg", (200, 300))
+    host = web("films", tmp_path)
+    phone = browser.open(host.url)
+    phone.tap("Keep all 2")
+    phone.says("open the link again")
+    switch_off(host)
+    reopen(phone, host.url)
+    phone.until("[...document.querySelectorAll('.folder img')].map((one) => one.naturalWidth).join() === '480,200'")
+    phone.until("(({ width, height }) => height > 1.4 * width)(document.querySelector('.upright img'))")
+    assert not any(text in phone.text() for text in ("Remove", "reload", "delete"))
+    for control in ("Otter", "Season 1", "S1 E1"):
+        phone.tap(control)
+    phone.says("Otter · S1 E1")

@@ -72,3 +72,37 @@ def test_a_long_shelf_grows_while_people_scroll_and_the_search_finds_all(web, br
     phone.until("scrollTo(0, 1e6), document.body.innerText.includes('Amélie 50')")
     phone.fill("#top input", "amelie 99")
     phone.until("document.querySelectorAll('.tile').length === 1")
+
+
+#: The titles among the results of a search.
+NAMESAKES = {
+    "Otter/Season 1/S01E01.mp4": "Otter · S1 E1",
+    "Badger/Season 1/Badger.720p.S01E01.mp4": "Badger · S1 E1",
+    "Badger/Season 2/01.mp4": "Badger · Season 2 · 01",
+    "Cat.2019.1080p.mp4": "Cat (2019)",
+    "Cat.2019.Extended.1080p.mp4": "Cat (2019) · Extended",
+    "Trip 1080p day one.mp4": "Trip · one",
+    "Trip 1080p day two.mp4": "Trip · two",
+    "Fox.720p/a.mp4": "Fox · 720p · a",
+    "Fox.1080p/a.mp4": "Fox · 1080p · a",
+    "Sea.mp4": "Sea.mp4",
+    "Sea.mkv": "Sea.mkv",
+    "トトロ.mp4": "トトロ",
+}
+SHOWN = "[...document.querySelectorAll('.tile b')].map((one) => one.innerText)"
+
+
+@pytest.mark.full
+def test_a_search_tells_all_films_apart_and_waits_for_a_composed_word(web, browser, tmp_path):
+    for name in NAMESAKES:
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).touch()
+    phone = browser.open(web("films", tmp_path).url)
+    phone.fill("#top input", "\uff4d")  # the wide m of a Japanese keyboard
+    assert sorted(phone.run(SHOWN)) == sorted(NAMESAKES.values())
+    phone.run("document.querySelector('#top input').select()")
+    for syllables in ("とと", "ととr"):
+        phone.call("Input.imeSetComposition", text=syllables, selectionStart=2, selectionEnd=2)
+        assert phone.run(SHOWN) == ["トトロ"]
+    phone.type("猫")
+    phone.says("No film has this name")

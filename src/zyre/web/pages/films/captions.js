@@ -1,6 +1,6 @@
 // Shows the chosen subtitles of a film. The video gets one track only: among several, browsers switch on a second one.
 import { fetchSubtitles, isRefusal, messageOf, redraw } from "./computer.js";
-import { make } from "./page.js";
+import { explain, make, t } from "./page.js";
 import { chooseSubtitles, namesOf, rememberSubtitles, subtitlesOf } from "./tracks.js";
 
 /** @typedef {import("./tracks.js").Subtitles} Subtitles */
@@ -25,7 +25,7 @@ export class Captions {
     this.video = video;
     this.film = film;
     this.tracks = subtitlesOf(about);
-    this.names = namesOf(this.tracks, "Subtitles");
+    this.names = namesOf(this.tracks, t("subtitles"));
     this.best = () => chooseSubtitles(film, about, sound);
     this.chosen = this.best();
     this.#problem = this.tracks.find(({ problem }) => problem)?.problem ?? "";
@@ -35,7 +35,7 @@ export class Captions {
   /** A sentence about subtitles that are late or unreadable, or none. */
   get note() {
     const isLate = this.chosen?.number !== undefined && !this.chosen.text;
-    return this.#problem || (isLate ? "The subtitles are being read from the film …" : "");
+    return this.#problem ? explain(this.#problem) : isLate ? t("reading-subtitles") : "";
   }
 
   /** @param {string} label */

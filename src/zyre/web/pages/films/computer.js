@@ -1,4 +1,5 @@
 // The connection to the computer, and the films that it has. Without it, the page shows the films of this device.
+import { explain, t } from "./page.js";
 import { sleep } from "./zyre-kit.js";
 
 /** @typedef {{id: string, name: string, size: number}} Film */
@@ -15,7 +16,7 @@ export const address = (name, fields) => computer.room?.address(name, fields) ??
 
 /** @param {string} name @param {Record<string, unknown>} fields */
 export async function call(name, fields) {
-  if (!computer.room?.online) throw new Error("The computer does not answer.");
+  if (!computer.room?.online) throw Object.assign(new Error(t("no-answer")), { code: "no-answer" });
   return computer.room.call(name, fields);
 }
 
@@ -24,7 +25,7 @@ export const isRefusal = (error) =>
   error instanceof Error && "why" in error && ["call", "storage"].includes(`${error.why}`);
 
 /** @param {unknown} error */
-export const messageOf = (error) => (error instanceof Error ? error.message : String(error));
+export const messageOf = (error) => explain(error instanceof Error ? error : String(error));
 
 /**
  * Returns subtitles as WebVTT, or nothing if they are not wanted any more. A large film takes a while to be read.

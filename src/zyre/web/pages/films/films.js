@@ -34,4 +34,5 @@ addEventListener("popstate", () => {
   player.close();
   redraw();
 });
+addEventListener("zyre-language", redraw);
 start();

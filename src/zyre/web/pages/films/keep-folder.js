@@ -1,10 +1,11 @@
-// "Keep all" for the films of a folder or a search, with the space that they need.
-import { redraw, urlOf } from "./computer.js";
+// "Keep all" for the films of a folder or a search, with the space that they need. Advice and "Remove" stand below
+// the shelf, and open by themselves only for the person that keeps the films.
+import { computer, redraw, urlOf } from "./computer.js";
 import { copyOf, failures, forget, isFetching, kept, want } from "./keep.js";
-import { find } from "./page.js";
+import { find, format, t } from "./page.js";
 import { promiseOf } from "./reopen.js";
 import { freeSpace } from "./storage.js";
-import { counted, trying, write } from "./zyre-kit.js";
+import { trying, write } from "./zyre-kit.js";
 
 /** @typedef {import("./computer.js").Film} Film */
 
@@ -13,6 +14,7 @@ let films = [];
 /** @type {number | undefined} */
 let free;
 let measuredWith = -1; // the bytes of the kept films when `free` was measured
+let wasOnline = false;
 
 /** @param {Film[]} some */
 const bytesKept = (some) => some.reduce((sum, { id }) => sum + (kept.get(id)?.have ?? 0), 0);
@@ -24,20 +26,34 @@ const missing = () => films.filter((film) => !copyOf(film) && !isFetching(film) 
 function sizeText(bytes) {
   const power = Math.min(4, Math.max(1, Math.floor(Math.log10(bytes) / 3)));
   const number = bytes / 1000 ** power;
-  return `${number.toFixed(number < 10 ? 1 : 0)} ${" kMGT"[power]}B`;
+  const digits = number < 10 ? 1 : 0;
+  const unit = `${["kilo", "mega", "giga", "tera"][power - 1]}byte`;
+  return format.number(number, { style: "unit", unit, minimumFractionDigits: digits, maximumFractionDigits: digits });
 }
 
+/** Returns the one line above the shelf. */
 function spaceText() {
+  const fetching = films.filter(isFetching);
+  if (fetching.length) return t("to-go", { size: sizeText(bytesNeeded(fetching)) });
+  if (films.every(copyOf)) return t("kept");
+  if (films.some(({ id }) => failures.has(id))) return t("some-not-kept");
+  return free === undefined ? "" : t("free", { size: sizeText(free) });
+}
+
+function drawStorage() {
   const copies = films.filter(copyOf);
   const fetching = films.filter(isFetching);
-  const room =
-    free === undefined ? "This browser does not tell its free space." : `${sizeText(free)} free in this browser.`;
-  if (!copies.length && !films.some(({ id }) => kept.has(id))) return room;
-  const state = `${copies.length} of ${films.length} on this device (${sizeText(bytesKept(copies))}).`;
-  if (fetching.length && !fetching.some(urlOf)) return `${state} The rest needs the computer.`;
-  if (fetching.length) return `${state} ${sizeText(bytesNeeded(fetching))} to go: keep this page open.`;
-  if (copies.length === films.length) return `${state} ${promiseOf("They play without the computer")}`;
-  return `${state} ${films.map(({ id }) => failures.get(id)).find(Boolean) ?? room}`;
+  const state = t("kept-of", { kept: copies.length, all: films.length, size: sizeText(bytesKept(copies)) });
+  const advice = [
+    films.map(({ id }) => failures.get(id)).find(Boolean),
+    copies.length && !fetching.some(urlOf) && promiseOf(t("they-play")),
+    free === undefined && missing().length && t("free-unknown"),
+  ];
+  find("#storage").hidden = !films.some(({ id }) => kept.has(id));
+  write(find("#storage summary"), fetching.length && !fetching.some(urlOf) ? `${state} ${t("rest-waits")}` : state);
+  write(find("#storage p"), advice.filter(Boolean).join(" "));
+  if (wasOnline && !computer.room?.online) find("#storage").open = false; // the trip has begun
+  wasOnline = Boolean(computer.room?.online);
 }
 
 async function measure() {
@@ -52,13 +68,12 @@ async function measure() {
 export function drawKeepFolder(shown) {
   films = shown;
   const wanted = missing();
-  const hasSome = films.some(({ id }) => kept.has(id));
-  find("#whole-folder").hidden = films.length < 2 || !(hasSome || wanted.length);
+  const values = { count: wanted.length, size: sizeText(bytesNeeded(wanted)) };
+  find("#whole-folder").hidden = films.length < 2 || !films.some(urlOf);
   find("#keep-all").hidden = !wanted.length;
-  find("#remove-all").hidden = !hasSome;
-  const which = wanted.length === films.length ? `all ${wanted.length}` : `${wanted.length} more`;
-  write(find("#keep-all"), `Keep ${which} (${sizeText(bytesNeeded(wanted))})`);
-  write(find("#remove-all"), films.some(isFetching) ? "Stop" : "Remove");
+  find("#stop-all").hidden = !films.some(isFetching);
+  write(find("#keep-all"), wanted.length === films.length ? t("keep-all", values) : t("keep-more", values));
+  drawStorage();
   write(find("#space"), spaceText());
   measure();
 }
@@ -66,18 +81,20 @@ export function drawKeepFolder(shown) {
 find("#keep-all").onclick = trying(async () => {
   const needed = bytesNeeded(missing());
   if (free !== undefined && needed > free) {
-    const lack = `These films need about ${sizeText(needed)}, but only ${sizeText(free)} are free.`;
-    if (!confirm(`${lack} Keep as many as fit?`)) return;
+    if (!confirm(t("lack", { needed: sizeText(needed), free: sizeText(free) }))) return;
   }
   await want(missing());
+  find("#storage").open = true;
+  redraw();
+});
+
+find("#stop-all").onclick = trying(async () => {
+  await forget(films.filter(isFetching));
   redraw();
 });
 
 find("#remove-all").onclick = trying(async () => {
-  const fetching = films.filter(isFetching);
   const own = films.filter(({ id }) => kept.has(id));
-  const question = `Remove ${counted(own.length, "film")} from this device? Only the computer can send them again.`;
-  if (fetching.length) await forget(fetching);
-  else if (confirm(question)) await forget(own);
+  if (confirm(t("remove-films", { count: own.length }))) await forget(own);
   redraw();
 });

@@ -1,7 +1,8 @@
 // Keeps films in the storage of this browser, in pieces, so that a download continues after an interruption.
 import { address, call, fetchSubtitles, isRefusal, messageOf, redraw, urlOf } from "./computer.js";
+import { explain, t } from "./page.js";
 import { askToPersist, transact } from "./storage.js";
-import { titleOf } from "./titles.js";
+import { titleWithFolders } from "./titles.js";
 import { chooseSound, conversionOf, decodes, mustConvert, subtitlesOf } from "./tracks.js";
 import { byName, sleep, toast } from "./zyre-kit.js";
 import { fetchSignedIn } from "./zyre-login.js";
@@ -15,6 +16,7 @@ import { isWebKit, timeLimit } from "./zyre-safari.js";
  * @property {number} [total] bytes
  * @property {import("./tracks.js").About} [about] with the texts of the subtitles
  * @property {Blob} [poster]
+ * @property {(Blob | undefined)[]} [folderPosters] of its folder, and of those above it
  * @property {number} [sound]
  * @property {boolean} [isConverted]
  * @property {boolean} [copy] whether a conversion may leave the pictures as they are
@@ -52,11 +54,11 @@ export const isFetching = (film) => kept.has(film.id) && !copyOf(film) && !failu
 export function keptText(film) {
   const own = kept.get(film.id);
   if (!own) return "";
-  if (!isFetching(film)) return copyOf(film) ? "✓ On this device" : "Could not be kept";
-  if (!urlOf(film)) return "Not kept yet: needs the computer";
+  if (!isFetching(film)) return copyOf(film) ? t("kept") : t("not-kept");
+  if (!urlOf(film)) return t("not-kept-yet");
   const part = converted.get(film.id) ?? 1;
-  if (part < 1) return `Converting: ${Math.floor(100 * part)} %`;
-  return `Keeping: ${Math.floor((100 * own.have) / (own.total || 1))} %`;
+  if (part < 1) return t("converting", { percent: Math.floor(100 * part) });
+  return t("keeping", { percent: Math.floor((100 * own.have) / (own.total || 1)) });
 }
 
 /** @param {KeptFilm} film */
@@ -65,7 +67,7 @@ export async function blobOf(film) {
   const blob = new Blob(result, { type: "video/mp4" });
   if (blob.size === film.total) return blob;
   await forget([film]);
-  throw new Error("The browser has deleted this film from this device. Open it again to play it from the computer.");
+  throw Object.assign(new Error(t("deleted")), { code: "film-deleted" });
 }
 
 /** Adds films to the downloads. Those that have failed are tried again.
@@ -105,23 +107,23 @@ async function update(film, changes, changePieces) {
   if (kept.get(film.id) === film) kept.set(film.id, changed);
 }
 
-/** Returns the sentence of a refusal, and throws an interruption on. @param {unknown} error */
+/** Returns the English sentence of a refusal, for the store, and throws an interruption on. @param {any} error */
 function refusalOf(error) {
   if (!isRefusal(error)) throw error;
-  return messageOf(error);
+  return error.message;
 }
 
 /** WebKit on Linux often fails at a large stored film with its index at the end. A conversion puts the index first. */
 const needsEarlyIndex = () => isWebKit() && navigator.platform.startsWith("Linux");
 
-/** Stores the subtitles and the poster of a film, and decides on its form. @param {KeptFilm} film */
+/** Stores the subtitles and the posters of a film, and decides on its form. @param {KeptFilm} film */
 async function prepare(film) {
   const { id, name } = film;
   /** @type {import("./tracks.js").About} */
   const about = await call("about", { name });
   const damage = about.sounds && (await call("damage", { name }));
   if (damage && !about.video) throw Object.assign(new Error(damage), { why: "call" });
-  if (damage) toast(damage); // its beginning plays
+  if (damage) toast(explain(damage)); // its beginning plays
   for (const track of subtitlesOf(about).filter(({ problem }) => !problem)) {
     try {
       track.text = await fetchSubtitles(film, track, () => kept.get(id) === film);
@@ -129,11 +131,14 @@ async function prepare(film) {
       track.problem = refusalOf(error);
     }
   }
-  const poster = await call("preview", { name }).catch((error) => void refusalOf(error));
+  const lacks = (/** @type {unknown} */ error) => void refusalOf(error);
+  const poster = await call("preview", { name }).catch(lacks);
+  const folders = name.split("/").slice(0, -1);
+  const folderPosters = await Promise.all(folders.map((_, up) => call("folder_poster", { name, up }).catch(lacks)));
   const sound = film.sound ?? chooseSound(film, about);
   const copy = film.copy ?? decodes(about);
   const isConverted = mustConvert(about, sound) || (about.isConvertible && (!copy || needsEarlyIndex()));
-  await update(film, { about, poster, sound, copy, isConverted });
+  await update(film, { about, poster, folderPosters, sound, copy, isConverted });
 }
 
 /** @param {KeptFilm} film @param {string} url */
@@ -165,8 +170,8 @@ async function advance(film, url) {
 /** Stops a download. A full or refusing storage stops all. @param {KeptFilm} film @param {any} error */
 function fail(film, error) {
   const stopped = error.why === "storage" ? [...kept.values()].filter(isFetching) : [film];
-  for (const { id } of stopped) failures.set(id, error.message);
-  toast(`${titleOf(film.name)}: ${error.message}`);
+  for (const { id } of stopped) failures.set(id, messageOf(error));
+  toast(t("film-problem", { title: titleWithFolders(film.name), problem: messageOf(error) }));
 }
 
 /** Fetches the wanted films in the order of their names, for as long as the page is open. */

@@ -21,6 +21,7 @@ class KeptPage(SiteFiles):
         super().__init__(Path(__file__).parent)
         self.edit_page, self.edits_always = linked_page, True
         self._library = Library()
+        self._library.own_files = self  # for the texts of this page
 
     async def get_response(self, path: str, scope: Scope) -> Response:
         """Return a page, script or style."""

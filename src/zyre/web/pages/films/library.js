@@ -1,14 +1,16 @@
 // The films of the computer and of this device, in one list.
 import { computer, urlOf } from "./computer.js";
 import { copyOf, kept } from "./keep.js";
+import { fileName, folderOf, setTitled } from "./titles.js";
 import { byName } from "./zyre-kit.js";
 
 /** @typedef {import("./computer.js").Film} Film */
 
 /** @param {Film} one @param {Film} other */
 const inOrder = (one, other) => byName(one.name, other.name);
-/** @param {Film} film */
-const folderOf = ({ name }) => name.slice(0, name.lastIndexOf("/") + 1);
+
+/** The list for which the titles were made. @type {Film[]} */
+let titled = [];
 
 /** @param {readonly import("./zyre.js").SharedFile[]} files */
 export function setServed(files) {
@@ -20,11 +22,22 @@ export function setServed(files) {
 export function allFilms() {
   const served = [...(computer.films?.values() ?? [])];
   const onlyHere = [...kept.values()].filter(({ id }) => !computer.films?.has(id));
-  return onlyHere.length ? [...served, ...onlyHere].sort(inOrder) : served;
+  const films = onlyHere.length ? [...served, ...onlyHere].sort(inOrder) : served;
+  if (films.length !== titled.length || films.some(({ name }, index) => name !== titled[index].name)) {
+    titled = films;
+    setTitled(films.map(({ name }) => name));
+  }
+  return films;
+}
+
+/** Returns the name under which a film is saved: with its folders if another film has the same. @param {Film} film */
+export function savedName({ name }) {
+  const hasNamesake = allFilms().some((other) => other.name !== name && fileName(other.name) === fileName(name));
+  return hasNamesake ? name.replaceAll("/", " - ") : fileName(name);
 }
 
 /** Returns the next film in the same folder that can play now. @param {Film} film */
 export const filmAfter = (film) =>
   allFilms()
     .filter((other) => urlOf(other) || copyOf(other))
-    .find((other) => folderOf(other) === folderOf(film) && inOrder(other, film) > 0);
+    .find((other) => folderOf(other.name) === folderOf(film.name) && inOrder(other, film) > 0);

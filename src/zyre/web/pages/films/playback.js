@@ -2,6 +2,7 @@
 import { Captions } from "./captions.js";
 import { address, call, computer, messageOf, redraw, urlOf } from "./computer.js";
 import { blobOf, copyOf } from "./keep.js";
+import { t } from "./page.js";
 import { isNearEnd, notePlace, placeOf, setWatched } from "./progress.js";
 import { chooseSound, conversionOf, decodes, hasFittingTracks, mustConvert, rememberSound } from "./tracks.js";
 import { sleep } from "./zyre-kit.js";
@@ -15,8 +16,6 @@ const STREAM_END = 2; // seconds; Chromium never finishes a jump into the last f
 const FIRST_LINE = 3; // seconds for which the start waits for subtitles
 const KEPT_START = 3000; // ms, times the number of the attempt, in which a kept copy must open
 const KEPT_ATTEMPTS = 5; // WebKit sometimes fails or hangs at a stored film, and opens it at the next attempt
-const DAMAGED = "This film cannot be played: its file may be damaged.";
-const NO_FFMPEG = "This browser cannot play this film. With ffmpeg on the computer, it would be converted.";
 
 export class Playback {
   /** @type {About | undefined} */
@@ -177,7 +176,7 @@ export class Playback {
     const fields = conversionOf(this.film, about, this.sound, this.source === "copied");
     if (this.#hasStreams()) return address("playlist.m3u8", fields);
     for (let part = await call("convert", fields); part < 1 && isCurrent(); part = await call("convert", fields)) {
-      this.problem = `The computer converts the film for this browser: ${Math.floor(100 * part)} %`;
+      this.problem = t("converting-first", { percent: Math.floor(100 * part) });
       redraw();
       await sleep(0.4);
     }
@@ -247,7 +246,7 @@ export class Playback {
       return;
     }
     this.isBroken = true;
-    this.problem = about?.hasFfmpeg ? DAMAGED : NO_FFMPEG;
+    this.problem = about?.hasFfmpeg ? t("damaged") : t("needs-ffmpeg");
     redraw();
   }
 }

@@ -1,16 +1,14 @@
 // The dialog around the film that plays: its menus, its buttons and its sentences.
 import { computer, redraw, urlOf } from "./computer.js";
 import { copyOf, failures, forget, isFetching, kept, keptText, want } from "./keep.js";
-import { filmAfter } from "./library.js";
-import { each, find, make } from "./page.js";
+import { filmAfter, savedName } from "./library.js";
+import { each, explain, find, make, t } from "./page.js";
 import { Playback } from "./playback.js";
 import { isWatched, setWatched } from "./progress.js";
 import { promiseOf } from "./reopen.js";
-import { fileName, titleOf } from "./titles.js";
+import { titleOf, titleWithFolders } from "./titles.js";
 import { namesOf, OFF } from "./tracks.js";
 import { trying, write } from "./zyre-kit.js";
-
-const BAD_COPY = "This browser does not play the kept copy, so the film needs the computer. Save it as a file.";
 
 /** @type {HTMLVideoElement} */
 const video = find("video");
@@ -24,7 +22,7 @@ export function play(film) {
   playing?.close();
   video.load(); // within the tap, so that Safari lets the film start later
   playing = new Playback(video, film);
-  write(find("#title"), titleOf(film.name));
+  find("#save").download = savedName(film);
   find("#next").hidden = true;
   if (!player.open) {
     player.showModal();
@@ -37,7 +35,7 @@ export function play(film) {
 export const resume = () => playing?.resume();
 
 /** @param {Playback} playback */
-const soundNames = ({ about }) => namesOf(about?.sounds ?? [], "Sound");
+const soundNames = ({ about }) => namesOf(about?.sounds ?? [], t("sound"));
 
 /**
  * Fills a menu, and hides it if it offers no choice.
@@ -64,27 +62,28 @@ function drawMenus(playback) {
   const { film, sound, captions } = playback;
   const sounds = soundNames(playback).map((name, number) => {
     const isDisabled = number !== sound && !urlOf(film);
-    return { id: String(number), name: isDisabled ? `${name} (needs the computer)` : name, isDisabled };
+    return { id: String(number), name: isDisabled ? t("needs-computer", { name }) : name, isDisabled };
   });
   drawMenu(find("#sound"), sounds, String(sound));
+  const names = captions?.names ?? [];
   const subtitles = (captions?.tracks ?? []).map(({ label, problem }, index) => ({
     id: label,
-    name: `${captions?.names[index]}${problem ? " (cannot be read)" : ""}`,
+    name: problem ? t("track-unreadable", { name: names[index] }) : names[index],
   }));
-  drawMenu(find("#subtitles"), [{ id: OFF, name: "Off" }, ...subtitles], captions?.chosen?.label ?? OFF);
+  drawMenu(find("#subtitles"), [{ id: OFF, name: t("off") }, ...subtitles], captions?.chosen?.label ?? OFF);
 }
 
 /** @param {Playback} playback */
 function sentenceOf(playback) {
   const { film, damage, problem, failed, sound } = playback;
   const keptSound = kept.get(film.id)?.sound ?? sound;
-  if (damage || problem) return damage || problem;
-  if (failed.has("kept") && copyOf(film)) return BAD_COPY;
+  if (damage || problem) return damage ? explain(damage) : problem;
+  if (failed.has("kept") && copyOf(film)) return t("bad-copy");
   if (keptSound !== sound && playback.about) {
-    return `The kept copy has other sound: ${soundNames(playback)[keptSound]}. To change that, remove it and keep it again.`;
+    return t("other-sound", { name: soundNames(playback)[keptSound] });
   }
-  if (copyOf(film)) return promiseOf("It plays without the computer");
-  if (!computer.room?.online) return "The computer does not answer. The film goes on when it does.";
+  if (copyOf(film)) return computer.room?.online ? promiseOf(t("it-plays")) : t("it-plays");
+  if (!computer.room?.online) return t("waits");
   return failures.get(film.id) ?? "";
 }
 
@@ -93,13 +92,14 @@ export function drawPlayer() {
   playing.followSources();
   const { film, isBroken, captions } = playing;
   const url = urlOf(film);
-  const action = isFetching(film) ? `${keptText(film)}. Stop` : "Keep on this device";
-  write(find("#keep"), copyOf(film) ? "Remove from this device" : action);
+  const action = isFetching(film) ? t("stop-keeping", { state: keptText(film) }) : t("keep");
+  write(find("#title"), titleWithFolders(film.name));
+  write(find("#keep"), copyOf(film) ? t("remove-here") : action);
   find("#keep").disabled = isBroken && !kept.has(film.id);
-  write(find("#watched"), isWatched(film) ? "✓ Watched" : "Mark watched");
+  write(find("#watched"), isWatched(film) ? t("watched") : t("mark-watched"));
   find("#watched").classList.toggle("watched", isWatched(film));
   find("#save").hidden = !url;
-  if (url) Object.assign(find("#save"), { href: url, download: fileName(film.name) });
+  if (url) find("#save").href = url;
   write(find("#said"), [captions?.note, sentenceOf(playing)].filter(Boolean).join(" "));
   drawMenus(playing);
 }
@@ -111,7 +111,7 @@ async function toggleKeeping(playback) {
     const mustCode = failed.has("file") || failed.has("copied");
     return want([film], { sound: about && sound, copy: mustCode ? false : undefined });
   }
-  if (copyOf(film) && !confirm("Remove this film from this device? Only the computer can send it again.")) return;
+  if (copyOf(film) && !confirm(t("remove-film"))) return;
   await forget([film]);
   failed.delete("kept");
   if (playback !== playing || playback.source !== "kept") return;
@@ -144,7 +144,7 @@ video.onended = () => {
   if (!next) return;
   Object.assign(find("#next"), {
     hidden: false,
-    textContent: `Next: ${titleOf(next.name)}`,
+    textContent: t("next", { title: titleOf(next.name) }),
     onclick: () => play(next),
   });
 };

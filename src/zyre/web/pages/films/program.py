@@ -6,39 +6,56 @@ import os
 from pathlib import Path
 from typing import Any, Final
 
+from starlette.responses import Response
+
 from zyre.support.plain_text import counted
 from zyre.web.files.media.ffmpeg import has_ffmpeg, probe
-from zyre.web.files.media.previews import FILMS
+from zyre.web.files.media.previews import FILMS, Previews
 from zyre.web.files.shared_folder import SharedFolder, Sharing
 from zyre.web.pages.films import conversion
 from zyre.web.pages.films.copies import Copies
 from zyre.web.pages.films.damage import damage_of
 from zyre.web.pages.films.kept_page import KeptPage
+from zyre.web.pages.films.posters import POSTER_ENDINGS, poster_of, poster_of_folder
 from zyre.web.pages.films.subtitles import ENDINGS, subtitles_of
 from zyre.web.pages.films.tracks import serve_subtitles, tracks_of
-from zyre.web.pages.preview_call import serve_previews
+from zyre.web.pages.preview_call import preview_answer
 from zyre.web.pages.results import make_home_folder
 from zyre.web.site.page import Caller, Obstacle, Page, Stranger
 
 __all__ = ["start"]
 
-_POSTERS: Final = (".jpg", ".png", "-poster.jpg", ".jpeg", ".webp")
 #: Endings of the files that belong to films, so that the terminal does not list them as left out.
-_COMPANIONS: Final = (*ENDINGS, *_POSTERS, ".idx")
+_COMPANIONS: Final = (*ENDINGS, *POSTER_ENDINGS, ".idx")
 #: Endings of films that some browsers play without a conversion.
 _PLAYABLE: Final = (".mp4", ".m4v", ".mov", ".webm", ".mkv", ".3gp")
 #: Seconds between two looks at a folder without playable films. Otherwise only open pages make the computer look.
 _LOOK: Final = 2.0
 
 
-def _poster(film: Path) -> Path:
-    """Return the picture beside a film, or else the film itself."""
-    beside = (film.with_name(film.stem + ending) for ending in _POSTERS)
-    return next((path for path in beside if path.is_file() and not path.is_symlink()), film)
-
-
 def _beside(film: Path) -> dict[str, list[Path]]:
-    return {"preview": [_poster(film)], "subtitles": list(subtitles_of(film).values())}
+    poster = [poster_of(film)]
+    return {"preview": poster, "folder_poster": poster, "subtitles": list(subtitles_of(film).values())}
+
+
+def _serve_posters(page: Page, root: Path) -> None:
+    previews = Previews(page.data / "previews")
+
+    def answer(name: str, poster: Path | None, is_large: bool = False) -> Response:
+        shown = poster or poster_of(page.file(name))
+        return preview_answer(page, previews, shown, shown.relative_to(root).as_posix(), is_large)
+
+    @page.call
+    def preview(guest: Caller, name: str, large: bool = False) -> Response:
+        return answer(name, None, large)
+
+    @page.call
+    def folder_poster(guest: Caller, name: str, up: int) -> Response:
+        """Returns the poster of the folder that lies ``up`` levels above that of a film, or else the film's own."""
+        folders = page.file(name).relative_to(root).parents[:-1]
+        if isinstance(guest, Stranger) or not 0 <= up < len(folders):  # a stranger has proven only the film's poster
+            return answer(name, None)
+        return answer(name, poster_of_folder(root / folders[up]))
 
 
 def _obstacle(files: SharedFolder) -> Obstacle | None:
@@ -61,7 +78,7 @@ def start(page: Page, folder: Path | None = None) -> None:
     page.item_of_call = copies.item_of_call
     page.every(0.1, copies.compare)
     whole = conversion.WholeFilms(page.data / "converted", frees_space=True)
-    serve_previews(page, _poster)
+    _serve_posters(page, files.folder)
     conversion.serve_streams(page)
     serve_subtitles(page)
     page.mounts["kept"] = KeptPage()

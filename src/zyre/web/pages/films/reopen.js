@@ -4,7 +4,7 @@
 // the computer does not answer: see fallback_page.py. The ordinary addresses of scripts never get outdated copies.
 import { computer, redraw } from "./computer.js";
 import { kept } from "./keep.js";
-import { remembered } from "./page.js";
+import { remembered, t } from "./page.js";
 import { riskOfDeletion } from "./storage.js";
 import { cacheFallback, cacheFile, cachePage } from "./zyre-cache.js";
 import { sleep } from "./zyre-kit.js";
@@ -20,6 +20,9 @@ const files = performance.getEntriesByType("resource").flatMap(({ name }) => nam
 /** @type {boolean | undefined} */
 let wasWanted;
 let canReopen = isKeptPage;
+addEventListener("zyre-language", () => {
+  wasWanted = undefined; // the copy gets the new texts
+});
 
 /** Fills the cache when this device has its first film, and at each later visit. */
 export async function prepareReopening() {
@@ -50,9 +53,9 @@ export async function prepareReopening() {
 /** Returns sentences on how far people can rely on a kept film. @param {string} start */
 export function promiseOf(start) {
   const risk = riskOfDeletion(isWebKit());
-  if (computer.room ? computer.room.page?.isHousehold : !isKeptPage) return `${start}. ${risk}`;
-  if (!canReopen) return `${start} as long as this tab stays open. ${risk}`;
-  return `${start}: keep this tab, or open the link again while the browser's cache lasts. Do not reload. ${risk}`;
+  const hasWorker = computer.room ? computer.room.page?.isHousehold : !isKeptPage;
+  const limit = canReopen ? t("reopen") : t("keep-tab");
+  return [start, !hasWorker && limit, risk].filter(Boolean).join(" ");
 }
 
 /** Leaves the copy of the page when the computer serves films again. @param {() => boolean} isBusy */

@@ -1,8 +1,7 @@
 // The database with the kept films. Each of its failures becomes a sentence for people.
+import { t } from "./page.js";
 
 const PATIENCE = 10_000; // ms; Safari sometimes never opens a database
-const FULL = "This device has no room for the film. Remove another one, and try again.";
-const REFUSED = "This browser cannot keep the film, perhaps because the window is private. Save it as a file.";
 
 /** @type {Promise<IDBDatabase> | undefined} */
 let database;
@@ -43,7 +42,8 @@ export async function transact(mode, action, isLastTry = false) {
     database = undefined;
     const isFull = error instanceof Error && error.name === "QuotaExceededError";
     if (!isFull && !isLastTry) return transact(mode, action, true);
-    throw Object.assign(new Error(isFull ? FULL : REFUSED), { why: "storage" });
+    const [code, text] = isFull ? ["no-room-for-film", t("no-room")] : ["film-not-stored", t("not-stored")];
+    throw Object.assign(new Error(text), { why: "storage", code });
   }
 }
 
@@ -59,8 +59,7 @@ export const askToPersist = () => notePersistence(navigator.storage?.persist?.()
  * @param {boolean} isSafari */
 export function riskOfDeletion(isSafari) {
   if (isPersistent) return "";
-  const when = isSafari ? "after seven days without a visit" : "when the device is full";
-  return `The browser may delete kept films ${when}; a saved file stays.`;
+  return isSafari ? t("risk-unused") : t("risk-full");
 }
 
 /** Returns the bytes that the browser still allows this site, if it tells. On plain HTTP, only Chromium does.

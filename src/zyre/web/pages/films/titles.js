@@ -1,4 +1,5 @@
-// Turns the names of files and folders into titles.
+// Turns the names of files and folders into titles. Two files of one folder never get the same title.
+import { format, t } from "./page.js";
 
 /** The first of the technical words behind a title. None of them is an ordinary word. */
 const TECHNICAL = new RegExp(
@@ -17,6 +18,7 @@ const RECORDING =
   /^(?:[A-Z]{2,5}[_-])?((?:19|20)\d\d)(0[1-9]|1[0-2])([0-3]\d)[_-](?:([0-2]\d)([0-5]\d)(\d\d)\d*|WA(\d+))(?:\.[LT]S)?$/;
 const WHATSAPP = /^WhatsApp Video (\d{4})-(0[1-9]|1[0-2])-(\d\d) \S+ (\d\d)\.(\d\d)\.(\d\d)$/;
 const MONTHS = "Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec".split(" ");
+const SEASON = /^(season|series|staffel|saison|temporada|s)[ ._]?\d+$/i;
 const PART = /\b(?:cd|dis[ck]|part) ?(\d)\b/i;
 
 /** @param {string} text */
@@ -43,16 +45,21 @@ function withYear(text) {
 
 /** @param {string} text @param {RegExpExecArray} found */
 function episodeTitle(text, found) {
-  const last = found[3] ? `–${Number(found[3])}` : "";
-  const number = `S${Number(found[1] ?? found[4])} E${Number(found[2] ?? found[5])}${last}`;
+  const last = found[3] ? `–${format.number(Number(found[3]))}` : "";
+  const number = t("episode", { season: Number(found[1] ?? found[4]), episode: Number(found[2] ?? found[5]) }) + last;
   const parts = [text.slice(0, found.index), number, text.slice(found.index + found[0].length)];
   return parts.map(trimmed).filter(Boolean).join(" · ");
 }
 
 /** @param {RegExpExecArray} found */
 function recordingTitle([, year, month, day, hour, minute, second, number]) {
-  const date = `${Number(day)} ${MONTHS[Number(month) - 1]} ${year}`;
-  return hour ? `${date}, ${hour}:${minute}:${second}` : `${date}, no. ${Number(number)}`;
+  // The name has the camera's local time, which no time zone may shift.
+  const time = Date.UTC(+year, +month - 1, +day, +(hour ?? 0), +(minute ?? 0), +(second ?? 0));
+  const date =
+    format.language === "en"
+      ? `${Number(day)} ${MONTHS[Number(month) - 1]} ${year}${hour ? `, ${hour}:${minute}:${second}` : ""}`
+      : format.date(time, { dateStyle: "medium", timeStyle: hour ? "medium" : undefined, timeZone: "UTC" });
+  return hour ? date : t("recording", { date, number: Number(number) });
 }
 
 /** Returns the title for a name without an ending. @param {string} name @returns {string} */
@@ -67,20 +74,90 @@ export function cleanTitle(name) {
   const words = withSpaces(name.replace(marks, "").trim());
   const end = words.search(TECHNICAL);
   const text = end < 0 ? trimmed(words) : trimmed(words.slice(0, end)).replace(EDITION, "");
-  const episode = EPISODE.exec(text);
-  if (episode) return episodeTitle(text, episode);
+  const lateNumber = EPISODE.test(text) ? "" : (EPISODE.exec(words)?.[0] ?? ""); // as in "Pippi 720p S01E02"
+  const episode = EPISODE.exec(text + lateNumber);
+  if (episode) return episodeTitle(text + lateNumber, episode);
   // In "Summer 2019 at the sea 4K", the words behind the year matter.
   const endsWithYear = /\d{4}[)\]]?$/.test(text);
   const hasDottedYear = /\.\d{4}(\.|$)/.test(name);
   const hasSeveralMarks = /[ -]/.test(words.slice(end + 1));
   const isRelease = end < 0 ? endsWithYear && hasDottedYear : endsWithYear || hasDottedYear || hasSeveralMarks;
-  const title = (isRelease ? withYear(text) : text).replace(/ S(\d\d)$/, (_, season) => ` · Season ${Number(season)}`);
+  const title = (isRelease ? withYear(text) : text).replace(
+    / S(\d\d)$/,
+    (_, season) => ` · ${t("season", { number: Number(season) })}`,
+  );
   const part = PART.exec(words);
-  return (part && !PART.test(title) ? `${title} · Part ${part[1]}` : title) || name;
+  return (part && !PART.test(title) ? `${title} · ${t("part", { number: Number(part[1]) })}` : title) || name;
 }
 
 /** @param {string} path */
 export const fileName = (path) => path.slice(path.lastIndexOf("/") + 1);
 
-/** Returns the title of a film. @param {string} path */
-export const titleOf = (path) => cleanTitle(fileName(path).replace(/\.\w+$/, ""));
+/** Returns the folder of a film or folder. Paths of folders end with a slash. @param {string} path */
+export const folderOf = (path) => path.replace(/[^/]*\/?$/, "");
+
+/** @param {string} path */
+const nameOf = (path) => fileName(path.replace(/\/$/, ""));
+/** @param {string} path */
+const stemOf = (path) => (path.endsWith("/") ? nameOf(path) : nameOf(path).replace(/\.\w+$/, ""));
+/** @param {string} path */
+const wordsOf = (path) => stemOf(path).match(/[^\s._()[\]{}-]+/g) ?? [];
+
+/** @param {Iterable<string>} paths @param {(path: string) => string} keyOf */
+function grouped(paths, keyOf) {
+  /** @type {Map<string, string[]>} */
+  const groups = new Map();
+  for (const path of paths) {
+    const key = keyOf(path);
+    if (!groups.has(key)) groups.set(key, []);
+    groups.get(key)?.push(path);
+  }
+  return groups;
+}
+
+/** The films and folders in each folder. @type {Map<string, string[]>} */
+let folders = new Map();
+/** The titles in the folders that were looked at, by path. @type {Map<string, string>} */
+const titles = new Map();
+addEventListener("zyre-language", () => titles.clear());
+
+/** Sets the films that titles must tell apart. @param {string[]} names */
+export function setTitled(names) {
+  const paths = new Set(names);
+  for (const path of paths) if (folderOf(path)) paths.add(folderOf(path));
+  folders = grouped(paths, folderOf);
+  titles.clear();
+}
+
+/** Adds the words in which names with one title differ. If these do not suffice, the names stay as they are.
+ * @param {string} title @param {string[]} paths */
+function toldApart(title, paths) {
+  /** @type {string[][]} */
+  const words = paths.map(wordsOf);
+  const common = words.reduce((left, own) => left.filter((word) => own.includes(word)));
+  const rests = words.map((own) => own.filter((word) => !common.includes(word)).join(" "));
+  if (new Set(rests).size < paths.length) return paths.map(nameOf);
+  return rests.map((rest) => (rest ? `${title} · ${rest}` : title));
+}
+
+/** Returns the title of a film or folder within its folder. @param {string} path */
+export function titleOf(path) {
+  if (!titles.has(path)) {
+    const alike = folders.get(folderOf(path))?.filter((other) => other.endsWith("/") === path.endsWith("/")) ?? [];
+    for (const [title, paths] of grouped(new Set([...alike, path]), (one) => cleanTitle(stemOf(one)))) {
+      for (const [index, own] of toldApart(title, paths).entries()) titles.set(paths[index], own);
+    }
+  }
+  return titles.get(path) ?? path;
+}
+
+/** Returns a title for places outside its folder, such as "Otter · S1 E1". @param {string} path */
+export function titleWithFolders(path) {
+  const namesSeason = EPISODE.test(withSpaces(stemOf(path)));
+  let title = titleOf(path);
+  for (let folder = folderOf(path); folder; folder = folderOf(folder)) {
+    const isSaid = `${title} `.startsWith(`${titleOf(folder)} `) || (namesSeason && SEASON.test(nameOf(folder)));
+    if (!isSaid) title = `${titleOf(folder)} · ${title}`;
+  }
+  return title;
+}

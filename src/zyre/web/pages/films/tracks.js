@@ -1,5 +1,5 @@
 // Names and chooses sound tracks and subtitles. A choice is remembered for its film, and as a language for others.
-import { remembered } from "./page.js";
+import { format, remembered, t } from "./page.js";
 import { isWebKit, needsConversion } from "./zyre-safari.js";
 
 /** @typedef {import("./computer.js").Film} Film */
@@ -54,7 +54,7 @@ export const conversionOf = ({ name }, about, sound, copy) => (about.sounds ? { 
 /** @param {string} code */
 function languageName(code) {
   try {
-    return new Intl.DisplayNames("en", { type: "language" }).of(code) ?? code;
+    return new Intl.DisplayNames(format.locale, { type: "language" }).of(code) ?? code;
   } catch {
     return code;
   }
@@ -64,7 +64,7 @@ function languageName(code) {
 export function namesOf(tracks, unnamed) {
   const names = tracks.map(({ language = "", title = "", isForced }) => {
     const name = languageName(language);
-    const forced = isForced && !/forced/i.test(title) ? "forced" : "";
+    const forced = isForced && !/forced/i.test(title) ? t("forced") : "";
     return [title.includes(name) ? "" : name, title, forced].filter(Boolean).join(", ") || unnamed;
   });
   return names.map((name, index) => {

@@ -80,22 +80,24 @@ def serve_subtitles(page: Page) -> None:
     def subtitles(guest: Caller, name: str, label: str) -> str:
         film = page.file(name)
         if (path := subtitles_of(film).get(label)) is None:
-            raise Refusal(_GONE)
+            raise Refusal(_GONE, code="subtitles-gone")
         hint = f"{split_language(label)[0]} {label}"
         try:
             return read_apart(read_subtitles, path.absolute(), hint, probe(film).frame_rate)
         except Unreadable as cause:
-            raise Refusal(page.unreadable(_file_name(page, name, path), cause)) from None
+            file = _file_name(page, name, path)
+            raise Refusal(page.unreadable(file, cause), code="unreadable", name=file, cause=str(cause)) from None
 
     @page.call
     def inner_subtitles(guest: Caller, name: str, number: int) -> str | None:
         """Returns None while the film is being read."""
         film = page.file(name)
         if not 0 <= number < len(tracks := probe(film).subtitles):
-            raise Refusal(_GONE)
+            raise Refusal(_GONE, code="subtitles-gone")
         try:
             if (path := inner.file_of(film, number)) is None:
                 return None
             return read_apart(read_subtitles, path.absolute(), split_language(tracks[number].language)[0], 0.0)
         except Unreadable as cause:
-            raise Refusal(page.unreadable(_track_name(name, number), cause)) from None
+            sentence = page.unreadable(_track_name(name, number), cause)
+            raise Refusal(sentence, code="track-unreadable", number=number + 1, name=name, cause=str(cause)) from None
