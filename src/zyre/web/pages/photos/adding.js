@@ -1,5 +1,5 @@
 // Sends the pictures of this phone, and says what has become of them.
-import { find } from "./page.js";
+import { find, format, t } from "./page.js";
 import { fingerprintOf, noteSent, sentAs } from "./sent-before.js";
 import { attempt } from "./zyre-connection.js";
 import { write } from "./zyre-kit.js";
@@ -13,11 +13,11 @@ const ROUNDING = 2;
 /** Returns "17 sent, 1 was already there, 1 failed". @param {number} sent @param {number} repeated @param {number} failed */
 function summaryOf(sent, repeated, failed) {
   const parts = [
-    sent && `${sent} sent`,
-    repeated && `${repeated} ${repeated === 1 ? "was" : "were"} already there`,
-    failed && `${failed} failed`,
+    sent && t("sent", { count: sent }),
+    repeated && t("repeated", { count: repeated }),
+    failed && t("failed", { count: failed }),
   ];
-  return `${failed ? "" : "✓ "}${parts.filter(Boolean).join(", ")}`;
+  return `${failed ? "" : "✓ "}${parts.filter(Boolean).join(t("comma"))}`;
 }
 
 /**
@@ -26,14 +26,15 @@ function summaryOf(sent, repeated, failed) {
  * @param {() => void} onAdded is called after a choice with new files
  */
 export function offerAdding(room, own, onAdded) {
-  const stored = `zyre-photos-summary ${room.key}`;
+  // A summary in another language is not shown again. English has the key of earlier versions.
+  const stored = () => `zyre-photos-summary ${room.key}${format.language === "en" ? "" : ` ${format.language}`}`;
   /** @type {Set<string>} the new files of the present choice */
   const added = new Set();
 
   /** @param {string} summary */
   const say = (summary) => {
     write(find("#sent"), summary);
-    attempt(() => sessionStorage.setItem(stored, summary));
+    attempt(() => sessionStorage.setItem(stored(), summary));
   };
 
   /** @type {import("./zyre-sending.js").Send} */
@@ -60,5 +61,5 @@ export function offerAdding(room, own, onAdded) {
     added.clear();
     return "";
   });
-  attempt(() => write(find("#sent"), sessionStorage.getItem(stored) ?? ""));
+  attempt(() => write(find("#sent"), sessionStorage.getItem(stored()) ?? ""));
 }

@@ -1,6 +1,7 @@
 // The hearts of all guests. Each is a key "UUID NAME" in a map of the state.
+import { format, t } from "./page.js";
 import { countAsPerson } from "./zyre-devices.js";
-import { counted, write } from "./zyre-kit.js";
+import { write } from "./zyre-kit.js";
 
 export class Hearts {
   /** @type {ReadonlyMap<string, number>} */
@@ -45,10 +46,11 @@ export class Hearts {
   draw(button, name) {
     button.hidden = !this.isOffered;
     if (button.hidden) return;
+    const count = this.count(name);
     const isGiven = `${this.#room.uuid} ${name}` in this.#given.data;
-    write(button, `${isGiven ? "♥" : "♡"} ${this.count(name) || ""}`.trim());
+    write(button, `${isGiven ? "♥" : "♡"} ${count ? format.number(count) : ""}`.trim());
     button.ariaPressed = `${isGiven}`;
-    button.ariaLabel = `${counted(this.count(name), "heart")} for ${name}`;
+    button.ariaLabel = t("hearts", { count, name });
     button.classList.toggle("unsure", this.#room.unsent > 0 && name === this.#lastTapped);
   }
 }

@@ -1,13 +1,14 @@
 // The wall of photos: connects its parts.
 import { offerAdding } from "./adding.js";
+import { Bylines } from "./bylines.js";
 import { Hearts } from "./hearts.js";
 import { Order } from "./order.js";
-import { enter, find } from "./page.js";
+import { enter, find, t } from "./page.js";
 import { Selection } from "./selection.js";
 import { SlideShow } from "./slide-show.js";
 import { Viewer } from "./viewer.js";
 import { Wall } from "./wall.js";
-import { counted, showCodes, sleep, steady, write } from "./zyre-kit.js";
+import { showCodes, sleep, steady, write } from "./zyre-kit.js";
 import { photosOf } from "./zyre-previews.js";
 import { reported } from "./zyre-safari.js";
 import { inAddress } from "./zyre-values.js";
@@ -25,10 +26,11 @@ const [state, about] = await reported(Promise.all([room.state(), /** @type {Prom
 const own = new Set(about.own);
 const hearts = new Hearts(room, state.map("hearts"), about.hasHearts, draw);
 const order = new Order(hearts, about.since ?? 0, () => draw(true));
-const viewer = new Viewer(room, hearts, own);
+const bylines = new Bylines(room, state);
+const viewer = new Viewer(room, hearts, bylines, own);
 const selection = new Selection(room, () => wall.draw());
-const slideShow = new SlideShow(room);
-const wall = new Wall(room, hearts, selection, (name) => viewer.show(name));
+const slideShow = new SlideShow(room, bylines);
+const wall = new Wall(room, hearts, bylines, selection, (name) => viewer.show(name));
 const arrange = steady(draw);
 
 /** The top of the wall, until the whole list is there. */
@@ -38,6 +40,7 @@ let plannedDraw = 0;
 /** With `isForced`, tiles take their places although people touch the page. */
 function draw(isForced = false) {
   hearts.update();
+  bylines.update();
   const sorted = order.sort(first ?? photosOf(room));
   /** @type {Photo[]} */
   const shown = arrange(sorted, isForced);
@@ -46,7 +49,7 @@ function draw(isForced = false) {
   find("#empty").hidden = shown.length > 0;
   for (const control of ["#views", "#select", "#all"]) find(control).hidden = !shown.length;
   find("#all").href = room.address("all");
-  write(find("#count"), counted(count, "picture"));
+  write(find("#count"), t("pictures", { count }));
   selection.update(present, count);
   wall.update(shown, count);
   viewer.update(present);
@@ -74,3 +77,4 @@ await reported(room.files.loaded);
 first = undefined;
 draw(true);
 room.subscribe(planDraw);
+addEventListener("zyre-language", planDraw);

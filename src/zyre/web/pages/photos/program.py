@@ -21,6 +21,7 @@ from zyre.web.files.shared_folder import SharedFolder, Sharing
 from zyre.web.pages.films.conversion import format_of, serve_streams
 from zyre.web.pages.folder_obstacle import folder_obstacle
 from zyre.web.pages.photos.arrivals import Arrivals
+from zyre.web.pages.photos.bylines import Bylines
 from zyre.web.pages.photos.first_screen import first_files
 from zyre.web.pages.photos.other_computers import share_with_tied
 from zyre.web.pages.preview_call import serve_previews
@@ -33,6 +34,8 @@ __all__ = ["start"]
 _TRASH: Final = ".zyre-removed"
 #: Seconds for which a removed picture can be brought back. Pages offer it for ten; the rest is for a slow network.
 _UNDO: Final = 20.0
+#: Seconds until a new picture has its byline: about as long as its tile takes to load.
+_BYLINE_DELAY: Final = 0.5
 
 
 def start(
@@ -40,13 +43,16 @@ def start(
 ) -> None:
     """Show the files in ``folder``. With ``hearts``, guests vote on them, and tied computers with the same group have
     the same files. Raises InvalidConfig."""
-    page.group, page.stores_state = group, hearts
+    page.group, page.stores_state = group, True
     page.keep_personal()
     sharing = Sharing(hides_place=True, keeps_one_copy=True, may_be_locked=not hearts)
     files = page.share(folder or make_home_folder("Photos"), sharing)
     files.look()
     since = max((file["changed"] for file in files.latest), default=0.0)
-    wall = _Wall(page, files.folder)
+    bylines = Bylines(page.state.map("added"), files.folder)
+    page.on_end(bylines.write)
+    page.every(_BYLINE_DELAY, bylines.write)
+    wall = _Wall(page, files.folder, bylines)
     for function in (wall.remove, wall.restore, wall.all):
         page.call(function)
     serve_previews(page)
@@ -102,13 +108,15 @@ class _Removed(NamedTuple):
     path: Path
     owner: str
     until: float
+    byline: object
 
 
 class _Wall:
     """Knows the guest that has added each file, so that it can remove the file again."""
 
-    def __init__(self, page: Page, folder: Path) -> None:
+    def __init__(self, page: Page, folder: Path, bylines: Bylines | None = None) -> None:
         self._page, self._folder = page, folder
+        self._bylines = bylines or Bylines({}, folder)
         self._owners: dict[str, str] = {}
         self._removed: dict[str, _Removed] = {}
         self._guard = threading.Lock()
@@ -116,6 +124,7 @@ class _Wall:
     def on_file(self, guest: Caller, name: str) -> None:
         """Note the owner of a new file."""
         self._owners[name] = guest.uuid
+        self._bylines.add(guest, name)
 
     def added_by(self, guest: Caller) -> list[str]:
         """Return the files that a guest has added."""
@@ -136,19 +145,22 @@ class _Wall:
         with self._guard:
             path, ticket = self._page.file(name), os.urandom(8).hex()
             if not guest.is_host and self._owners.get(name) != guest.uuid:
-                raise Refusal("You can remove only pictures that you have added.")
+                raise Refusal("You can remove only pictures that you have added.", code="not-your-picture")
             (trash := self._folder / _TRASH / ticket).mkdir(parents=True)
+            byline = self._bylines.note_of(name)
             rename_file(path, moved := trash / path.name)
-            self._removed[ticket] = _Removed(moved, self._owners.pop(name, ""), time.monotonic() + _UNDO)
+            self._removed[ticket] = _Removed(moved, self._owners.pop(name, ""), time.monotonic() + _UNDO, byline)
+            self._bylines.replace(name, None)
             return ticket
 
     def restore(self, guest: Caller, ticket: str) -> str:
         """Bring a file back, and return its name."""
         with self._guard:
             if (removed := self._removed.get(ticket)) is None or not removed.path.exists():
-                raise Refusal("Too late: this picture is deleted.")
+                raise Refusal("Too late: this picture is deleted.", code="picture-deleted")
             name = os.path.basename(take_name(str(removed.path), str(self._folder / removed.path.name)))
             self._owners[name] = removed.owner
+            self._bylines.replace(name, removed.byline)
             return name
 
     def empty_trash(self) -> None:

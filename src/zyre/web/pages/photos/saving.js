@@ -1,7 +1,7 @@
 // Saves pictures as files of their own: through the share sheet, which only encrypted pages have, or as downloads.
 import { isFilm } from "./film.js";
-import { find, make } from "./page.js";
-import { counted, sleep, stage, write } from "./zyre-kit.js";
+import { explain, find, make, t } from "./page.js";
+import { sleep, stage, write } from "./zyre-kit.js";
 import { fetchSignedIn } from "./zyre-login.js";
 import { isWebKit } from "./zyre-safari.js";
 
@@ -22,11 +22,8 @@ const LARGE_PAUSE = 3;
 /** Milliseconds for which a download stays in memory, because the browser may ask a question first. */
 const KEPT = 60_000;
 
-const SHEET_HINT = isApple ? "Choose “Save Images” to put them into Photos." : "Choose your gallery or another app.";
-const DOWNLOAD_HINT = isApple
-  ? "For Photos: touch and hold a picture below, and choose “Save to Photos”. Or open Files › Downloads, " +
-    "select all, and tap Share › “Save Images”."
-  : "If the browser asks, allow several downloads. The gallery of a phone shows them in its album “Download”.";
+const sheetHint = () => (isApple ? t("sheet-apple") : t("sheet"));
+const downloadHint = () => (isApple ? t("downloads-apple") : t("downloads"));
 
 /** Returns the first photos that fit into one share sheet, but at least one. @param {Photo[]} photos */
 function nextSheet(photos) {
@@ -40,7 +37,7 @@ function nextSheet(photos) {
 /** A picture in its full size, which iPhones save from the menu of a long touch. @param {Photo} photo */
 function originalOf({ name, url }) {
   const picture = isFilm(name) ? [] : [make("img", { loading: "lazy", alt: name, src: url })];
-  return make("li", {}, ...picture, make("a", { className: "line", href: url, download: name }, name));
+  return make("li", {}, ...picture, make("a", { dir: "auto", href: url, download: name }, name));
 }
 
 /** One run of the dialog. Closing it stops the run. */
@@ -59,7 +56,7 @@ class Saving {
     this.#photos = photos;
     this.#dialog.onclose = () => this.#stop.abort();
     find("#save-close").onclick = () => this.#dialog.close();
-    write(find("#save-close"), "Stop");
+    write(find("#save-close"), t("stop"));
     for (const part of ["#save-hint", "#unsaved", "#originals"]) find(part).replaceChildren();
   }
 
@@ -72,13 +69,13 @@ class Saving {
     if (this.#stop.signal.aborted) return;
     const failed = this.#photos.length - this.#shared - this.#downloaded;
     const parts = [
-      this.#shared && `${counted(this.#shared, "picture")} passed on`,
-      this.#downloaded && `${counted(this.#downloaded, "picture")} sent to Downloads`,
-      failed && `${failed} not saved`,
+      this.#shared && t("passed-on", { count: this.#shared }),
+      this.#downloaded && t("downloaded", { count: this.#downloaded }),
+      failed && t("not-saved", { count: failed }),
     ];
-    write(find("#saved"), parts.filter(Boolean).join(", "));
-    write(find("#save-hint"), this.#downloaded ? DOWNLOAD_HINT : "");
-    write(find("#save-close"), "Done");
+    write(find("#saved"), parts.filter(Boolean).join(t("comma")));
+    write(find("#save-hint"), this.#downloaded ? downloadHint() : "");
+    write(find("#save-close"), t("done"));
   }
 
   /** @param {Photo[]} photos */
@@ -102,24 +99,24 @@ class Saving {
   /** Returns a file, which is empty if it is too large for the memory. Shows a failure. @param {Photo} photo */
   async #fetch({ name, url, size, time }) {
     const { signal } = this.#stop;
-    write(find("#saved"), `Saving ${++this.#fetched} of ${this.#photos.length} …`);
-    let problem = "The computer does not answer.";
+    write(find("#saved"), t("saving", { number: ++this.#fetched, all: this.#photos.length }));
+    let problem = t("no-answer");
     try {
       const answer = await fetchSignedIn(url, { signal, method: size > MOST_BYTES ? "HEAD" : "GET" });
       const content = await answer.blob();
       if (answer.ok) return new File([content], name, { type: content.type, lastModified: 1000 * time });
-      if (content.type.startsWith("text/plain")) problem = (await content.text()).trim() || "This file is not sent.";
+      if (content.type.startsWith("text/plain")) problem = explain((await content.text()).trim()) || t("not-sent");
     } catch {
       if (signal.aborted) return undefined;
     }
-    find("#unsaved").append(`${name}: ${problem}\n`);
+    find("#unsaved").append(make("bdi", {}, name), `: ${problem}\n`);
     return undefined;
   }
 
   /** Returns whether the share sheet has taken the files. @param {File[]} files */
   async #share(files) {
     if (!navigator.canShare({ files })) return false;
-    write(find("#save-hint"), SHEET_HINT);
+    write(find("#save-hint"), sheetHint());
     // A sheet opens only just after a tap. If the files took longer, or people have closed it, a button asks again.
     for (let isTapped = false; this.#usesSheet; isTapped = true) {
       const failure = await navigator.share({ files }).then(
@@ -139,8 +136,8 @@ class Saving {
   /** Returns whether people want the share sheet. @param {number} count @returns {Promise<boolean>} */
   async #offerSheet(count) {
     const buttons = [find("#share"), find("#download")];
-    write(find("#saved"), `${this.#fetched} of ${this.#photos.length} ready`);
-    write(buttons[0], `Save ${counted(count, "picture")}`);
+    write(find("#saved"), t("ready", { number: this.#fetched, all: this.#photos.length }));
+    write(buttons[0], t("save-count", { count }));
     for (const button of buttons) button.hidden = false;
     buttons[0].focus();
     const tapped = await new Promise((resolve) => {
@@ -154,7 +151,7 @@ class Saving {
   /** @param {Photo} photo @param {string} href @param {number} pause in seconds */
   async #download(photo, href, pause) {
     if (this.#stop.signal.aborted) return;
-    write(find("#save-hint"), DOWNLOAD_HINT);
+    write(find("#save-hint"), downloadHint());
     if (isApple) find("#originals").append(originalOf(photo));
     make("a", { href, download: photo.name }).click();
     this.#downloaded++;

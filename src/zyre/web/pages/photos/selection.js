@@ -1,7 +1,7 @@
 // Lets people select several pictures to save them.
-import { find } from "./page.js";
+import { find, t } from "./page.js";
 import { save } from "./saving.js";
-import { counted, write } from "./zyre-kit.js";
+import { write } from "./zyre-kit.js";
 import { photosOf } from "./zyre-previews.js";
 
 /** Number of pictures above which people are asked first, because a slip of the finger would fill their phone. */
@@ -65,15 +65,15 @@ export class Selection {
     const { size } = this.#names;
     find("#add").hidden = this.isActive;
     find("#selecting").hidden = !this.isActive;
-    write(find("#selected"), size ? `${size.toLocaleString("en")} selected` : "Tap the pictures that you want.");
-    write(find("#select-all"), size < this.#count ? "All" : "None");
-    write(find("#save-selected"), size ? `Save ${counted(size, "picture")}` : "Save all as pictures");
+    write(find("#selected"), size ? t("selected", { count: size }) : t("tap-pictures"));
+    write(find("#select-all"), size < this.#count ? t("all") : t("none"));
+    write(find("#save-selected"), size ? t("save-count", { count: size }) : t("save-pictures"));
   }
 
   async #save() {
     await this.#room.files.loaded;
     const photos = photosOf(this.#room).filter(({ name }) => !this.#names.size || this.has(name));
-    if (photos.length > MANY && !confirm(`Save ${counted(photos.length, "picture")} on this device?`)) return;
+    if (photos.length > MANY && !confirm(t("save-many", { count: photos.length }))) return;
     this.#activate(false);
     await save(photos);
   }

@@ -1,7 +1,7 @@
 // Shows one picture after the other, without end. A picture that arrives during the show is the next one.
-import { showUntilBack } from "./back-button.js";
 import { isFilm } from "./film.js";
-import { code, find, make } from "./page.js";
+import { code, find, make, t } from "./page.js";
+import { asRead, showUntilBack } from "./viewer.js";
 import { Awake } from "./zyre-awake.js";
 import { onSwipe, stage, write } from "./zyre-kit.js";
 import { previewOf } from "./zyre-previews.js";
@@ -52,16 +52,18 @@ export class SlideShow {
   #slideTimer = 0;
   #calmTimer = 0;
   #room;
+  #bylines;
 
-  /** @param {import("./zyre.js").Room} room */
-  constructor(room) {
+  /** @param {import("./zyre.js").Room} room @param {import("./bylines.js").Bylines} bylines */
+  constructor(room, bylines) {
+    this.#bylines = bylines;
     this.#room = room;
     find("#play").onclick = () => this.#start();
     find("#pause").onclick = () => this.#pause(!this.#isPaused);
     find("#slide-before").onclick = () => this.#turn(-1);
     find("#slide-after").onclick = () => this.#turn(1);
     find("#show-close").onclick = () => this.#dialog.close();
-    onSwipe(find("#slides"), this.#turn.bind(this));
+    onSwipe(find("#slides"), (/** @type {number} */ step) => this.#turn(asRead(step)));
     addEventListener("keydown", (event) => this.#dialog.open && this.#onKey(event));
     for (const type of ["pointermove", "click"]) this.#screen.addEventListener(type, () => this.#showButtons());
     this.#screen.onfullscreenchange = () => document.fullscreenElement || this.#dialog.close();
@@ -88,6 +90,13 @@ export class SlideShow {
     const shown = find("#slides img:last-child");
     if (shown && !present.has(shown.alt)) find("#slides").replaceChildren();
     if (isCurrentGone) this.#turn(1);
+    this.#drawByline();
+  }
+
+  #drawByline() {
+    const shown = find("#slides img:last-child")?.alt;
+    const photo = this.#photos.find(({ name }) => name === shown);
+    if (photo) this.#bylines.draw(find("#slide-byline"), photo);
   }
 
   async #start() {
@@ -123,7 +132,7 @@ export class SlideShow {
       if (hasLoaded) return this.#present(picture);
       if (!this.#room.online) break;
     }
-    write(find("#slide-note"), this.#room.online ? "Waiting for pictures" : "The computer does not answer.");
+    write(find("#slide-note"), this.#room.online ? t("waiting") : t("no-answer"));
     this.#planNext();
   }
 
@@ -140,9 +149,10 @@ export class SlideShow {
       for (const one of earlier) one.remove();
     };
     slides.append(picture);
+    this.#drawByline();
     Promise.allSettled(picture.getAnimations().map(({ finished }) => finished)).then(removeEarlier);
-    const note = this.#fresh.delete(picture.alt) ? "New" : "";
-    write(find("#slide-note"), this.#isPaused ? "Paused" : note);
+    const note = this.#fresh.delete(picture.alt) ? t("new") : "";
+    write(find("#slide-note"), this.#isPaused ? t("paused") : note);
     this.#pictureOf(this.#round[0]); // fills the browser's cache
     this.#planNext();
   }
@@ -155,8 +165,8 @@ export class SlideShow {
   /** @param {boolean} isPaused */
   #pause(isPaused) {
     this.#isPaused = isPaused;
-    write(find("#pause"), isPaused ? "Play" : "Pause");
-    write(find("#slide-note"), isPaused ? "Paused" : "");
+    write(find("#pause"), isPaused ? t("play") : t("pause"));
+    write(find("#slide-note"), isPaused ? t("paused") : "");
     this.#planNext();
   }
 
@@ -170,7 +180,7 @@ export class SlideShow {
   #onKey(event) {
     const { key, target } = event;
     const isOk = [" ", "Enter"].includes(key) && !(target instanceof HTMLButtonElement);
-    if (key in STEPS) this.#turn(STEPS[key]);
+    if (key in STEPS) this.#turn(key.startsWith("Arrow") ? asRead(STEPS[key]) : STEPS[key]);
     else if (key === "MediaPlayPause" || isOk) this.#pause(!this.#isPaused);
     else if (key === "MediaPlay" || key === "MediaPause") this.#pause(key === "MediaPause");
     else if (ENDING_KEYS.includes(key)) this.#dialog.close();

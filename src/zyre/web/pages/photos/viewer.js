@@ -1,12 +1,27 @@
 // One picture or film over the whole screen.
-import { showUntilBack } from "./back-button.js";
 import { filmPlayer, isFilm } from "./film.js";
-import { find, make } from "./page.js";
+import { find, format, make, t } from "./page.js";
 import { isApple, save } from "./saving.js";
 import { onSwipe, toast, trying, write } from "./zyre-kit.js";
 import { previewOf, whyUnseen } from "./zyre-previews.js";
 
 /** @typedef {import("./zyre-previews.js").Photo} Photo */
+
+/** @param {HTMLDialogElement} dialog */
+export function showUntilBack(dialog) {
+  const close = () => dialog.close();
+  const onClosed = () => {
+    removeEventListener("popstate", close);
+    if (history.state === dialog.id) history.back();
+  };
+  dialog.showModal();
+  history.pushState(dialog.id, "");
+  addEventListener("popstate", close);
+  dialog.addEventListener("close", onClosed, { once: true });
+}
+
+/** Turns a step to the right into one in the direction of reading. @param {number} step */
+export const asRead = (step) => (format.isRightToLeft ? -step : step);
 
 export class Viewer {
   /** @type {HTMLDialogElement} */
@@ -20,23 +35,26 @@ export class Viewer {
   #name = "";
   #room;
   #hearts;
+  #bylines;
   #own;
 
   /**
    * @param {import("./zyre.js").Room} room
    * @param {import("./hearts.js").Hearts} hearts
+   * @param {import("./bylines.js").Bylines} bylines
    * @param {Set<string>} own the names of the files that this guest has added
    */
-  constructor(room, hearts, own) {
+  constructor(room, hearts, bylines, own) {
     this.#room = room;
     this.#hearts = hearts;
+    this.#bylines = bylines;
     this.#own = own;
     this.#dialog.onclose = () => this.#view.replaceChildren();
     this.#dialog.onkeydown = ({ key, target }) => {
       const step = { ArrowLeft: -1, ArrowRight: 1 }[key];
-      if (step && !(target instanceof HTMLVideoElement)) this.#turn(step);
+      if (step && !(target instanceof HTMLVideoElement)) this.#turn(asRead(step));
     };
-    onSwipe(this.#view, this.#turn.bind(this));
+    onSwipe(this.#view, (/** @type {number} */ step) => this.#turn(asRead(step)));
     find("#close").onclick = () => this.#dialog.close();
     find("#before").onclick = () => this.#turn(-1);
     find("#after").onclick = () => this.#turn(1);
@@ -49,7 +67,8 @@ export class Viewer {
   update(photos) {
     this.#photos = photos;
     if (!this.#dialog.open) return;
-    if (photos.some(({ name }) => name === this.#name)) this.#hearts.draw(find("#viewer .heart"), this.#name);
+    const photo = photos.find(({ name }) => name === this.#name);
+    if (photo) this.#drawMarks(photo);
     else this.#dialog.close();
   }
 
@@ -62,17 +81,23 @@ export class Viewer {
     write(find("#title"), name);
     Object.assign(find("#save"), { href: photo.url, download: name });
     find("#remove").hidden = !this.#own.has(name) && !this.#room.page?.isHost;
-    this.#hearts.draw(find("#viewer .heart"), name);
+    this.#drawMarks(photo);
     if (this.#dialog.open) return;
     this.#order = this.#photos.map((one) => one.name);
     showUntilBack(this.#dialog);
+  }
+
+  /** @param {Photo} photo */
+  #drawMarks(photo) {
+    this.#hearts.draw(find("#viewer .heart"), photo.name);
+    this.#bylines.draw(find("#viewer .byline"), photo);
   }
 
   /** @param {Photo} photo @returns {HTMLElement} */
   #contentOf(photo) {
     const { name, url } = photo;
     const onerror = async () => {
-      content.replaceWith(make("p", {}, `${await whyUnseen(this.#room, name)} You can still save it.`));
+      content.replaceWith(make("p", {}, `${await whyUnseen(this.#room, name)} ${t("still-save")}`));
     };
     const src = /\.gif$/i.test(name) ? url : previewOf(this.#room, photo, true);
     const style = `background: url("${previewOf(this.#room, photo)}") center / contain no-repeat`;
@@ -99,6 +124,6 @@ export class Viewer {
     const ticket = await this.#room.call("remove", { name: this.#name });
     const undo = async () => this.#own.add(await this.#room.call("restore", { ticket }));
     this.#dialog.close();
-    toast("The picture is removed.", "Undo", trying(undo));
+    toast(t("removed"), t("undo"), trying(undo));
   }
 }

@@ -17,18 +17,21 @@ export class Wall {
   #firstRow = 0;
   #room;
   #hearts;
+  #bylines;
   #selection;
   #onOpen;
 
   /**
    * @param {import("./zyre.js").Room} room
    * @param {import("./hearts.js").Hearts} hearts
+   * @param {import("./bylines.js").Bylines} bylines
    * @param {import("./selection.js").Selection} selection
    * @param {(name: string) => void} onOpen
    */
-  constructor(room, hearts, selection, onOpen) {
+  constructor(room, hearts, bylines, selection, onOpen) {
     this.#room = room;
     this.#hearts = hearts;
+    this.#bylines = bylines;
     this.#selection = selection;
     this.#onOpen = onOpen;
     this.#list.classList.toggle("hearts", hearts.isOffered);
@@ -86,7 +89,8 @@ export class Wall {
   #makeTile(name) {
     const onclick = () => (this.#selection.isActive ? this.#selection.toggle(name) : this.#onOpen(name));
     const open = make("button", { className: isFilm(name) ? "open film" : "open", dir: "auto", onclick });
-    return make("li", {}, open, make("button", { className: "heart", onclick: () => this.#hearts.toggle(name) }));
+    const heart = make("button", { className: "heart", onclick: () => this.#hearts.toggle(name) });
+    return make("li", {}, open, heart, make("p", { className: "byline" }));
   }
 
   /** @param {HTMLElement} tile @param {Photo} photo */
@@ -102,6 +106,7 @@ export class Wall {
     }
     open.ariaPressed = this.#selection.isActive ? `${this.#selection.has(photo.name)}` : null;
     this.#hearts.draw(heart, photo.name);
+    this.#bylines.draw(tile.children[2], photo);
     heart.classList.toggle("gone", this.#selection.isActive);
   }
 

@@ -1,0 +1,70 @@
+// Says which guest has added a picture, and when. bylines.py writes the notes; a guest may add its name later.
+import { find, format, make, remembered, t } from "./page.js";
+import { trying, write } from "./zyre-kit.js";
+
+/** @typedef {import("./zyre-previews.js").Photo} Photo */
+/** @typedef {{uuid: string, name: string, time: number, size: number}} Note */
+
+/** In a crowd, other pages would not get a key that begins with a uuid. @param {string} uuid */
+const keyOf = (uuid) => `of ${uuid}`;
+
+/** Returns a time with as much of its date as differs from today. @param {number} seconds */
+function timeText(seconds) {
+  const [then, now] = [new Date(1000 * seconds), new Date()];
+  if (then.getFullYear() !== now.getFullYear()) return format.date(then, { dateStyle: "medium" });
+  if (then.toDateString() === now.toDateString()) return format.date(then, { timeStyle: "short" });
+  return format.date(then, { day: "numeric", month: "short", hour: "numeric", minute: "2-digit" });
+}
+
+export class Bylines {
+  #button = make("button", { id: "sign", onclick: () => this.#ask() });
+  #room;
+  /** @type {import("./zyre.js").StateMap<Note>} */
+  #notes;
+  /** @type {import("./zyre.js").StateMap<string>} */
+  #names;
+
+  /** @param {import("./zyre.js").Room} room @param {import("./zyre.js").State<any>} state */
+  constructor(room, state) {
+    this.#room = room;
+    this.#notes = state.map("added");
+    this.#names = state.map("names");
+    find("#sign-cancel").onclick = () => find("#signing").close();
+    find("#signing form").onsubmit = trying(() =>
+      this.#names.set({ [keyOf(room.uuid)]: find("#author").value.trim() }),
+    );
+  }
+
+  /** Offers a name to a guest that has added pictures. The wall asks for none, so that sending takes one tap. */
+  update() {
+    const note = this.#ownNote();
+    if (!note) return this.#button.remove();
+    write(this.#button, this.#nameIn(note) ? t("change-name") : t("add-name"));
+    if (!this.#button.isConnected) find("#sent").after(this.#button);
+  }
+
+  /** Fills an element. A file that no guest has added gets only its time. @param {Element} line @param {Photo} photo */
+  draw(line, photo) {
+    if (!line.children.length) line.append(make("bdi"), make("time"));
+    const stored = this.#notes.data[photo.name];
+    const note = stored?.size === photo.size ? stored : undefined;
+    write(line.children[0], note ? this.#nameIn(note) || t("a-guest") : "");
+    write(line.children[1], timeText(note?.time ?? photo.changed));
+    line.classList.toggle("unsigned", !note);
+  }
+
+  #ownNote() {
+    return Object.values(this.#notes.data).find((note) => note?.uuid === this.#room.uuid);
+  }
+
+  /** @param {Note | undefined} note */
+  #nameIn(note) {
+    const name = note && (this.#names.data[keyOf(note.uuid)] ?? note.name);
+    return typeof name === "string" ? name : "";
+  }
+
+  #ask() {
+    find("#author").value = this.#nameIn(this.#ownNote()) || remembered("zyre-name");
+    find("#signing").showModal();
+  }
+}

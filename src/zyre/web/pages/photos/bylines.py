@@ -1,0 +1,53 @@
+"""Notes the guest that has added each picture, and the time, in the map "added" of the state; see bylines.js."""
+
+from __future__ import annotations
+
+import re
+import threading
+import time
+from collections import deque
+from collections.abc import MutableMapping
+from contextlib import suppress
+from pathlib import Path
+from typing import Any, Final
+
+from zyre.web.site.page import Caller
+
+__all__ = ["Bylines"]
+
+#: The name with which page.js joins if it has not asked for one.
+_UNNAMED: Final = re.compile(r"guest( \d+)?")
+
+
+class Bylines:
+    """The notes about the files in ``folder``. Each has its file's size, because another file may get that name."""
+
+    def __init__(self, notes: MutableMapping[str, Any], folder: Path) -> None:
+        self._notes, self._folder = notes, folder
+        self._waiting: deque[tuple[str, dict[str, Any]]] = deque()
+        self._guard = threading.Lock()
+
+    def add(self, guest: Caller, name: str) -> None:
+        """Note a new file for the next ``write``. It does not wait, so the event loop may call it."""
+        author = "" if _UNNAMED.fullmatch(guest.name) else guest.name
+        self._waiting.append((name, {"uuid": guest.uuid, "name": author, "time": round(time.time())}))
+
+    def write(self) -> None:
+        """Put the waiting notes into the state."""
+        with self._guard:
+            while self._waiting:
+                name, note = self._waiting.popleft()
+                with suppress(FileNotFoundError):
+                    self._notes[name] = note | {"size": (self._folder / name).stat().st_size}
+
+    def note_of(self, name: str) -> object:
+        """Return the note about a file, or None."""
+        self.write()
+        return self._notes.get(name)
+
+    def replace(self, name: str, note: object) -> None:
+        """Give a file an earlier note, or with None delete its note."""
+        if note is None:
+            self._notes.pop(name, None)
+        else:
+            self._notes[name] = note

@@ -1,0 +1,37 @@
+"""The wall says which guest has added a picture, and when."""
+
+import pytest
+
+from tests.pages.content import photo
+
+pytestmark = [pytest.mark.slow, pytest.mark.full]
+
+
+def credits_to(page, name, author):
+    line = f"document.querySelector('#wall li:has([alt=\"{name}\"]) .byline')"
+    page.until(f"{line}.firstChild.textContent === {author!r} && /\\d/.test({line}.lastChild.textContent)")
+
+
+@pytest.mark.parametrize("options", [(), ("--hearts",)])
+def test_names_reach_other_guests_and_outlast_an_undo_and_a_restart(web, browser, guest, tmp_path, options):
+    photo(tmp_path / "wall" / "host.jpg", (60, 40))
+    host = web("photos", tmp_path / "wall", *options)
+    phone, cousin, mia = browser.open(host.url), browser.open(host.url), guest(host.url)
+    phone.choose(photo(tmp_path / "ken.jpg", (60, 40)))
+    credits_to(cousin, "ken.jpg", "A guest")
+    phone.says("1 sent")
+    phone.tap("Add your name")
+    phone.until("document.activeElement.id === 'author'")
+    phone.call("Input.imeSetComposition", text="けん", selectionStart=2, selectionEnd=2)
+    mia.upload("mia.jpg", photo(tmp_path / "mia.jpg", (60, 40)).read_bytes())
+    credits_to(phone, "mia.jpg", "Mia")
+    phone.type("健")
+    phone.tap("Done")
+    credits_to(cousin, "ken.jpg", "健")
+    mia.call("restore", ticket=mia.call("remove", name="mia.jpg"))
+    host.stop()
+    late = browser.open(web("photos", tmp_path / "wall", *options).url)
+    for name, author in {"host.jpg": "", "ken.jpg": "健", "mia.jpg": "Mia"}.items():
+        credits_to(late, name, author)
+    photo(tmp_path / "other.jpg", (90, 60)).replace(tmp_path / "wall" / "mia.jpg")
+    credits_to(late, "mia.jpg", "")
