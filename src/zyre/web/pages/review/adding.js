@@ -1,6 +1,5 @@
 // Lets a phone take a photo, or add some of its gallery.
-import { find } from "./page.js";
-import { counted } from "./zyre-kit.js";
+import { find, t } from "./page.js";
 import { sendFiles } from "./zyre-sending.js";
 
 const PICTURE = /\.(jpe?g|png|gif|webp|avif|hei[cf]|tiff?|bmp)$/i;
@@ -12,7 +11,7 @@ export function offerAdding(room, onArrived) {
 
   /** @type {import("./zyre-sending.js").Send} */
   const send = async (file, progress) => {
-    if (!PICTURE.test(file.name)) throw new Error("Only photos can be added, no films or raw files.");
+    if (!PICTURE.test(file.name)) throw Object.assign(new Error(t("only-photos")), { code: "only-photos" });
     const before = room.files.data;
     const name = await room.files.add(file, { progress }); // with the present time, so that all screens show it
     if (!before.some((one) => one.name === name)) added.add(name);
@@ -21,8 +20,8 @@ export function offerAdding(room, onArrived) {
 
   sendFiles([find("#gallery input"), find("#take input")], find("#state"), send, (arrived) => {
     const repeated = arrived - added.size;
-    const parts = [added.size && `${counted(added.size, "photo")} added`, repeated && `${repeated} already there`];
+    const parts = [added.size && t("added", { count: added.size }), repeated && t("repeated", { count: repeated })];
     added.clear();
-    return parts.filter(Boolean).join(", ");
+    return parts.filter(Boolean).join(t("comma"));
   });
 }

@@ -58,7 +58,9 @@ class _Jpeg:
 
     def __bytes__(self) -> bytes:
         if any(len(body) + 2 > _LONGEST_SEGMENT for _, body in self.notes):
-            raise Refusal("This photo cannot be changed here: its notes have no room for the change.")
+            raise Refusal(
+                "This photo cannot be changed here: its notes have no room for the change.", code="no-room-in-notes"
+            )
         notes = b"".join(b"\xff" + name + (len(body) + 2).to_bytes(2) + body for name, body in self.notes)
         return b"\xff\xd8" + notes + self.pixels + self.trailer
 

@@ -35,10 +35,17 @@ def cropped_tiff(data: bytes, upright: Image.Image) -> bytes:
     old, new, pixels = _opened(data), Tiff(bytearray(data[:8])), upright.tobytes()
     tags = old.tags(old.first)
     if _UNCROPPED & tags.keys():
-        raise Refusal("A crop here would lose the layers or inner parts of this picture. Use a photo program.")
+        raise Refusal(
+            "A crop here would lose the layers or inner parts of this picture. Use a photo program.",
+            code="loses-layers",
+        )
     bits = old.numbers(tags.get(_BITS)) or [1]
     if len(pixels) != (bits[0] * max(len(bits), len(upright.getbands())) * upright.width + 7) // 8 * upright.height:
-        raise Refusal(f"A crop here would not keep the {bits[0]} bits of this picture's colours. Use a photo program.")
+        raise Refusal(
+            f"A crop here would not keep the {bits[0]} bits of this picture's colours. Use a photo program.",
+            code="loses-bits",
+            bits=bits[0],
+        )
     is_plain = old.numbers(tags.get(_COMPRESSION)) in ([], [_PLAIN])
     strip, colours = pixels if is_plain else zlib.compress(pixels), sum(old.numbers(tags.get(_COLOURS)))
     entries = [_copied(old, entry, new) for tag, entry in tags.items() if tag not in (*_STORAGE, ORIENTATION)]
@@ -57,7 +64,7 @@ def cropped_tiff(data: bytes, upright: Image.Image) -> bytes:
 
 def _opened(data: bytes) -> Tiff:
     if (tiff := Tiff(bytearray(data))).is_big:
-        raise Refusal("Pictures like this one (BigTIFF) cannot be changed here. Use a photo program.")
+        raise Refusal("Pictures like this one (BigTIFF) cannot be changed here. Use a photo program.", code="big-tiff")
     return tiff
 
 

@@ -44,20 +44,26 @@ def edited(data: bytes, box: Box | None) -> bytes:
             if kind in ("JPEG", "MPO"):
                 return edited_jpeg(data, orientation, box)
             if kind not in _WRITERS or getattr(picture, "n_frames", 1) > 1:
-                raise Refusal(f"Pictures like this one ({kind}) cannot be changed here. Use JPEG.")
+                raise Refusal(
+                    f"Pictures like this one ({kind}) cannot be changed here. Use JPEG.",
+                    code="kind-not-editable",
+                    kind=kind,
+                )
             picture.load()
             if kind == "TIFF" and box is None:
                 return turned_tiff(data, orientation)
             pixels = changed(picture, 1 if kind == "TIFF" else orientation, box)  # Pillow loads a TIFF upright
         return _verified(_WRITERS[kind](data, pixels), pixels)
     except UNREADABLE:
-        raise Refusal("This picture cannot be read. Perhaps the camera still writes it.") from None
+        raise Refusal(
+            "This picture cannot be read. Perhaps the camera still writes it.", code="photo-unreadable"
+        ) from None
 
 
 def _verified(data: bytes, pixels: Image.Image) -> bytes:
     with open_picture(io.BytesIO(data)) as picture:
         if picture.size != pixels.size or picture.convert(pixels.mode).tobytes() != pixels.tobytes():
-            raise Refusal(_LOSS)
+            raise Refusal(_LOSS, code="loses-colours")
     return data
 
 
@@ -77,7 +83,7 @@ def _png(data: bytes, pixels: Image.Image) -> bytes:
     if b"IEND" not in names:
         raise EOFError
     if new[_PNG_DEPTH] != data[_PNG_DEPTH] or b"acTL" in names:
-        raise Refusal(_LOSS)
+        raise Refusal(_LOSS, code="loses-colours")
     replaced = (b"IHDR", b"IDAT", b"iDOT")  # the last one has positions within the pixels
     fresh = {name: b"".join(new[one.whole] for one in png_chunks(new) if one.name == name) for name in replaced}
     parts = [PNG]
@@ -108,7 +114,7 @@ def _webp(data: bytes, pixels: Image.Image) -> bytes:
 def _bmp(data: bytes, pixels: Image.Image) -> bytes:
     new = _encoded(pixels, "BMP", dpi=pixels.info.get("dpi", (96, 96)))
     if new[_BMP_DEPTH] < data[_BMP_DEPTH] or data[70:74] in (b"DEBM", b"KNIL"):  # these announce a colour profile
-        raise Refusal(_LOSS)
+        raise Refusal(_LOSS, code="loses-colours")
     return new
 
 

@@ -1,6 +1,6 @@
 // The dialog in which people keep or delete the originals of changed and deleted photos.
-import { find } from "./page.js";
-import { counted, trying, write } from "./zyre-kit.js";
+import { find, t } from "./page.js";
+import { trying, write } from "./zyre-kit.js";
 
 /** @param {import("./zyre.js").Room} room @param {import("./zyre.js").State<Record<string, any>>} state */
 export function offerOriginals(room, state) {
@@ -13,14 +13,17 @@ export function offerOriginals(room, state) {
       return room.call(call);
     });
   }
-  state.subscribe((data) => {
+  const draw = () => {
+    const { data } = state;
     const edited = Object.values(data).filter((marks) => marks.hasOriginal).length;
     const deleted = data["/deleted"] ?? 0;
-    const originals = counted(edited + deleted, "original");
+    const count = edited + deleted;
     find("#waiting").hidden = !edited && !deleted;
     find("#restore").hidden = !deleted;
-    write(find("#waiting"), `Keep or delete\n${originals}`);
-    write(find("#confirm"), `Delete ${originals} for good`);
-    write(find("#summary"), `${counted(edited, "photo")} changed, ${deleted} deleted.`);
-  });
+    write(find("#waiting"), t("keep-or-delete", { count }));
+    write(find("#confirm"), t("delete-originals", { count }));
+    write(find("#summary"), t("summary", { count: edited, deleted }));
+  };
+  state.subscribe(draw);
+  addEventListener("zyre-language", draw);
 }

@@ -173,15 +173,21 @@ class Originals:
         """Return the check of the original of a photo. If it has no usable one, free that place, and raise Refusal."""
         original, loss = self._edited / name, f"the changes of {name} cannot be reverted"
         if not self.has(name):
-            raise Refusal("This photo has no earlier version.")
+            raise Refusal("This photo has no earlier version.", code="no-original")
         check = self._verified(original, loss)
         if len(check) == 1 and not is_readable(original.read_bytes()):
             give_up(original, "it is no whole picture", loss=loss, remedy=_REMEDY)
             check = []
         if not check:
-            raise Refusal(f"The original of {name} is damaged, so the photo stays as it is. {_REMEDY}.")
+            raise Refusal(
+                f"The original of {name} is damaged, so the photo stays as it is. {_REMEDY}.",
+                code="original-damaged",
+                name=name,
+            )
         if check[1:] and _digest(current) not in check:
-            raise Refusal(f"Another program has changed this photo. The earlier original is now {self._release(name)}.")
+            released = self._release(name)
+            sentence = f"Another program has changed this photo. The earlier original is now {released}."
+            raise Refusal(sentence, code="changed-outside", name=released)
         return check
 
     def _release(self, name: str) -> str:

@@ -28,7 +28,7 @@ def read_settled(path: Path) -> bytes:
     if 0 <= (age := time.time() - path.stat().st_mtime) < _SETTLE:
         time.sleep(_SETTLE - age)
     if _has_writer(path) or file_state(path) != before:
-        raise Refusal(_BUSY.format(path.name))
+        raise Refusal(_BUSY.format(path.name), code="photo-busy", name=path.name)
     return data
 
 
@@ -46,7 +46,7 @@ def replace_unchanged(path: Path, old: bytes, new: bytes, *, keeps_time: bool = 
         with suppress(OSError, AttributeError):  # only root may give files away, and Windows has no such call
             os.chown(draft, about.st_uid, about.st_gid)
         if _has_writer(path) or path.read_bytes() != old:
-            raise Refusal(_BUSY.format(path.name))
+            raise Refusal(_BUSY.format(path.name), code="photo-busy", name=path.name)
         replace_file(draft, path)
     finally:
         remove_file(draft)

@@ -138,7 +138,7 @@ class _Review:
         """Crop a photo; see ``edited``."""
         are_parts = len(box) == 4 and all(isinstance(part, int | float) and 0 <= part <= 1 for part in box)
         if not are_parts or box[0] >= box[2] or box[1] >= box[3]:
-            raise Refusal("The frame must lie within the photo.")
+            raise Refusal("The frame must lie within the photo.", code="frame-outside")
         self._edit(name, tuple(box))
 
     @contextmanager
@@ -147,7 +147,7 @@ class _Review:
         with self._guard:
             path = self._page.file(name)
             if path != self._folder / name:
-                raise Refusal("This file is not there any more.")
+                raise Refusal("This file is not there any more.", code="file-gone")
             try:
                 yield path
             finally:
@@ -178,9 +178,11 @@ class _Review:
             names, damaged = self._originals.restore(ticket)
             self.show_all(names)
         if damaged:
-            raise Refusal(f"Damaged, and kept in {self._originals.root.name}: {', '.join(damaged)}.")
+            folder, listed = self._originals.root.name, ", ".join(damaged)
+            sentence = f"Damaged, and kept in {folder}: {listed}."
+            raise Refusal(sentence, code="deleted-damaged", folder=folder, names=listed)
         if not names:
-            raise Refusal("Too late: the originals were deleted.")
+            raise Refusal("Too late: the originals were deleted.", code="originals-deleted")
         return names
 
     def confirm(self, guest: Caller) -> None:

@@ -2,8 +2,8 @@
 import { offerAdding } from "./adding.js";
 import { CropFrame } from "./crop-frame.js";
 import { offerOriginals } from "./originals.js";
-import { each, enter, find, make } from "./page.js";
-import { counted, isCalm, onSwipe, steady, toast, trying, write } from "./zyre-kit.js";
+import { each, enter, find, format, make, t, translated } from "./page.js";
+import { isCalm, onSwipe, steady, toast, trying, write } from "./zyre-kit.js";
 import { photosOf, previewOf, whyUnseen } from "./zyre-previews.js";
 import { reported } from "./zyre-safari.js";
 
@@ -17,7 +17,7 @@ const picture = find("#picture img");
 const frame = new CropFrame((box) => useTool("crop", { box }));
 const arrange = steady(draw);
 const starButtons = [1, 2, 3, 4, 5].map((stars) =>
-  make("button", { ariaLabel: counted(stars, "star"), onclick: () => rate(stars) }),
+  translated(make("button", { onclick: () => rate(stars) }), "star-count", { count: stars }, "aria-label"),
 );
 
 let chosen = "";
@@ -32,6 +32,12 @@ const marksOf = (name) => (Object.hasOwn(state.data, name) ? state.data[name] : 
 const photoOf = (name) => photosOf(room).find((photo) => photo.name === name);
 /** @param {number} step @returns {string | undefined} */
 const neighbour = (step) => files.data[files.data.findIndex(({ name }) => name === chosen) + step]?.name;
+
+/** Leaves out the folder, unless another one has a photo of that name, as with two cameras. @param {string} path */
+function shortName(path) {
+  const own = path.slice(path.lastIndexOf("/") + 1);
+  return files.data.some(({ name }) => name !== path && `/${name}`.endsWith(`/${own}`)) ? path : own;
+}
 
 /** @param {string} name */
 function choose(name) {
@@ -49,9 +55,9 @@ function chooseWhenListed(name) {
   draw();
 }
 
-/** @param {number} step */
+/** @param {number} step 1 for the photo to the right */
 function turn(step) {
-  const next = neighbour(step);
+  const next = neighbour(format.isRightToLeft ? -step : step);
   if (next && !frame.isOpen) choose(next);
 }
 
@@ -71,7 +77,7 @@ function draw() {
 /** @param {string[]} names */
 function drawUnshown(names) {
   find("#unshown").hidden = !names.length;
-  write(find("#unshown"), `Not shown because of the format: ${names.join(", ")}`);
+  write(find("#unshown summary"), t("unshown", { names: names.join(", ") }));
 }
 
 /** @param {Photo} photo */
@@ -90,6 +96,7 @@ function drawTile(tile, photo) {
   tile.classList.toggle("gone", Boolean(photo.isGone));
   button.ariaCurrent = `${photo.name === chosen}`;
   label.classList.toggle("rejected", Boolean(isRejected));
+  label.setAttribute("data-label", t("rejected"));
   write(label, "★".repeat(stars));
 }
 
@@ -101,7 +108,8 @@ function drawPhoto(photo) {
     Object.assign(picture, { src, alt: photo.name });
     showProblem("");
   }
-  write(find("#name"), `${isRejected ? "Rejected: " : ""}${photo.name.split("/").pop()}`);
+  const name = shortName(photo.name);
+  write(find("#name bdi"), isRejected ? t("rejected-name", { name }) : name);
   for (const [index, button] of starButtons.entries()) {
     write(button, index < stars ? "★" : "☆");
     Object.assign(button, { className: index < stars ? "on" : "", ariaPressed: index + 1 === stars });
@@ -134,16 +142,17 @@ async function deleteChosen() {
     follows = false;
   }
   const undo = async () => chooseWhenListed((await room.call("restore", { ticket }))[0]);
-  toast(`Deleted: ${name.split("/").pop()}`, "Undo", trying(undo));
+  toast(t("deleted", { name: shortName(name) }), t("undo"), trying(undo));
 }
 
 /** @param {KeyboardEvent} event */
-function onKey({ key, ctrlKey, metaKey, altKey }) {
+function onKey({ key, code, ctrlKey, metaKey, altKey }) {
   if (find("dialog[open]") || !chosen || frame.isOpen || ctrlKey || metaKey || altKey) return;
   if (key === "ArrowLeft") turn(-1);
   else if (key === "ArrowRight") turn(1);
   else if (key === "Delete") find("#delete").click();
   else if (/^[1-5]$/.test(key)) rate(Number(key));
+  else if (/^Digit[1-5]$/.test(code)) rate(Number(code.at(-1))); // French and Arabic keyboards have other signs there
 }
 
 // Safari 15 has no units of containers.
@@ -157,7 +166,7 @@ picture.onerror = async () => {
 };
 find("#stars").append(...starButtons);
 find("#turn").onclick = () => useTool("turn");
-find("#revert").onclick = () => confirm("Go back to the original? Its turns and crops are lost.") && useTool("revert");
+find("#revert").onclick = () => confirm(t("ask-revert")) && useTool("revert");
 find("#delete").onclick = trying(deleteChosen);
 onSwipe(find("#view"), turn);
 addEventListener("keydown", onKey);
@@ -167,3 +176,4 @@ files.subscribe(() => {
   follows ||= chosen === files.data.at(-1)?.name;
 });
 room.subscribe(draw);
+addEventListener("zyre-language", draw);

@@ -66,7 +66,11 @@ def write_stars(path: Path, stars: int) -> None:
         try:
             _write(sidecar, stars)
         except ValueError:
-            raise Refusal(f"The stars cannot be saved: {sidecar.name} belongs to another program.") from None
+            raise Refusal(
+                f"The stars cannot be saved: {sidecar.name} belongs to another program.",
+                code="foreign-sidecar",
+                name=sidecar.name,
+            ) from None
     for sidecar in [] if _has_twin(path) else _common(path):
         with suppress(ValueError):  # it is damaged, and the own sidecar has the stars
             _write(sidecar, stars)

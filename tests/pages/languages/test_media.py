@@ -1,0 +1,73 @@
+"""Films, photos and review leave no text in English."""
+
+import ast
+import json
+import re
+
+import pytest
+
+from tests.pages.content import film, needs_ffmpeg, photo
+from tests.pages.films.content import reopen
+from tests.pages.films.test_keeping import HAS_FALLBACK, switch_off
+from tests.pages.languages import MADE_UP, flaws, open_in
+from tests.support.nodes import until
+from zyre.web.files.media.previews import _CAUSES
+from zyre.web.site.app import PAGES
+
+
+def test_each_cause_of_an_unreadable_or_withheld_file_has_a_text():
+    catalogues = (PAGES / "shared/texts/media/en.json", PAGES / "films/texts/en.json")
+    known = {text for path in catalogues for text in json.loads(path.read_bytes()).values()}
+    sources = [*(PAGES.parent / "files/media").rglob("*.py"), *(PAGES / "films").glob("*.py")]
+    code = "".join(path.read_text("utf-8") for path in sources)
+    causes = {*map(ast.literal_eval, re.findall(r'(?:Unreadable|Withheld)\((".*?")', code)), *_CAUSES.values()}
+    assert causes - known == set()
+
+
+def visit(page, steps, *own_texts):
+    """Each step has an element to tap, if any, and one that must then be there."""
+    for control, awaited in steps:
+        if control:
+            page.run(f"document.querySelector({control!r}).click()")
+        page.until(f"document.querySelector({awaited!r})?.checkVisibility()")
+        assert flaws(page, *own_texts) == [], control
+
+
+@needs_ffmpeg
+@pytest.mark.full
+def test_films(web, browser, tmp_path):
+    film(tmp_path / "Otter" / "S01E01.mp4", 2)
+    (tmp_path / "Otter" / "S01E01.de.srt").write_text("?")
+    (tmp_path / "Otter" / "VID_20260712_153012.mp4").touch()
+    host = web("films", tmp_path)
+    phone = open_in(browser, host.url, MADE_UP)
+    own = ("Otter", "mp4", "de.srt", "VID")
+    visit(phone, [("", "#keep-all"), ("#keep-all", ".toast"), (".folder", "#up"), (".tile", "#subtitles")], *own)
+    until(lambda: phone.run(HAS_FALLBACK))
+    switch_off(host)
+    reopen(phone, host.url)
+    visit(phone, [("", "#away"), ("#storage summary", "#remove-all"), (".tile", "#subtitles")], *own)
+    assert phone.run("document.documentElement.lang") != "en"
+
+
+@pytest.mark.full
+def test_photos(web, browser, tmp_path):
+    phone = open_in(browser, web("photos", tmp_path / "wall", "--hearts").url, MADE_UP)
+    visit(phone, [("", "#empty")])
+    phone.choose(photo(tmp_path / "a.jpg", (60, 40)))
+    visit(phone, [("", "#wall img"), ("", "#sign"), ("#sign", "#author"), ("#sign-cancel", "#wall")], "jpg")
+    (tmp_path / "wall" / "b.jpg").write_bytes(b"%PDF")
+    phone.call("Page.setDownloadBehavior", behavior="deny")
+    steps = [("", ".open:not(:has(img))"), ("#select", "#selected"), ("#save-selected", "#save-hint:not(:empty)")]
+    visit(phone, [*steps, ("#save-close", "#wall"), (".open", "#viewer"), ("#play", "#slides img")], "jpg")
+
+
+@pytest.mark.full
+def test_review(web, browser, tmp_path):
+    for name in ("1/a.jpg", "2/a.jpg"):
+        photo(tmp_path / name, (60, 40))
+    (tmp_path / "b.psd").write_bytes(b"8BPS")
+    phone = open_in(browser, web("review", tmp_path).url, MADE_UP)
+    phone.says("/a.jpg")
+    steps = [("", "#unshown"), ("#crop", "#frame"), ("#cancel", "#tools"), ("#delete", "#waiting")]
+    visit(phone, [*steps, ("#waiting", "#summary")], "jpg", "psd")
