@@ -84,11 +84,11 @@ class Library(SiteFiles):
         """Return the file with the name ``path``."""
         if scope["method"] not in ("GET", "HEAD"):
             raise HTTPException(405)
-        is_free = (
-            path in LIBRARY_NAMES and path not in _RESERVED and _OWN_QUERY not in scope["query_string"].split(b"&")
-        )
-        if is_free and self.own_files and await asyncio.to_thread(self.own_files.real_path, Path(path)):
-            return await self.own_files.get_response(path, scope)
+        wants_ours = path in _RESERVED or _OWN_QUERY in scope["query_string"].split(b"&")
+        if path in LIBRARY_NAMES and not wants_ours and self.own_files:
+            own = await asyncio.to_thread(self.own_files.real_path, Path(path))
+            if own:
+                return await self.own_files.get_response(path, scope)
         return await super().get_response(path, scope)
 
     async def _uncompressed(self, path: str, scope: Scope) -> Response:

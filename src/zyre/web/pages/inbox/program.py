@@ -37,8 +37,8 @@ def start(page: Page, folder: Path | None = None, to: str | None = None, cable: 
     page.on_end(dav.close)
     for call in (accounts.account, accounts.recover, accounts.passwords):
         page.call(call)
-    for call in (overview.overview, overview.preview, overview.original, overview.retry):
-        page.call(call)
+    for view in (overview.overview, overview.preview, overview.original, overview.retry):
+        page.call(view)
     page.every(_PAUSE, overview.refresh)
     page.status, page.obstacle = lambda: overview.status, overview.obstacle
 
