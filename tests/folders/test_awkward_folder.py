@@ -28,6 +28,7 @@ from zyre.engine.security.certificate_files import CertificateStore, new_certifi
 from zyre.localsend import Device
 from zyre.support.folders.walk import files_in
 from zyre.web import serve
+from zyre.web.pages.films.posters import poster_of
 from zyre.web.pages.films.subtitles import subtitles_of
 
 #: The content of each file is the word by which it is found in a warning.
@@ -164,7 +165,7 @@ OTHERS = {
         "web.pages.inbox.accounts",
         "web.pages.inbox.backup.disk",
     },
-    "tested below": {"engine.security.certificate_files", "web.pages.films.subtitles"},
+    "tested below": {"engine.security.certificate_files", "web.pages.films.posters", "web.pages.films.subtitles"},
     "reads only its own files": {
         "cli.watch_and_test.dir_files",
         "share.access.secured_parts",
@@ -219,3 +220,11 @@ def test_subtitles_are_found_in_either_unicode_form_among_awkward_files(tmp_path
     write(tmp_path, **{"e\u0301.en.srt": b"", "\xe9.fran\udce7ais.srt": b"", "\xe9.folder.srt/a": b""})
     os.mkfifo(tmp_path / "\xe9.fifo.srt")
     assert list(subtitles_of(Path(tmp_path, "\xe9.mp4"))) == ["en"]
+
+
+@pytest.mark.not_on_macos("allows only UTF-8 in file names")
+def test_only_a_plain_file_is_a_poster(tmp_path):
+    folder = fill(tmp_path / "films", ".jpg")
+    assert poster_of(folder / "apart \xe9.mp4").read_bytes() == b"apart"
+    films = [folder / f"{name}.mp4" for name in SPECIAL]
+    assert list(map(poster_of, films)) == films
