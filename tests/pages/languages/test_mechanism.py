@@ -13,7 +13,7 @@ from zyre.web import serve
 
 SCRIPT = '<script type="module" src="zyre-language.js"></script>'
 PAGE = f"""<!doctype html><html lang="en"><meta charset="utf-8"><meta name="viewport" content="width=device-width">
-<title data-t="title">Shopping</title>
+<title>Shopping</title>
 <link rel="stylesheet" href="zyre.css"><link rel="stylesheet" href="zyre-pages.css">
 <header><h1 data-t="title">Shopping</h1></header>
 <main><div id="hints"></div><label data-t="item">Item<input id="item"></label><h2 data-t="item">Item</h2></main>

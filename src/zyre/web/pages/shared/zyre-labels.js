@@ -57,6 +57,8 @@ export const ownLanguage = () => (isPageTranslated ? {} : languageProperties());
 
 export function translatePage() {
   Object.assign(document.documentElement, languageProperties());
+  // Released programs look for a title tag without attributes, so it has its key by default.
+  document.querySelector("head > title:not([data-t])")?.setAttribute("data-t", "title");
   document.querySelectorAll("*").forEach(translateElement);
 }
 
