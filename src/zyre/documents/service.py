@@ -115,6 +115,7 @@ class Documents:
         self._handover.sources.append(self._all_writes)
         self._mute: frozenset[PeerId] = frozenset()
         """Peers that had not answered for an earlier document. A peer that begins to use documents sends a message."""
+        self._runner.catch_up()  # otherwise the first document could be opened before the present peers are known
 
     def _answers(self, name: str) -> Answers:
         """How far the exchange of a document has come. The protocol's thread may not have opened it yet."""
@@ -194,7 +195,7 @@ class Documents:
                 answers = partial(self._answers, name)
                 subject, opening = f"the document {name!r}", f"node.document({name!r})"
                 document._first_copy = FirstCopy(self._host, subject, opening, answers)
-                self._jobs.put(partial(self._machine.open, name, replica, self._host.unadjusted_time()))
+                self._jobs.put(lambda: self._machine.open(name, replica, self._host.unadjusted_time()))
                 self._documents[name] = document
                 self._replicas[name] = replica
         return document

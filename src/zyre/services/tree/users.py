@@ -77,7 +77,7 @@ class Users:
         """Whether the choice of a parent is put off, because overload delays the news of further users."""
         if len(self.all) == len(self.members) or not self._uses.is_strained:
             return False
-        if Order(self._uses.own, self.members).parent() in self.all:
+        if len(self.all) > self._uses.few and Order(self._uses.own, self.members).parent() in self.all:
             return False  # no further user could be a better one
         return self.calm.prolong(len(self.members) / _ENTRIES_A_SECOND, now)
 
