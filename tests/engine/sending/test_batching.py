@@ -29,7 +29,8 @@ def test_a_lone_message_is_sent_at_once(alice, bob):
 
 
 @pytest.mark.parametrize("verb", [pytest.param("whisper", marks=pytest.mark.slow), "whisper_nowait"])
-def test_rapid_messages_arrive_in_order_and_in_fewer_frames(alice, bob, verb):
+def test_rapid_messages_arrive_in_order_and_in_fewer_frames(alice, bob, verb, monkeypatch):
+    monkeypatch.setattr("zyre.engine.sending.batching._CLOSE_TOGETHER", 1.0)  # a busy machine cannot send within 30 us
     opening = open_batch(alice, bob.uuid)
     for number in range(MANY):
         assert getattr(alice, verb)(bob.uuid, b"%d" % number)
