@@ -188,6 +188,8 @@ def test_a_batch_of_shouts_is_written_once_into_one_slot(floods, monkeypatch):
     monkeypatch.setattr(batching, "_LARGE_INTERVAL", 0.2)
     with meeting(*"sab", groups=["camera"]) as (sender, *readers):
         sharing(sender, *readers)
+        # On a busy machine, ``sharing`` whispers so often that a batch opens. No other one opens beside it.
+        until(lambda: not sender._host.sending.peer_batches)
         for number in range(60):
             sender.shout("camera", frame(number, 65536))
         one, other = ([expect(reader, zyre.Shout).view[0] for _ in range(60)] for reader in readers)
