@@ -61,6 +61,9 @@ class StatePartner(Partner):
         """The last call of ``sync`` that the partner has answered."""
         self.knew: Mapping[int, int] = {}
         """In a tree, the writes that the partner had when it asked for more. Kept until its own answer is here."""
+        self.expected = 0
+        """This node's digest at its last question, with only the partner's changes since. An answer with this digest
+        hides no deletion, although the writes of others have arrived before it."""
 
 
 class GroupSync(DigestExchange[StatePartner]):
@@ -343,7 +346,9 @@ class GroupSync(DigestExchange[StatePartner]):
             if body.flags & Flag.REPORT:
                 self._on_report(peer, partner, None if head.audience is None else head.ticket)
         elif isinstance(body, Changes):
-            self._on_changes(peer, partner, body, self._merge(peer, body, head.seen, rest, now))
+            is_complete = self._merge(peer, body, head.seen, rest, now)
+            partner.expected ^= digest ^ self.replica.digest
+            self._on_changes(peer, partner, body, is_complete)
         else:
             self._on_listing(peer, partner, body)
         self.ask_next(now)
@@ -411,7 +416,8 @@ class GroupSync(DigestExchange[StatePartner]):
         if not changes.flags & Flag.ANSWER:
             return
         self.answered(peer, is_complete)
-        if is_complete and changes.flags & Flag.EVEN and changes.digest != self.replica.digest:
+        is_explained = self.routes.is_tree and changes.digest == partner.expected
+        if is_complete and changes.flags & Flag.EVEN and changes.digest != self.replica.digest and not is_explained:
             self._send(peer, Listing(self.replica.known, self.replica.digests()))
 
     def _on_listing(self, peer: PeerId, partner: StatePartner, listing: Listing) -> None:
@@ -425,6 +431,8 @@ class GroupSync(DigestExchange[StatePartner]):
 
     def ask(self, peer: PeerId) -> None:
         """Ask a member for the writes that this node lacks."""
+        if peer in self.partners:
+            self.partners[peer].expected = self.replica.digest
         self._send(peer, Have(self.replica.life, self.replica.known))
 
     # -- sending -----------------------------------------------------------------------------------------------------

@@ -148,15 +148,21 @@ class Replica:
         self.bytes += len(slot[1]) + len(value)
         self._digest ^= digest_of(slot, item)
 
-    def _add_section(self, name: str, section: dict[str, Item]) -> dict[str, Item]:
-        """Add a whole section that does not exist yet, which is faster than a call of ``_add`` for each item. Deleted
+    def _are_new(self, name: str, items: Mapping[str, Item]) -> bool:
+        """Whether ``_add_all`` can take these items, and is worth it."""
+        section = self.sections.get(name)
+        return not self.deleted and (section is None or (len(items) > 1 and section.keys().isdisjoint(items)))
+
+    def _add_all(self, name: str, section: dict[str, Item]) -> dict[str, Item]:
+        """Add items with keys that do not exist yet, which is faster than a call of ``_add`` for each item. Deleted
         items are not added, but removed from ``section`` and returned."""
         deleted = {key: item for key, item in section.items() if item[2] is None}
         for key in deleted:
             del section[key]
         if section:
-            self.sections[name] = section
-            self.time_sums[name] = sum([item[0] for item in section.values()])
+            if self.sections.setdefault(name, section) is not section:
+                self.sections[name].update(section)
+            self.time_sums[name] = self.time_sums.get(name, 0) + sum([item[0] for item in section.values()])
         make: Any = tuple.__new__  # creates all updates without a call of Python code for each one
         slots = zip(repeat(name), section)
         self.updates += map(make, repeat(Update), zip(slots, section.values(), repeat(None)))
@@ -237,8 +243,8 @@ class Replica:
         known = self.known.get
         for section, items in changes.sections:
             new = {key: item for key, item in items.items() if item[0] > known(item[1], 0)}
-            if section not in self.sections and not self.deleted:
-                new = self._add_section(section, new)
+            if self._are_new(section, new):
+                new = self._add_all(section, new)
             for key, item in new.items():
                 self._take((section, key), item, min(seen, bases.get((section, key), seen)) if bases else seen)
         for life, _, upto, name in changes.writers:

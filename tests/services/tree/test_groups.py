@@ -222,6 +222,16 @@ def test_forgotten_deletions_reach_the_far_side_of_a_cut(lan, monkeypatch):
     group.wait(lambda: not any(states), 15)
 
 
+def test_members_that_open_and_write_together_send_no_lists_of_their_items(lan, monkeypatch):
+    group, listings = begin(lan, State, 16, uses=False), []
+    monkeypatch.setattr("zyre.state.group_sync.GroupSync._on_listing", lambda *arguments: listings.append(arguments))
+    counters = [node.state("VOTES").counter("yes") for node in group.nodes]
+    for counter in counters:
+        counter.add(1)
+    lan.run_for(8)
+    assert ({counter.value for counter in counters}, listings) == ({16}, [])
+
+
 def test_receipts_count_all_copies_and_a_mere_writer_cuts_no_member_off(lan):
     group = begin(lan, Log)
     writer = group.copies.pop(group.nodes[0])
