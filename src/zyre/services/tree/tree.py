@@ -286,11 +286,15 @@ class Tree(Routes):
 
     def _choose(self, now: float) -> None:
         users = self._users
+        needs_tree = users.is_too_large(self._use is not None and self._use.needs_tree, now)
+        if self._is_listening and needs_tree and not self.is_tree:
+            # The pause counts from the announcement. Under overload, reading the members has used it up.
+            users.calm.reset()
+            users.calm.on_change(now)
         self._is_listening &= now < users.calm.due_at and self._uses.may_crowd(len(users.all))
         if not self._is_listening:
             users.calm.reset()
         self._due_at, self._recheck_at = now, NEVER
-        needs_tree = users.is_too_large(self._use is not None and self._use.needs_tree, now)
         if self.is_tree != (needs_tree or users.needing > 0):
             (self._end_tree if self.is_tree else self._begin_tree)(now)
         if self.is_tree:
