@@ -18,8 +18,9 @@ import threading
 from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
+from functools import cached_property
 from heapq import heappop, heappush
-from typing import TypeAlias
+from typing import TYPE_CHECKING, TypeAlias
 
 from zyre.core.timers import NEVER
 from zyre.engine import clock
@@ -28,6 +29,9 @@ from zyre.engine.transport.descriptor_budget import explained
 from zyre.engine.turns import Turns
 from zyre.support.signals import install, interruptible
 from zyre.support.system.socket_options import tune
+
+if TYPE_CHECKING:
+    from zyre.engine.wakeups import Wakeups
 
 __all__ = ["Engine", "EngineAlarm", "shared_engine"]
 
@@ -153,6 +157,12 @@ class Engine:
     @property
     def users(self) -> int:
         return self._users
+
+    @cached_property
+    def wakeups(self) -> Wakeups:
+        from zyre.engine.wakeups import Wakeups  # most processes have few nodes
+
+        return Wakeups()
 
     def wake(self) -> None:
         """Interrupt the wait of the background thread."""

@@ -22,7 +22,7 @@ from zyre.config import SAME_UUID, peer_ports
 from zyre.core.circuits.effects import AddressRulesSet, PathWorks
 from zyre.core.driver import Driver
 from zyre.core.effects import FewDescriptors, LinkWritable, LocalityChanged, NameResolved, PeerRefused, Report
-from zyre.core.host import AT_ONCE, Host, Interceptor, Life, Place, stop_times, why_not
+from zyre.core.host import AT_ONCE, Host, Interceptor, Life, Parker, Place, stop_times, why_not
 from zyre.core.newest.slots import Slots
 from zyre.core.node import NodeMachine
 from zyre.core.profile import NodeProfile
@@ -569,15 +569,24 @@ class NodeHost(Host):
     unadjusted_time = staticmethod(clock.unadjusted)
     protocol_time = staticmethod(clock.now)
 
-    def new_parker(self) -> ThreadParker:
+    def _is_overloaded(self) -> bool:
+        return self.event_reader.is_crowded and self.machine.overlay.is_strained(clock.now())
+
+    def new_parker(self) -> Parker:
+        # The main thread may run a signal handler during its wait, and would hold up the queue.
+        if (
+            self._is_overloaded()
+            and self.life is Life.RUNNING
+            and threading.current_thread() != threading.main_thread()
+        ):
+            return self._engine.wakeups.new_parker()
         return ThreadParker()
 
     def spawn(self, job: Callable[[], object]) -> bool:
         return spawn(job)
 
     def working_turn(self) -> AbstractContextManager[None]:
-        is_needed = self.event_reader.is_crowded and self.machine.overlay.is_strained(clock.now())
-        return self._engine.working.take() if is_needed else AT_ONCE
+        return self._engine.working.take() if self._is_overloaded() else AT_ONCE
 
     def opening_turn(self) -> AbstractContextManager[None]:
         return self._engine.opening.take() if self.event_reader.is_crowded else AT_ONCE
