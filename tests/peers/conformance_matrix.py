@@ -34,23 +34,28 @@ HEAD = """# Conformance with 36/ZRE
     zyre conform tcp://192.168.1.7:49152                            # safe for all known implementations
     zyre conform tcp://192.168.1.7:49152 --all --beacon-port 5670   # also probes that crash some of them
 
-It connects as one new peer after the other, and checks after each probe that the node still answers. It sees only what
-the node sends, not the events of its application. With `--beacon-port`, all nodes on the network receive the probes.
-`zyre conform --help` lists options and exit codes.
+It sees only what the node sends, not the events of its application. With `--beacon-port`, all nodes on the network
+receive the probes. For each probe, it prints the section of 36/ZRE, the input, and the expected and actual behaviour.
 
 """
 
 LEGEND = """
-| result | meaning |
-|---|---|
-| yes | as 36/ZRE says, or, where it says nothing, as the other implementations do |
-| **no** | a violation, see below |
-| **dies** | the node answered no peer any more, and was restarted for the next probe |
-| other text | a choice that peers can handle |
+*Yes* is as 36/ZRE says or, where it says nothing, as the others do. *No* is a violation. A node that *dies* answers no
+peer any more. Any other text is a choice that peers can handle.
 
 36/ZRE requires that the first sequence number is 1, and that a peer with a gap in its numbers is disconnected. zyre
 accepts such peers on purpose and reports the lost messages to the application: a disconnect would lose more messages
 and repair nothing.
+
+`tests/interop` runs these implementations, too: libzyre from the wheel `ingescape` 4.7.0, and zyre.js with zeromq
+6.8.0. PyPI's zre 0.2.0 was tried once, with messages and an election.
+"""
+
+PASSED = """
+## Probes that all pass
+
+| probe | sent | expected |
+|---|---|---|
 """
 
 
@@ -112,26 +117,20 @@ def last_results(kind):
 def page(results, known):
     day = datetime.now(UTC).date().isoformat()
     names = [f"{KINDS[kind]} {known[kind]}" for kind in results]
-    lines = [HEAD, f"Measured on {day} by `{COMMAND}`:\n\n"]
-    lines += [f"| probe | {' | '.join(names)} |\n", f"|---|{'---|' * len(names)}\n"]
+    passed, rows = [], []
     for probe in PROBES:
-        cells = (cell(results[kind][probe.name]) for kind in results)
-        lines.append(f"| `{probe.name}` | {' | '.join(cells)} |\n")
-    lines += [LEGEND, "\n## Violations\n"]
-    for kind, name in zip(results, names, strict=True):
-        wrong = [r for r in results[kind].values() if r.outcome in (Outcome.WRONG, Outcome.DIED)]
-        lines.append(f"\n### {name}\n\n" if wrong else f"\n### {name}\n\nNone.\n")
-        lines += [f"- `{r.probe.name}`: {r.detail}\n" for r in wrong]
-    lines += ["\n## Probes\n\n", "| probe | 36/ZRE | | sent | expected |\n", "|---|---|---|---|---|\n"]
-    for probe in PROBES:
-        asked = " `--all`" * probe.deadly + " `--beacon-port`" * probe.needs_beacons
-        lines.append(
-            f"| `{probe.name}` | {probe.section} | {probe.severity.value}{asked} | {probe.sent} | {probe.expected} |\n"
-        )
-    return "".join(lines)
+        found = [results[kind][probe.name] for kind in results]
+        if all(result.outcome is Outcome.RIGHT for result in found):
+            passed.append(f"| `{probe.name}` | {probe.sent} | {probe.expected} |\n")
+        else:
+            rows.append(f"| `{probe.name}` | {probe.sent} | {' | '.join(map(cell, found))} |\n")
+    table = f"| probe | sent | {' | '.join(names)} |\n|---|---|{'---|' * len(names)}\n{''.join(rows)}"
+    return f"{HEAD}Measured on {day} by `{COMMAND}`:\n\n{table}{LEGEND}{PASSED}{''.join(passed)}"
 
 
 def cell(result):
+    if result.outcome is Outcome.WRONG:
+        return f"{SIGNS[result.outcome]}: {result.detail}"
     return SIGNS[result.outcome] or result.detail
 
 
