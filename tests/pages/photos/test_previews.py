@@ -132,11 +132,19 @@ def test_an_even_scan_keeps_its_grey(value):
         assert small(saved(Image.new(mode, SIZE, value), kind)).getpixel((4, 4))[0] == pytest.approx(value / 257, abs=2)
 
 
-def test_14_bits_need_clipped_highlights_or_a_tag():
-    scan = ramp("I;16", "<H", 16_000)
-    for data in (saved(scan), deep_tiff(16_000)):
-        assert small(data).getpixel((63, 4)) == pytest.approx((62, 62, 62), abs=3)
-    assert is_ramp(small(saved(scan, tiffinfo={281: 16_383})))
+@pytest.mark.parametrize(("brightest", "bits"), [(3000, 12), (4000, 12), (12_000, 14), (16_000, 14)])
+def test_a_scan_with_fewer_bits_needs_no_tag(brightest, bits):
+    for data in (saved(ramp("I;16", "<H", brightest)), deep_tiff(brightest)):
+        assert small(data).getpixel((63, 4))[0] == pytest.approx(255 * brightest / 2**bits, abs=4)
+
+
+def test_a_faint_scan_of_12_bits_is_bright_but_noise_is_no_detail():
+    assert small(saved(ramp("I;16", "<H", 4000, black=3700))).getpixel((63, 4))[0] > 240
+    assert small(saved(ramp("I;16", "<H", 16_200, black=15_800))).getpixel((63, 4))[0] < 70
+
+
+def test_a_tag_for_14_bits_counts_beside_a_profile():
+    assert is_ramp(small(saved(ramp("I;16", "<H", 16_000), tiffinfo={281: 16_383}, icc_profile=b"any")))
 
 
 @pytest.mark.parametrize("kind", ["PNG", "AVIF"])

@@ -14,13 +14,13 @@ from PIL.ExifTags import Base
 
 from zyre.web.files.media.tone_mapping import mapping_table, needs_mapping
 
-__all__ = ["for_screens", "is_even", "white_of", "with_8_bits"]
+__all__ = ["contrast_of", "for_screens", "white_of", "with_8_bits"]
 
 #: The values of white that deep pictures use. Sensors store 10, 12 or 14 bits in 16 without saying so.
 _WHITES: Final = tuple(2**bits - 1 for bits in (8, 10, 12, 14, 16))
-#: The values at which the highlights of a sensor with 14 bits clip.
-_CLIPPED: Final = range(2**14 - 64, 2**14 + 1)
-#: A picture is an even area if its values differ by no more than this part of the brightest.
+#: The factor with which programs widen 8 bits to 16.
+_WIDENED: Final = 257
+#: The contrast up to which a picture is an even area with noise.
 _EVEN: Final = 0.1
 #: Floating-point pictures have white at 1, and may have highlights up to this value.
 _BRIGHTEST: Final = 2.0
@@ -55,21 +55,22 @@ def for_screens(picture: Image.Image, curve: str = "", primaries: str = "") -> t
     return picture.convert("RGB"), profile if space == b"RGB " else None
 
 
-def is_even(*ranges: tuple[float, float]) -> bool:
-    """Whether a picture with these lowest and highest values of its colours has no detail that could be brightened."""
-    return max(high - low for low, high in ranges) <= _EVEN * max(high for _, high in ranges)
+def contrast_of(*ranges: tuple[float, float]) -> float:
+    """Return the widest range among the colours of a picture, as a part of its brightest value."""
+    return max(high - low for low, high in ranges) / (max(high for _, high in ranges) or 1)
 
 
-def white_of(brightest: float, picture: Image.Image, *, has_detail: bool = True) -> float:
-    """Return the value of white in a picture of whole numbers. Fewer than 16 bits need evidence."""
+def white_of(brightest: float, picture: Image.Image, contrast: float = 1.0) -> float:
+    """Return the value of white in a picture of whole numbers. An even area has no detail to be brightened."""
     tags = getattr(picture, "tag_v2", {})
     stated = (*tags.get(Base.MaxSampleValue, ()), *(2**bits - 1 for bits in tags.get(Base.BitsPerSample, ())))
     if fitting := [white for white in _WHITES[:-1] if white in stated and brightest <= white]:
         return float(fitting[0])
     white = next((white for white in _WHITES if brightest <= white + 1), brightest)  # programs round up
     # A dark photo fits into 14 bits, too. With fewer, it would be all black.
-    is_dark = white == 2**14 - 1 and (picture.info.get("icc_profile") or int(brightest) not in _CLIPPED)
-    return max(white, 2**16 - 1) if is_dark or not has_detail else white
+    is_developed = picture.info.get("icc_profile") or brightest % _WIDENED == 0
+    is_dark = white == 2**14 - 1 and (is_developed or contrast <= _EVEN)
+    return max(white, 2**16 - 1) if is_dark or not contrast else white
 
 
 def _in_srgb(picture: Image.Image, profile: bytes) -> Image.Image:
@@ -110,9 +111,9 @@ def _range_of(deep: Image.Image, original: Image.Image) -> tuple[float, float]:
     low, high = min(values), max(values)
     if low < 0:
         return low, max(high, 0)
-    has_detail = not is_even((low, high))
+    contrast = contrast_of((low, high))
     if deep.mode != "F":
-        return 0, white_of(high, original, has_detail=has_detail)
+        return 0, white_of(high, original, contrast)
     if high <= _BRIGHTEST:
         return 0, 1
-    return 0, high if has_detail else max(high, 255 if high <= 255 else 2**16 - 1)
+    return 0, high if contrast > _EVEN else max(high, 255 if high <= 255 else 2**16 - 1)

@@ -11,7 +11,7 @@ from PIL import Image, ImageChops, ImageStat, UnidentifiedImageError
 from PIL.ExifTags import Base
 from PIL.ImageFile import ImageFile
 
-from zyre.web.files.media.colours import is_even, white_of
+from zyre.web.files.media.colours import contrast_of, white_of
 
 __all__ = ["load_pixels"]
 
@@ -33,9 +33,9 @@ def load_pixels(picture: Image.Image, open_again: Callable[[], Image.Image]) -> 
     _load(low, [mode[:-1] + _OTHER_ORDER[mode[-1]] for mode in modes])
     beside_high = ImageChops.darker(low, picture.point(lambda byte: 255 * (byte == high)))
     brightest = 256 * high + _brightest(beside_high)
-    scaled = _joined(picture, low, white_of(brightest, picture))
-    if is_even(*ImageStat.Stat(scaled).extrema):
-        scaled = _joined(picture, low, white_of(brightest, picture, has_detail=False))
+    scaled = _joined(picture, low, guess := white_of(brightest, picture))
+    if (white := white_of(brightest, picture, contrast_of(*ImageStat.Stat(scaled).extrema))) != guess:
+        scaled = _joined(picture, low, white)
     picture.paste(scaled)
 
 

@@ -48,7 +48,7 @@ _LARGE: Final = 1920
 #: Size of the cache in bytes above which the oldest pictures are deleted at the start. It holds about 10,000 tiles.
 _CACHE: Final = 512 << 20
 #: Part of the names in the cache. Raise it when the same file gets another picture.
-_EDITION: Final = 4
+_EDITION: Final = 5
 #: Pictures that are decoded to more pixels take turns, because each needs over 200 MB.
 _MANY_PIXELS: Final = 50_000_000
 _large_turn: Final = threading.Lock()
