@@ -5,7 +5,7 @@ from __future__ import annotations
 from zyre.web.files.media.ffmpeg import Coding
 from zyre.web.files.media.tone_mapping import mapping_filters, needs_mapping
 
-__all__ = ["filters_for_film", "filters_for_still"]
+__all__ = ["filters_for_film", "filters_for_jpegs", "filters_for_still"]
 
 
 def filters_for_still(coding: Coding, size: str) -> str:
@@ -21,6 +21,14 @@ def filters_for_film(coding: Coding, size: str) -> str:
     else:  # the film keeps its matrix and its tags, which saves the way through RGB
         colours = [f"scale={size}:out_range=tv", "format=yuv420p"]
     return ",".join([_deinterlacer(coding), *colours, "setsar=1"])
+
+
+def filters_for_jpegs(coding: Coding, size: str, rate: int) -> str:
+    """Return the filters for ``rate`` pictures a second. JPEG always has the matrix of old TV."""
+    combs = ["yadif"] if coding.is_interlaced else []  # it holds back a frame, which would delay a live picture
+    scale, *mapping = _as_rgb(coding, size)
+    colours = [scale, *mapping, "scale=out_color_matrix=bt601"] if mapping else [f"{scale}:out_color_matrix=bt601"]
+    return ",".join([*combs, f"fps={rate}", *colours, "format=yuvj420p", "setsar=1"])
 
 
 def _deinterlacer(coding: Coding) -> str:

@@ -10,16 +10,20 @@ import tempfile
 import threading
 import time
 from collections.abc import Callable, Iterator
+from pathlib import Path
 from typing import IO, Final
 
 from zyre.support.system.processes import WITHOUT_CTRL_C
-from zyre.web.files.media.ffmpeg import FFMPEG
+from zyre.web.files.media.ffmpeg import FFMPEG, Coding, probe
+from zyre.web.files.media.film_filters import filters_for_jpegs
 
 __all__ = ["Source", "default_webcam", "inputs_of"]
 
 #: Twelve pictures a second, at most 960 pixels wide, take about 3 Mbit/s. The sound is that of a telephone.
+_RATE: Final = 12
+_SIZE: Final = "'min(960,iw)':'trunc(ow/dar/2)*2'"
 _CODING: Final = (
-    *("-vf", "fps=12,scale='min(960,iw)':-2", "-pix_fmt", "yuvj420p", "-c:v", "mjpeg", "-q:v", "7"),
+    *("-pix_fmt", "yuvj420p", "-c:v", "mjpeg", "-q:v", "7"),
     *("-c:a", "pcm_s16le", "-ar", "16000", "-ac", "1"),
     *("-max_interleave_delta", "100000", "-flush_packets", "1", "-f", "avi", "-"),
 )
@@ -39,10 +43,13 @@ def default_webcam() -> tuple[str, str]:
 def inputs_of(source: str, format: str) -> list[tuple[str, ...]]:
     """Return the arguments for ffmpeg to read a source. If there are several lists, the first that works is used."""
     given = ("-f", format) if format else ()
-    own = ("-map", "0:v:0", "-map", "0:a:0?")
+    # A live source is not probed: that would delay its picture, and many cameras allow only one reader.
+    coding = probe(Path(source)).coding if os.path.isfile(source) else Coding(names_matrix=True)
+    picture = ("-map", "0:v:0", "-vf", filters_for_jpegs(coding, _SIZE, _RATE))
+    own = (*picture, "-map", "0:a:0?")
     if source.startswith("/dev/video"):  # its microphone is another device
         camera = ("-f", format or "v4l2", "-i", source)
-        return [*((*camera, *sound, "-map", "0:v:0", "-map", "1:a:0") for sound in _MICROPHONES), (*camera, *own)]
+        return [*((*camera, *sound, *picture, "-map", "1:a:0") for sound in _MICROPHONES), (*camera, *own)]
     if os.path.isfile(source):
         return [("-re", "-stream_loop", "-1", *given, "-i", f"file:{source}", *own)]
     options = {
