@@ -35,3 +35,18 @@ def test_names_reach_other_guests_and_outlast_an_undo_and_a_restart(web, browser
         credits_to(late, name, author)
     photo(tmp_path / "other.jpg", (90, 60)).replace(tmp_path / "wall" / "mia.jpg")
     credits_to(late, "mia.jpg", "")
+
+
+def test_a_guest_signs_only_its_own_pictures(web, browser, guest, tmp_path):
+    size = photo(tmp_path / "wall" / "host.jpg", (60, 40)).stat().st_size
+    host = web("photos", tmp_path / "wall")
+    mia, tom, longest = guest(host.url), guest(host.url, name="Tom"), "m" * 251 + ".jpg"
+    name = mia.upload(longest, photo(tmp_path / "mia.jpg", (60, 40)).read_bytes()).json()["name"]
+    tom.upload("tom.jpg", photo(tmp_path / "tom.jpg", (60, 40)).read_bytes())
+    note = {"uuid": mia.uuid, "name": "Mia", "time": 1, "size": size}
+    assert tom.write({"added host.jpg": note})
+    assert tom.write({f"name {mia.uuid}": "Tom"})
+    tom.call("sign", name=" Tom\u202e  B. ")
+    page = browser.open(host.url)
+    for file, author in {"tom.jpg": "Tom B.", name: "Mia", "host.jpg": ""}.items():
+        credits_to(page, file, author)

@@ -1,4 +1,7 @@
-"""Notes the guest that has added each picture, and the time, in the map "added" of the state; see bylines.js."""
+"""Notes the guest that has added each picture, and the time; see bylines.js.
+
+The notes are plain keys of the state, "added FILE" and "name UUID". In a map, any guest could write a free key.
+"""
 
 from __future__ import annotations
 
@@ -11,12 +14,17 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any, Final
 
+from zyre.web.connection.guest_names import NO_NAME, tidy_name
 from zyre.web.site.page import Caller
 
 __all__ = ["Bylines"]
 
 #: The name with which page.js joins if it has not asked for one.
 _UNNAMED: Final = re.compile(r"guest( \d+)?")
+
+
+def _key(name: str) -> str:
+    return f"added {name}"
 
 
 class Bylines:
@@ -38,16 +46,22 @@ class Bylines:
             while self._waiting:
                 name, note = self._waiting.popleft()
                 with suppress(FileNotFoundError):
-                    self._notes[name] = note | {"size": (self._folder / name).stat().st_size}
+                    self._notes[_key(name)] = note | {"size": (self._folder / name).stat().st_size}
+
+    def sign(self, guest: Caller, name: str) -> None:
+        """Set the name under the pictures of the calling guest."""
+        self.write()
+        if any(isinstance(note, dict) and note.get("uuid") == guest.uuid for note in self._notes.values()):
+            self._notes[f"name {guest.uuid}"] = "" if (tidy := tidy_name(name)) == NO_NAME else tidy
 
     def note_of(self, name: str) -> object:
         """Return the note about a file, or None."""
         self.write()
-        return self._notes.get(name)
+        return self._notes.get(_key(name))
 
     def replace(self, name: str, note: object) -> None:
         """Give a file an earlier note, or with None delete its note."""
         if note is None:
-            self._notes.pop(name, None)
+            self._notes.pop(_key(name), None)
         else:
-            self._notes[name] = note
+            self._notes[_key(name)] = note

@@ -49,11 +49,11 @@ def start(
     files = page.share(folder or make_home_folder("Photos"), sharing)
     files.look()
     since = max((file["changed"] for file in files.latest), default=0.0)
-    bylines = Bylines(page.state.map("added"), files.folder)
+    bylines = Bylines(page.state, files.folder)
     page.on_end(bylines.write)
     page.every(_BYLINE_DELAY, bylines.write)
     wall = _Wall(page, files.folder, bylines)
-    for function in (wall.remove, wall.restore, wall.all):
+    for function in (wall.remove, wall.restore, wall.all, bylines.sign):
         page.call(function)
     serve_previews(page)
     serve_streams(page)
