@@ -5,9 +5,6 @@ import { trying, write } from "./zyre-kit.js";
 /** @typedef {import("./zyre-previews.js").Photo} Photo */
 /** @typedef {{uuid: string, name: string, time: number, size: number}} Note */
 
-/** In a crowd, other pages would not get a key that begins with a uuid. @param {string} uuid */
-const keyOf = (uuid) => `of ${uuid}`;
-
 /** Returns a time with as much of its date as differs from today. @param {number} seconds */
 function timeText(seconds) {
   const [then, now] = [new Date(1000 * seconds), new Date()];
@@ -19,20 +16,14 @@ function timeText(seconds) {
 export class Bylines {
   #button = make("button", { id: "sign", onclick: () => this.#ask() });
   #room;
-  /** @type {import("./zyre.js").StateMap<Note>} */
-  #notes;
-  /** @type {import("./zyre.js").StateMap<string>} */
-  #names;
+  #state;
 
   /** @param {import("./zyre.js").Room} room @param {import("./zyre.js").State<any>} state */
   constructor(room, state) {
     this.#room = room;
-    this.#notes = state.map("added");
-    this.#names = state.map("names");
+    this.#state = state;
     find("#sign-cancel").onclick = () => find("#signing").close();
-    find("#signing form").onsubmit = trying(() =>
-      this.#names.set({ [keyOf(room.uuid)]: find("#author").value.trim() }),
-    );
+    find("#signing form").onsubmit = trying(() => room.call("sign", { name: find("#author").value }));
   }
 
   /** Offers a name to a guest that has added pictures. The wall asks for none, so that sending takes one tap. */
@@ -46,7 +37,7 @@ export class Bylines {
   /** Fills an element. A file that no guest has added gets only its time. @param {Element} line @param {Photo} photo */
   draw(line, photo) {
     if (!line.children.length) line.append(make("bdi"), make("time"));
-    const stored = this.#notes.data[photo.name];
+    const stored = this.#state.data[`added ${photo.name}`];
     const note = stored?.size === photo.size ? stored : undefined;
     write(line.children[0], note ? this.#nameIn(note) || t("a-guest") : "");
     write(line.children[1], timeText(note?.time ?? photo.changed));
@@ -54,12 +45,12 @@ export class Bylines {
   }
 
   #ownNote() {
-    return Object.values(this.#notes.data).find((note) => note?.uuid === this.#room.uuid);
+    return Object.values(this.#state.data).find((note) => note?.uuid === this.#room.uuid);
   }
 
   /** @param {Note | undefined} note */
   #nameIn(note) {
-    const name = note && (this.#names.data[keyOf(note.uuid)] ?? note.name);
+    const name = note && (this.#state.data[`name ${note.uuid}`] ?? note.name);
     return typeof name === "string" ? name : "";
   }
 
