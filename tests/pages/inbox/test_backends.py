@@ -8,6 +8,7 @@ import pytest
 
 from tests.pages.inbox.places import Inbox, files, fill, needs_rclone
 from zyre.errors import InvalidConfig
+from zyre.web.pages.inbox.backup import disk as disk_check
 from zyre.web.pages.inbox.backup import rclone
 from zyre.web.pages.inbox.backup.layers import layers_of
 from zyre.web.pages.inbox.backup.target import Throttled
@@ -77,6 +78,35 @@ def test_a_copy_is_not_safe_if_the_disk_goes_while_rclone_runs(wrapped, monkeypa
     inbox, _, switch = wrapped("crypt")
     monkeypatch.setattr(rclone, "_run", unplugging)
     assert (inbox.work(), inbox.causes) == ({"a"}, UNPLUGGED)
+
+
+@needs_rclone
+@pytest.mark.full
+@pytest.mark.parametrize("has_disk", [True, False])
+def test_copies_that_an_earlier_version_left_in_a_mount_point_are_not_safe(wrapped, tmp_path, monkeypatch, has_disk):
+    inbox, disk, _ = wrapped("crypt")
+    (memory,) = tmp_path.rglob("last.drive")
+    memory.unlink()
+    monkeypatch.setattr(os.path, "ismount", (mounts := {tmp_path.anchor}).__contains__)
+    monkeypatch.setattr(disk_check, "_MOUNT_PLACES", (str(disk),))
+    fill(disk, {"stray": b"1"})
+    inbox, strays = Inbox(inbox.folder, "vault:Photos"), files(disk)
+    assert (inbox.work(HOUR), inbox.causes, files(disk)) == (set(), UNPLUGGED, strays)
+    if has_disk:
+        mounts.add(str(disk))
+    else:
+        (disk / "no-disk").touch()
+    assert inbox.work(HOUR) == {"a", "b"}
+    assert ask("lsf", "vault:Photos").split() == ["a", "b"]
+
+
+def test_only_a_file_of_its_own_lets_a_plain_folder_do_without_a_disk(tmp_path, monkeypatch):
+    monkeypatch.setattr(disk_check, "_MOUNT_PLACES", (str(disk := tmp_path / "usb"),))
+    fill(tmp_path, {"inbox/a": b"1", "usb/Mia/stray": b"2"})
+    inbox = Inbox(tmp_path / "inbox", disk)
+    assert (inbox.work(), inbox.causes) == (set(), UNPLUGGED)
+    (disk / "any").touch()
+    assert inbox.work(HOUR) == {"a"}
 
 
 @needs_rclone

@@ -31,7 +31,10 @@ def open_target(to: str, inbox: Path, data: Path, proceed: Proceed) -> tuple[Tar
         if rclone.folder is None:
             own = _own_folder(data, f"{rclone.host} {to.rstrip('/')}")
             _add_disks(rclone, inbox, own)
-            return RemoteTarget(to, rclone, own), Ledger(own)
+            ledger = Ledger(own)
+            if any(disk.has_strays() for disk in rclone.disks):  # those on the real disk are only read back again
+                ledger.update({name: None for name, copy in ledger.copies.items() if copy.is_checked})
+            return RemoteTarget(to, rclone, own), ledger
         to = rclone.folder
     folder = Path(os.path.abspath(user_path(to)))
     if overlap(folder, inbox):
@@ -67,7 +70,7 @@ def _add_disks(rclone: Rclone, inbox: Path, data: Path) -> None:
     for folder in (Path(os.path.abspath(layer.path)) for layer in rclone.layers if layer.type == "local"):
         if is_within(folder, inbox):  # each copy would be copied again
             raise InvalidConfig(f"--to: {rclone.label} leads into the inbox {inbox}; name a folder elsewhere")
-        rclone.depend_on(Disk(folder, _own_folder(data, str(folder))))
+        rclone.depend_on(Disk(folder, _own_folder(data, str(folder)), is_wrapped=True))
 
 
 def _own_folder(data: Path, target: str) -> Path:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import os
 import re
+import stat
 from contextlib import suppress
 from pathlib import Path
 from typing import Final
@@ -21,12 +22,16 @@ _TITLE: Final = "zyre inbox 1 drive"
 #: Folders in which systems mount disks, and the file that names further mount points.
 _MOUNT_PLACES: Final = ("/media", "/run/media", "/mnt", "/Volumes")
 _FSTAB: Final = Path("/etc/fstab")
+#: A file with which the user says that a folder in such a place needs no disk.
+_NO_DISK: Final = "no-disk"
 
 
 class Disk:
-    """The disk with ``folder``. It remembers its mount point in the folder ``data``. Raises OSError."""
+    """The disk with ``folder``. It remembers its mount point in the folder ``data``. With ``is_wrapped``, rclone
+    writes the copies. Raises OSError."""
 
-    def __init__(self, folder: Path, data: Path) -> None:
+    def __init__(self, folder: Path, data: Path, is_wrapped: bool = False) -> None:
+        self._is_wrapped = is_wrapped
         self._folder, self._memory = folder, data / "last.drive"
         self.folder_name = readable(folder.name or str(folder))
         known = read_or_give_up(
@@ -49,16 +54,30 @@ class Disk:
         """Raise Problem if the path leads to the empty mount point of a disk."""
         if os.path.exists(self._folder.anchor):  # on Windows, the letter of the drive
             drive = DriveFolder(self._folder)
-            if os.path.ismount(self.mount) if self.mount else not _awaits_disk(drive):
+            if os.path.ismount(self.mount) if self.mount else not self._is_awaited(drive):
                 return drive
-        raise Problem("The disk for the copies is not connected.", f"Connect the disk with {self._folder}.")
+        other_way = "" if self.mount else f" If it needs none, put a file called {_NO_DISK} there."
+        raise Problem("The disk for the copies is not connected.", f"Connect the disk with {self._folder}.{other_way}")
 
+    def has_strays(self) -> bool:
+        """Whether the disk was never seen, and something was written into its mount point."""
+        return not self.mount and bool(self._entries()) and self._is_awaited(DriveFolder(self._folder))
 
-def _awaits_disk(drive: DriveFolder) -> bool:
-    """Whether a folder is empty or missing, and lies where a disk should be mounted, but none is."""
-    with suppress(OSError):
-        if any(Walk(drive.path, is_deep=False)):
+    def _entries(self) -> dict[str, os.stat_result]:
+        with suppress(OSError):
+            return dict(Walk(self._folder, is_deep=False))
+        return {}
+
+    def _is_awaited(self, drive: DriveFolder) -> bool:
+        """Earlier versions let rclone write into an empty mount point, so behind it, not any file is the user's."""
+        if not _lacks_mount(drive):
             return False
+        files = [name for name, about in self._entries().items() if stat.S_ISREG(about.st_mode)]
+        return _NO_DISK not in files if self._is_wrapped else not files
+
+
+def _lacks_mount(drive: DriveFolder) -> bool:
+    """Whether a folder lies where a disk should be mounted, but none is."""
     places = list(_MOUNT_PLACES)
     with suppress(OSError):
         listed = re.findall(r"(?m)^[ \t]*[^#\s]+[ \t]+(/\S+)", os.fsdecode(_FSTAB.read_bytes()))
