@@ -4,6 +4,7 @@ import pytest
 
 from tests.pages.content import photo
 from tests.pages.inbox.places import files
+from zyre.web.pages.inbox.fingerprints import fingerprint_of
 
 
 def login(phone):
@@ -70,3 +71,34 @@ def test_the_host_reads_the_password_to_a_returning_phone(web, guest, browser, t
     phone.fill("#password", desk.run("document.querySelector('#passwords code').textContent"))
     phone.tap("Open my folder")
     phone.says("1 photo on the computer")
+
+
+@pytest.mark.full
+def test_the_host_lets_a_phone_back_that_has_begun_another_folder(web, guest, browser, tmp_path):
+    host = web("inbox", inbox := tmp_path / "inbox")
+    send(guest(host.url), "a.jpg", photo(tmp_path / "a.jpg", (60, 40)).read_bytes())
+    phone, desk = browser.open(host.url), browser.open(host.host_url)
+    phone.says("No photo yet")
+    phone.choose(photo(tmp_path / "b.jpg", (60, 40)))
+    phone.says("1 photo on the computer")
+    phone.touch("#return summary")
+    phone.touch("#ask")
+    phone.says("Show the host this number")
+    desk.says("the number " + phone.run("document.querySelector('#asked').textContent.split(' ').pop()"))
+    desk.run("document.querySelector('#requests select').value = 'Mia'")
+    desk.tap("Allow")
+    phone.says("in the folder \u201cMia\u201d")
+    phone.choose(photo(tmp_path / "c.jpg", (60, 40)))
+    phone.says("3 photos on the computer")
+    assert sorted(files(inbox)) == ["Mia/a.jpg", "Mia/c.jpg", "Phone/b.jpg"]
+
+
+@pytest.mark.full
+def test_page_and_program_have_the_same_fingerprints(web, browser, tmp_path):
+    phone = browser.open(web("inbox", tmp_path / "inbox").url)
+    phone.says("No photo yet")
+    for size in (1, 70_001, 300_000):
+        (path := tmp_path / "file").write_bytes(bytes(index % 251 for index in range(size)))
+        blob = f"new Blob([new Uint8Array({size}).map((_, index) => index % 251)])"
+        found = phone.run(f"import('./fingerprints.js').then((one) => one.fingerprintsOf([{blob}]))")
+        assert found == [fingerprint_of(path)]

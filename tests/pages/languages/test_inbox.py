@@ -29,6 +29,8 @@ def test_no_text_is_forgotten(web, browser, tmp_path):
     page.until("document.querySelector('#files .safe') !== null")
     page.run("document.querySelectorAll('details').forEach((one) => one.open = true)")
     page.until("document.querySelectorAll('dd').length === 4")
+    page.touch("#ask")
+    page.until("document.querySelector('#requests form') !== null")
     assert flaws(page, "Disk", "Mia", "a.jpg") == []
     page.touch(".picture")
     page.until("document.querySelector('#viewer img')?.naturalWidth")
@@ -43,6 +45,7 @@ def test_a_german_phone_opens_and_saves_its_pictures(web, browser, tmp_path):
     page.choose(*photos)
     page.says("2 Fotos auf dem Computer")
     page.says("2 gesendet")
+    assert (tmp_path / "inbox" / "Handy" / "a.jpg").exists()
     page.touch(".picture")
     page.until("document.querySelector('#viewer img')?.naturalWidth === 900")
     first = page.run("document.querySelector('#save').download")

@@ -20,6 +20,7 @@ __all__ = [
     "is_forwarding",
     "neighbours",
     "routes_from",
+    "sole_hardware_address",
     "uplinks",
     "ways_out",
 ]
@@ -53,14 +54,23 @@ def neighbours(interface: str) -> dict[str, str]:
     return {one["dst"]: one["lladdr"] for one in _ip("neighbour") if one["dev"] == interface and "lladdr" in one}
 
 
-def hardware_address(address: str, interface: str = "") -> str:
-    """Return the MAC address for an IPv4 address at one interface or at any, or an empty text. Starts no process."""
+def _arp_table() -> list[tuple[str, str, str]]:
+    """Return the IPv4 address, the MAC address and the interface of each neighbour. Starts no process."""
     with suppress(OSError):
-        for line in Path("/proc/net/arp").read_text().splitlines():
-            fields = line.split()
-            if fields[0] == address and fields[2] != _INCOMPLETE and interface in ("", fields[-1]):
-                return fields[3]
-    return ""
+        rows = map(str.split, Path("/proc/net/arp").read_text().splitlines()[1:])
+        return [(fields[0], fields[3], fields[-1]) for fields in rows if fields[2] != _INCOMPLETE]
+    return []
+
+
+def hardware_address(address: str, interface: str = "") -> str:
+    """Return the MAC address for an IPv4 address at one interface or at any, or an empty text."""
+    return next((device for one, device, at in _arp_table() if one == address and interface in ("", at)), "")
+
+
+def sole_hardware_address(address: str) -> str:
+    """Like ``hardware_address``, but empty if other addresses have that MAC address, too, as behind a repeater."""
+    device = hardware_address(address)
+    return "" if any(one != address and other == device for one, other, _ in _arp_table()) else device
 
 
 def is_forwarding(interface: str) -> bool:

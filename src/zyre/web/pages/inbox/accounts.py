@@ -1,8 +1,4 @@
-"""The users, passwords and folders of an inbox.
-
-At another address of the computer, a browser has an empty storage, and so is a new guest. Only the password of its
-folder opens that again. A name proves nothing, and a photo proves only itself, because people share photos.
-"""
+"""The users, passwords and folders of an inbox."""
 
 from __future__ import annotations
 
@@ -11,6 +7,7 @@ import re
 import threading
 import unicodedata
 from collections import Counter
+from contextlib import suppress
 from itertools import count
 from pathlib import Path
 from typing import Any, Final
@@ -22,7 +19,7 @@ from zyre.web.access.new_links import new_key
 from zyre.web.pages.inbox.logins import Login
 from zyre.web.site.page import Caller, Page, Refusal
 
-__all__ = ["HOST", "Accounts"]
+__all__ = ["HOST", "Accounts", "folder_for", "require_host"]
 
 #: The account of the host, which has the whole folder.
 HOST: Final = "zyre"
@@ -32,6 +29,18 @@ _PASSWORD: Final = 12
 _MOST_ACCOUNTS: Final = 1000
 #: Characters in the name of a folder. Each may take 4 of the 255 bytes that disks allow.
 _LONGEST_FOLDER: Final = 60
+
+
+def folder_for(name: str) -> str:
+    """Return a person's name as that of a folder, or an empty text if nothing of it is usable."""
+    folder = re.sub(r"[^\w -]", "", composed(name))[:_LONGEST_FOLDER].strip(" -")
+    return "" if is_system_file(folder) else folder
+
+
+def require_host(guest: Caller) -> None:
+    """Raise Refusal for any other guest."""
+    if not guest.is_host:
+        raise Refusal("Only the host can do this.", code="only-host")
 
 
 class Accounts:
@@ -73,9 +82,7 @@ class Accounts:
         with self._guard:
             if guest.uuid not in self._accounts:
                 self._check_room()
-                wish = re.sub(r"[^\w -]", "", composed(guest.name if name is None else name))
-                wish = wish[:_LONGEST_FOLDER].strip(" -")
-                wish = wish if wish and not is_system_file(wish) else "Phone"
+                wish = folder_for(guest.name if name is None else name) or "Phone"
                 walk = Walk(self._folder, is_deep=False)
                 taken = {name.casefold() for name in (*dict(walk), *walk.left_out)}
                 taken |= {one["folder"].casefold() for one in self._accounts.values()}
@@ -87,26 +94,41 @@ class Accounts:
             own = {field: self._accounts[guest.uuid][field] for field in ("user", "password", "folder")}
             return {**own, "arrived": self._arrived[self._folder / own["folder"]]}
 
+    def note(self, guest: Caller, signs: dict[str, str]) -> None:
+        """Add fields to the account of a guest."""
+        with self._guard, suppress(OSError):  # the inbox may be on another disk, which still has room
+            if (account := self._accounts[guest.uuid] | signs) != self._accounts[guest.uuid]:
+                self._store({guest.uuid: account})
+
+    def of_guests(self) -> list[dict[str, str]]:
+        """Return the accounts of all guests, also those of earlier links."""
+        return [one for uuid, one in self._accounts.items() if uuid != HOST]
+
     def recover(self, guest: Caller, password: str) -> None:
-        """Give a guest the folder with this password. It still sees its former one, and apps keep their accounts."""
+        """Give a guest the folder with this password."""
         typed = unicodedata.normalize("NFKC", password).lower()
         given = "".join(str(unicodedata.decimal(char, char)) for char in typed if char.isalnum()).encode()
+        valid = (one for one in self.of_guests() if one["link"] == self._key)
+        wanted = next((one for one in valid if hmac.compare_digest(given, one["password"].encode())), None)
+        if wanted is None:
+            raise Refusal("No folder has this password.", code="wrong-password")
+        self.grant(guest.uuid, wanted["folder"])
+
+    def grant(self, uuid: str, folder: str) -> None:
+        """Give a guest the folder of another account. It still sees its former one, and apps keep their accounts."""
         with self._guard:
-            valid = (one for one in self._accounts.values() if one["folder"] and one["link"] == self._key)
-            wanted = next((one for one in valid if hmac.compare_digest(given, one["password"].encode())), None)
-            if wanted is None:
-                raise Refusal("No folder has this password.", code="wrong-password")
-            if wanted["folder"] in self.folders_of(guest):
+            former = self._accounts.get(uuid)
+            if f"{uuid} {folder}" in self._accounts or (former and former["folder"] == folder):
                 return
             self._check_room()
-            former = self._accounts.get(guest.uuid)
-            kept = {f"{guest.uuid} {former['folder']}": former} if former else {}
-            self._store(kept | {guest.uuid: {field: wanted[field] for field in ("user", "password", "folder", "link")}})
+            owners = (one for one in self.of_guests() if one["folder"] == folder)
+            wanted = max(owners, key=lambda one: one["link"] == self._key)
+            kept = {f"{uuid} {former['folder']}": former} if former else {}
+            self._store(kept | {uuid: {field: wanted[field] for field in ("user", "password", "folder", "link")}})
 
     def passwords(self, guest: Caller) -> dict[str, str]:
         """Return a valid password for each folder, which the host passes on to a returning guest."""
-        if not guest.is_host:
-            raise Refusal("Only the host can do this.", code="only-host")
+        require_host(guest)
         with self._guard:
             uuids = {one["folder"]: uuid for uuid, one in self._accounts.items() if uuid != HOST}
             for folder, uuid in uuids.items():

@@ -1,5 +1,5 @@
 // The inbox: sends the chosen photos, and follows them until they are safe.
-import { offerAccount } from "./account.js";
+import { followAccount, offerAccount } from "./account.js";
 import { showOverview, showSilence } from "./overview.js";
 import { enter, find, t } from "./page.js";
 import { upload } from "./upload.js";
@@ -22,6 +22,7 @@ async function refresh() {
   if (!overview) return showSilence();
   ({ start, step } = overview);
   showOverview(room, overview);
+  followAccount(room, overview);
 }
 
 async function follow() {

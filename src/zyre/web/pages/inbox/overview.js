@@ -19,6 +19,7 @@ import { trying, write } from "./zyre-kit.js";
  * @property {number} safe
  * @property {string} where the place of the copies; empty if the computer makes none
  * @property {string} folder empty until this phone has an account
+ * @property {import("./account.js").Returning} returning
  * @property {string} problem
  * @property {boolean} needsCable
  * @property {number} start the position of the first of `files`

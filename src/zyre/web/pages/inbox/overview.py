@@ -18,6 +18,7 @@ from zyre.support.plain_text import counted
 from zyre.web.files.media.previews import FILMS, PICTURES, Previews
 from zyre.web.pages.inbox.accounts import Accounts
 from zyre.web.pages.inbox.contents import Contents
+from zyre.web.pages.inbox.returning import Returning
 from zyre.web.pages.preview_call import preview_answer
 from zyre.web.site.page import Caller, Obstacle, Page, Refusal
 
@@ -78,8 +79,16 @@ def _where(copier: Copier) -> str:
 class Overview:
     """The calls of the page. A guest sees the folder of its account, and the host sees all."""
 
-    def __init__(self, page: Page, contents: Contents, accounts: Accounts, copier: Copier | None) -> None:
+    def __init__(
+        self,
+        page: Page,
+        contents: Contents,
+        accounts: Accounts,
+        copier: Copier | None,
+        returning: Returning | None = None,
+    ) -> None:
         self._page, self._contents, self._accounts, self._copier = page, contents, accounts, copier
+        self._returning = returning or Returning(accounts, contents.folder)  # copies of the earlier program give none
         self._views: dict[frozenset[str] | None, tuple[tuple[int, int], _View]] = {}
         self.status = ""
         """The summary of the whole inbox, as of the last ``refresh``."""
@@ -98,6 +107,7 @@ class Overview:
             "safe": view.safe,
             "where": _where(copier) if copier else "",
             "folder": self._accounts.folder_name(guest),
+            "returning": self._returning.about(guest),
             "problem": self._problem(view),
             "needsCable": bool(copier and copier.no_cable),
             "start": start,

@@ -12,6 +12,7 @@ from zyre.web.pages.inbox.contents import Contents
 from zyre.web.pages.inbox.dav import Dav
 from zyre.web.pages.inbox.logins import Logins
 from zyre.web.pages.inbox.overview import Overview
+from zyre.web.pages.inbox.returning import Returning
 from zyre.web.pages.results import make_home_folder
 from zyre.web.site.page import Page
 
@@ -32,10 +33,13 @@ def start(page: Page, folder: Path | None = None, to: str | None = None, cable: 
     folder.mkdir(parents=True, exist_ok=True)
     accounts, contents = Accounts(page, folder), Contents(folder, is_copied=bool(to))
     copier = _copier(page, contents, to, cable) if to else None
-    overview = Overview(page, contents, accounts, copier)
+    returning = Returning(accounts, folder)
+    overview = Overview(page, contents, accounts, copier, returning)
     page.mounts["dav"] = dav = Dav(contents, Logins(accounts.logins), accounts.on_file)
     page.on_end(dav.close)
-    for call in (accounts.account, accounts.recover, accounts.passwords):
+    page.call(accounts.recover)
+    page.call(accounts.passwords)
+    for call in (returning.account, returning.recognize, returning.ask_host, returning.answer):
         page.call(call)
     for view in (overview.overview, overview.preview, overview.original, overview.retry):
         page.call(view)
@@ -43,6 +47,7 @@ def start(page: Page, folder: Path | None = None, to: str | None = None, cable: 
     page.status, page.obstacle = lambda: overview.status, overview.obstacle
 
     def on_link(url: str) -> None:
+        returning.on_link(url)
         if page.surroundings.is_direct:
             accounts.show_account(url)
         if copier is not None:
