@@ -1,10 +1,12 @@
 """The door in other languages."""
 
+import httpx
 import pytest
 
 from tests.pages.door.hotel import inside
 from tests.pages.languages import MADE_UP, flaws, open_in
 from tests.web.browser import CHROMIUM, Browser
+from zyre.web.pages.door.portal import Portal
 
 pytestmark = pytest.mark.full
 
@@ -16,6 +18,20 @@ def test_a_refusal_is_translated(web, guest, browser):
     page.tap("Setz mich auf die Liste")
     page.says("Frag den Gastgeber.")
     page.says("Setz mich auf die Liste")
+
+
+def test_a_guest_without_a_name_is_translated(web, guest, browser):
+    host = web("door")
+    guest(host.url).call("enter", name="")
+    open_in(browser, host.host_url, "de").until("document.querySelector('#host li bdi')?.textContent === 'Gast'")
+
+
+@pytest.mark.lan
+def test_the_link_in_the_redirect_is_translated():
+    with Portal("lo", "127.0.0.1") as portal:
+        portal.lead_to("/door")
+        answer = httpx.get(portal.url, headers={"Accept-Language": "de"}, trust_env=False)
+    assert '<a href="/door">Ins Internet</a>' in answer.text
 
 
 @pytest.mark.lan

@@ -61,9 +61,10 @@ def language_answer(request: Request, own: Sequence[Path]) -> Response:
     return Response(body, headers=headers, media_type=kind)
 
 
-def shared_text(request: Request, key: str) -> tuple[str, str]:
-    """Return the language of a request, and a text for a page that the server writes itself. Reads the disk."""
-    paths = _shared_catalogues()
+def shared_text(request: Request, key: str, own: Sequence[Path] = ()) -> tuple[str, str]:
+    """Return the language of a request, and a text for a page that the server writes itself. Reads the disk.
+    With ``own``, the text comes from these catalogues."""
+    paths = own or _shared_catalogues()
     language = _choose(request, set(map(_language_of, paths)))
     text = _merged(paths, language).get(key)
     return (language, text) if text else (_ENGLISH, _merged(paths, _ENGLISH)[key])

@@ -8,6 +8,8 @@ import { write } from "./zyre-kit.js";
  * @typedef {{id: string, name: string, detail: string, action?: {label: string, call: string}}} Row
  */
 
+/** The name that the list and the host's command get for a guest that has typed none. */
+const NO_NAME = "guest";
 const REMOVE = { label: "remove", call: "remove" };
 const RESTORE = { label: "restore", call: "restore" };
 const REMOVE_DEVICE = { label: "remove", call: "remove_device" };
@@ -24,7 +26,7 @@ function makeRow() {
  */
 function showRows(list, rows, act) {
   each(list, rows, makeRow, ({ parts }, { id, name, detail, action }) => {
-    write(parts.name, name);
+    write(parts.name, name === NO_NAME ? t("unnamed") : name);
     write(parts.detail, detail);
     parts.button.hidden = !action;
     if (!action) return;

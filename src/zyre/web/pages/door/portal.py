@@ -2,14 +2,18 @@
 
 from __future__ import annotations
 
+import asyncio
+from pathlib import Path
 from typing import Final
 
+from starlette.requests import Request
 from starlette.responses import HTMLResponse
 from starlette.types import Receive, Scope, Send
 
 from zyre.errors import AddressInUse, NetworkError
 from zyre.support.closing import Closing
 from zyre.support.markup import html
+from zyre.web.files.languages import catalogues_in, shared_text
 from zyre.web.http.ports import listen
 from zyre.web.http.server_thread import ServerThread
 
@@ -18,6 +22,8 @@ __all__ = ["Portal"]
 _HTTP_PORT: Final = 80
 #: The port if 80 is not available. It is the last one for pages, so the page itself keeps the first.
 _SPARE_PORT: Final = 8099
+#: For browsers that do not follow the redirect.
+_FALLBACK: Final = '<!doctype html><html lang="{language}" dir="auto"><title>{text}</title><a href="{link}">{text}</a>'
 
 
 class Portal(Closing):
@@ -33,6 +39,7 @@ class Portal(Closing):
         self.url = f"http://{address}" if self.port == _HTTP_PORT else f"http://{address}:{self.port}"
         """A short address that leads guests back to the page."""
         self._link = ""
+        self._catalogues = catalogues_in(Path(__file__).with_name("texts"))
         self._server: ServerThread | None = None
 
     @property
@@ -51,7 +58,8 @@ class Portal(Closing):
             return
         # Neither the answer nor the connection may be used for the check after the tap.
         headers = {"Location": self._link, "Cache-Control": "no-store", "Connection": "close"}
-        body = html('<!doctype html><title>Door</title><a href="{link}">Get Internet</a>', link=self._link)
+        language, text = await asyncio.to_thread(shared_text, Request(scope), "get-internet", self._catalogues)
+        body = html(_FALLBACK, language=language, text=text, link=self._link)
         await HTMLResponse(body, 302, headers)(scope, receive, send)
 
     def close(self) -> None:
