@@ -65,6 +65,7 @@ DOUBTS = {
     "a repeater": lambda family: family.neighbours.append(("10.0.0.9", *family.neighbours[0][1:])),
     "a router": lambda family: family.calls.account(TOM, "Tom", SCREEN),
     "the same address": lambda family: family.start("10.0.0.2"),
+    "encryption": lambda family: family.calls.on_link("https://10.0.0.3:8080/#key"),
     "an owner with a bookmark": lambda family: family.calls.account(BEFORE, "", SCREEN),
 }
 

@@ -63,6 +63,8 @@ class Returning:
 
     def recognize(self, guest: Caller, name: str, screen: str, fingerprints: list[str]) -> None:
         """Give a new guest its earlier folder, if all signs agree. ``fingerprints`` are those of its chosen files."""
+        if self._link.scheme == "https":  # signs can be imitated; without encryption, the password can be read anyway
+            return
         person, proof = _person(folder_for(name)), set(map(str, fingerprints))
         fitting = {one["folder"] for one in self._earlier_accounts(guest) if screen and one["screen"] == screen}
         for folder in sorted(fitting):
