@@ -14,7 +14,6 @@ from tests.support.disk import needs_links
 from tests.support.patience import PATIENCE
 from tests.systems.left_out import ON_WINDOWS, not_under_wine
 from zyre.errors import InvalidConfig
-from zyre.web.pages.inbox.backup import disk as disk_check
 from zyre.web.pages.inbox.backup import remote
 from zyre.web.pages.inbox.backup.ledger import Copy, Ledger
 from zyre.web.pages.inbox.backup.target import Interrupted, Upload
@@ -273,7 +272,7 @@ def test_the_mount_point_of_a_missing_disk_gets_no_copies(start, tmp_path, monke
     (disk := tmp_path / "my disk").mkdir()
     mounts, missing = {"/"}, {"": "The disk for the copies is not connected."}
     monkeypatch.setattr(os.path, "ismount", mounts.__contains__)
-    monkeypatch.setattr(disk_check, "_FSTAB", tmp_path / "fstab")
+    monkeypatch.setattr("zyre.support.disk.drives._FSTAB", tmp_path / "fstab")
     fill(tmp_path, {"inbox/a": b"1", "fstab": f"UUID=1 {tmp_path}/my\\040disk ext4 nofail".encode()})
     inbox = start(disk / "Photos")
     assert (inbox.work(), inbox.causes, os.listdir(disk)) == (set(), missing, [])

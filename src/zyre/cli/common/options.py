@@ -14,6 +14,7 @@ import click
 from click.core import ParameterSource
 
 import zyre
+from zyre.cli.common.errors_and_exit_codes import SystemFailure
 from zyre.cli.common.output import make_output
 from zyre.cli.common.terminal import warn
 from zyre.config import DISCOVERY_PORT
@@ -23,6 +24,7 @@ from zyre.support.sizes import read_size
 from zyre.support.system.command_lines import quote
 
 __all__ = [
+    "DrivePath",
     "NodeSettings",
     "ProgramCommand",
     "Size",
@@ -32,6 +34,7 @@ __all__ = [
     "for_option",
     "json_option",
     "node_options",
+    "require_drive",
     "seconds_option",
     "setting_of",
     "split_pairs",
@@ -64,7 +67,26 @@ class _Seconds(click.ParamType):  # type: ignore[type-arg]  # not generic in cli
         return seconds
 
 
-class UserPath(click.Path):
+def require_drive(path: str | Path) -> None:
+    """Raise SystemFailure if a path is missing with its drive. After a usage error, a service is not restarted."""
+    if not os.path.exists(path):
+        from zyre.support.disk.drives import DriveFolder
+
+        whole = Path(path).absolute()
+        if not os.path.exists(whole.anchor) or DriveFolder(whole).lacks_mount():
+            raise SystemFailure(f"{path} does not exist: is its drive connected?")
+
+
+class DrivePath(click.Path):
+    """A path that may be on a drive which is not mounted yet."""
+
+    def convert(self, value: Any, parameter: click.Parameter | None, context: click.Context | None) -> Any:
+        if self.exists:
+            require_drive(value)
+        return super().convert(value, parameter, context)
+
+
+class UserPath(DrivePath):
     """A path in which ``~`` is replaced. Most shells do not do this in ``--certificate=~/node.cert``."""
 
     def convert(self, value: Any, parameter: click.Parameter | None, context: click.Context | None) -> Any:

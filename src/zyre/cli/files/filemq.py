@@ -8,7 +8,7 @@ import click
 
 import zyre.filemq
 from zyre.cli.common.errors_and_exit_codes import NoResult
-from zyre.cli.common.options import ending_options, for_option, json_option
+from zyre.cli.common.options import DrivePath, ending_options, for_option, json_option
 from zyre.cli.common.output import make_output
 from zyre.cli.common.privacy import tell_open
 from zyre.cli.common.waiting import deadline_after, sleep_until
@@ -29,7 +29,7 @@ def filemq() -> None:
 
 
 @filemq.command()
-@click.argument("folder", type=click.Path(exists=True, file_okay=False))
+@click.argument("folder", type=DrivePath(exists=True, file_okay=False))
 @click.argument("endpoint", default="tcp://*:5670")
 @for_option
 @click.option("--path", default="/", show_default=True, metavar="PATH", help="Path under which clients see the folder.")

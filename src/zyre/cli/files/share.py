@@ -15,7 +15,7 @@ import click
 import zyre
 from zyre.cli.common.errors_and_exit_codes import NoResult
 from zyre.cli.common.line_wrapping import fit
-from zyre.cli.common.options import NodeSettings, for_option, node_options
+from zyre.cli.common.options import NodeSettings, for_option, node_options, require_drive
 from zyre.cli.common.output import Output, counted, make_output
 from zyre.cli.common.privacy import is_private, tell_privacy
 from zyre.cli.common.progress import asking, readable
@@ -28,6 +28,7 @@ from zyre.share.folder import SharedFolder
 from zyre.share.own_node import GROUP
 from zyre.share.values import Change, Status
 from zyre.support.closing import Closing
+from zyre.support.disk.textfiles import user_path
 from zyre.support.folders.left_out import LeftOut
 from zyre.support.plain_text import safe_join
 
@@ -88,6 +89,7 @@ def share(
     can_ask = not as_json and sys.stdin.isatty() and sys.stdout.isatty()
     if ask_again and not can_ask:
         raise click.UsageError("--ask-again needs a terminal for the answers, and no --json")
+    require_drive(user_path(folder))
     with ExitStack() as stack:
         node = stack.enter_context(tell_privacy(settings.node("share"), as_json))
         stack.enter_context(refusals_reported(node))

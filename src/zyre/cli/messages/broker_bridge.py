@@ -9,6 +9,7 @@ import click
 import zyre
 from zyre.bridge.broker import CONNECTING, BrokerBridge
 from zyre.cli.common.errors_and_exit_codes import SystemFailure
+from zyre.cli.common.options import DrivePath
 from zyre.cli.common.output import Output
 from zyre.cli.common.terminal import warn
 from zyre.cli.common.waiting import deadline_after, skip_events
@@ -20,7 +21,7 @@ groups_option = click.option(
 )
 ca_option = click.option(
     "--ca",
-    type=click.Path(exists=True, dir_okay=False),
+    type=DrivePath(exists=True, dir_okay=False),
     help="Trust the certificates in this file, not those of the system.",
 )
 

@@ -16,7 +16,7 @@ import click
 
 import zyre
 from zyre.cli.common.errors_and_exit_codes import NoResult
-from zyre.cli.common.options import NodeSettings, node_options, seconds_option, timeout_option
+from zyre.cli.common.options import DrivePath, NodeSettings, node_options, seconds_option, timeout_option
 from zyre.cli.common.output import Output, counted, make_output
 from zyre.cli.common.refused_nodes import refusals_explained
 from zyre.cli.common.sending import forget_events, let_it_leave, sending_config
@@ -50,7 +50,7 @@ class _Tally:
 
 
 @click.command()
-@click.argument("files", nargs=-1, required=True, type=click.Path(exists=True, dir_okay=False), metavar="FILE...")
+@click.argument("files", nargs=-1, required=True, type=DrivePath(exists=True, dir_okay=False), metavar="FILE...")
 @click.option("--speed", type=_Speed(), default=1.0, metavar="N|max", help="How fast, such as 10 or 0.5.  [default: 1]")
 @click.option(
     "--group", "groups", multiple=True, metavar="GROUP", help="Play only this group; may be a pattern: 'CAM*'."

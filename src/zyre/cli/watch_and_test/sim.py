@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from zyre.cli.common.errors_and_exit_codes import NoResult, SystemFailure
-from zyre.cli.common.options import json_option
+from zyre.cli.common.options import DrivePath, json_option
 from zyre.cli.common.output import JsonOutput
 from zyre.cli.common.terminal import say
 from zyre.sim.node_names import expand
@@ -35,7 +35,7 @@ _KEPT = 50_000
 
 
 @click.command()
-@click.argument("scenario", type=click.Path(exists=True, dir_okay=False, path_type=Path))
+@click.argument("scenario", type=DrivePath(exists=True, dir_okay=False, path_type=Path))
 @click.option("--seed", type=click.IntRange(0), metavar="N", help="Random seed.  [default: the seed in the file]")
 @click.option(
     "--seeds", type=click.IntRange(1), default=1, metavar="N", help="Run N times with successive seeds, and compare."

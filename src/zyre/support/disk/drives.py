@@ -8,9 +8,16 @@ from __future__ import annotations
 
 import errno
 import os
+import re
+from contextlib import suppress
 from pathlib import Path
+from typing import Final
 
 __all__ = ["DriveFolder"]
+
+#: Folders in which systems mount disks, and the file that names further mount points.
+_MOUNT_PLACES: Final = ("/media", "/run/media", "/mnt", "/Volumes")
+_FSTAB: Final = Path("/etc/fstab")
 
 
 class DriveFolder:
@@ -27,6 +34,15 @@ class DriveFolder:
     def is_here(self) -> bool:
         """Whether the drive is still mounted. The folder itself may have been deleted."""
         return os.path.ismount(self.mount)
+
+    def lacks_mount(self) -> bool:
+        """Whether the folder lies where a drive should be mounted, but none is."""
+        places = list(_MOUNT_PLACES)
+        with suppress(OSError):
+            listed = re.findall(r"(?m)^[ \t]*[^#\s]+[ \t]+(/\S+)", os.fsdecode(_FSTAB.read_bytes()))
+            places += [place.replace("\\040", " ") for place in listed]
+        real = Path(os.path.realpath(self.path))
+        return any(real.is_relative_to(place) and not Path(self.mount).is_relative_to(place) for place in places)
 
     def make(self) -> None:
         """Create the folder if it was deleted. Raises OSError, also if the drive was taken out, or if the path leads

@@ -9,7 +9,7 @@ from typing import Any, Final
 
 import click
 
-from zyre.cli.common.options import UserPath
+from zyre.cli.common.options import DrivePath, UserPath
 from zyre.cli.common.output import make_output
 from zyre.cli.start.web.options import SiteSettings, site_options
 from zyre.cli.start.web.ready_pages import COMMANDS
@@ -80,7 +80,7 @@ def web() -> None:
 
 
 @web.command(_FOLDER, cls=_Unnamed, hidden=True)
-@click.argument("folder", type=click.Path(exists=True), metavar="FILE|FOLDER")
+@click.argument("folder", type=DrivePath(exists=True), metavar="FILE|FOLDER")
 @click.option(
     "--group",
     "groups",

@@ -10,10 +10,10 @@ import click
 from click.core import ParameterSource
 
 from zyre.cli.command_list import READY_PAGES
+from zyre.cli.common.options import UserPath
 from zyre.cli.common.output import make_output
 from zyre.cli.start.web.door_options import internet_options, site_of_door
 from zyre.cli.start.web.options import SiteSettings, site_options
-from zyre.support.disk.textfiles import user_path
 
 __all__ = ["COMMANDS"]
 
@@ -21,11 +21,11 @@ __all__ = ["COMMANDS"]
 _LASTING: Final = ("films", "music", "game", "review", "door", "camera", "inbox", "notes", "talk")
 
 
-class _Place(click.Path):
+class _Place(UserPath):
     """A path in which ``~`` is replaced."""
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Path:
-        path = Path(str(super().convert(user_path(value), param, ctx)))
+        path = Path(str(super().convert(value, param, ctx)))
         if not self.file_okay and not path.exists() and not (ctx and ctx.resilient_parsing):  # perhaps it is misspelt
             make_output(False).hint(f"There is no folder {path} yet, so it is made.")
         return path

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import os
-import re
 import stat
 from contextlib import suppress
 from pathlib import Path
@@ -19,10 +18,7 @@ from zyre.web.pages.inbox.backup.target import Problem
 __all__ = ["Disk"]
 
 _TITLE: Final = "zyre inbox 1 drive"
-#: Folders in which systems mount disks, and the file that names further mount points.
-_MOUNT_PLACES: Final = ("/media", "/run/media", "/mnt", "/Volumes")
-_FSTAB: Final = Path("/etc/fstab")
-#: A file with which the user says that a folder in such a place needs no disk.
+#: A file with which the user says that a folder in a place for disks needs none.
 _NO_DISK: Final = "no-disk"
 
 
@@ -70,17 +66,7 @@ class Disk:
 
     def _is_awaited(self, drive: DriveFolder) -> bool:
         """Earlier versions let rclone write into an empty mount point, so behind it, not any file is the user's."""
-        if not _lacks_mount(drive):
+        if not drive.lacks_mount():
             return False
         files = [name for name, about in self._entries().items() if stat.S_ISREG(about.st_mode)]
         return _NO_DISK not in files if self._is_wrapped else not files
-
-
-def _lacks_mount(drive: DriveFolder) -> bool:
-    """Whether a folder lies where a disk should be mounted, but none is."""
-    places = list(_MOUNT_PLACES)
-    with suppress(OSError):
-        listed = re.findall(r"(?m)^[ \t]*[^#\s]+[ \t]+(/\S+)", os.fsdecode(_FSTAB.read_bytes()))
-        places += [place.replace("\\040", " ") for place in listed]
-    real = Path(os.path.realpath(drive.path))
-    return any(real.is_relative_to(place) and not Path(drive.mount).is_relative_to(place) for place in places)
