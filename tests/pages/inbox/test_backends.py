@@ -8,7 +8,6 @@ import pytest
 
 from tests.pages.inbox.places import Inbox, files, fill, needs_rclone
 from zyre.errors import InvalidConfig
-from zyre.web.pages.inbox.backup import disk as disk_check
 from zyre.web.pages.inbox.backup import rclone
 from zyre.web.pages.inbox.backup.layers import layers_of
 from zyre.web.pages.inbox.backup.target import Throttled
@@ -88,7 +87,7 @@ def test_copies_that_an_earlier_version_left_in_a_mount_point_are_not_safe(wrapp
     (memory,) = tmp_path.rglob("last.drive")
     memory.unlink()
     monkeypatch.setattr(os.path, "ismount", (mounts := {tmp_path.anchor}).__contains__)
-    monkeypatch.setattr(disk_check, "_MOUNT_PLACES", (str(disk),))
+    monkeypatch.setattr("zyre.support.disk.drives._MOUNT_PLACES", (str(disk),))
     fill(disk, {"stray": b"1"})
     inbox, strays = Inbox(inbox.folder, "vault:Photos"), files(disk)
     assert (inbox.work(HOUR), inbox.causes, files(disk)) == (set(), UNPLUGGED, strays)
@@ -100,8 +99,29 @@ def test_copies_that_an_earlier_version_left_in_a_mount_point_are_not_safe(wrapp
     assert ask("lsf", "vault:Photos").split() == ["a", "b"]
 
 
+@needs_rclone
+@pytest.mark.full
+@pytest.mark.parametrize("size", [0, 40, 500])
+def test_an_encrypted_copy_that_a_full_disk_has_cut_off_is_sent_again(wrapped, monkeypatch, size):
+    def filling(arguments, proceed, run=rclone._run):
+        before = set(files(disk))
+        outcome = run(arguments, proceed)
+        if arguments[0] != "copy":
+            return outcome
+        for name in set(files(disk)) - before:
+            os.truncate(disk / name, size)
+        return outcome._replace(code=1, copied=set(), last_words="preallocate: file too big for remaining disk space")
+
+    inbox, disk, _ = wrapped("crypt")
+    fill(inbox.folder, {"b": bytes(1000)})
+    with monkeypatch.context() as patch:
+        patch.setattr(rclone, "_run", filling)
+        assert (inbox.work(), set(inbox.causes.values())) == ({"a"}, {"The disk for the copies is full."})
+    assert (inbox.work(HOUR), inbox.causes) == ({"a", "b"}, {})
+
+
 def test_only_a_file_of_its_own_lets_a_plain_folder_do_without_a_disk(tmp_path, monkeypatch):
-    monkeypatch.setattr(disk_check, "_MOUNT_PLACES", (str(disk := tmp_path / "usb"),))
+    monkeypatch.setattr("zyre.support.disk.drives._MOUNT_PLACES", (str(disk := tmp_path / "usb"),))
     fill(tmp_path, {"inbox/a": b"1", "usb/Mia/stray": b"2"})
     inbox = Inbox(tmp_path / "inbox", disk)
     assert (inbox.work(), inbox.causes) == (set(), UNPLUGGED)

@@ -111,7 +111,7 @@ function makeTile(room, { path, version, name, kind }) {
     };
     frame.append(picture);
   }
-  return make("li", { title: name }, frame, make("b"), make("bdi", { className: "line" }, name), make("small"));
+  return make("li", { title: name }, frame, make("b"), make("bdi", {}, name), make("small"));
 }
 
 /**

@@ -22,7 +22,7 @@ from zyre.support.folders.left_out import reason_of
 from zyre.support.folders.other_names import folded
 from zyre.support.folders.writers import open_for_writing
 from zyre.web.pages.inbox.backup.ledger import Copy, Ledger
-from zyre.web.pages.inbox.backup.target import Problem, Proceed, Stamp, Target, Upload, digest_of, part_of
+from zyre.web.pages.inbox.backup.target import UNREADABLE, Problem, Proceed, Stamp, Target, Upload, digest_of, part_of
 from zyre.web.pages.inbox.contents import Contents
 
 __all__ = ["Batch"]
@@ -129,6 +129,9 @@ class Batch:
         begun = self._ledger.copies.get(name)
         if begun is None or begun.is_checked or (begun.name, begun.digest) != (copy.name, copy.digest):
             return False
+        if digest == UNREADABLE:
+            # Only the name of an empty one is used again. Another may be whole, and have another password.
+            return stamp[0] == 0
         if stamp[0] < 0:  # without a size, our failure cannot be told from the file of another program
             return False
         if stamp == begun.stamp and stamp[0] == copy.state[0]:

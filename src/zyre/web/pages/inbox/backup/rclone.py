@@ -129,7 +129,8 @@ class Rclone:
         words = re.sub(r'"[^"]*"', "", message)  # the name of a file may have any of the words
         detail = f"rclone: {message[:_LONGEST_DETAIL]}"
         if self.is_local:
-            return Problem("The disk for the copies is full." if "no space" in words else "Copying fails.", detail)
+            is_full = re.search(r"no space|enough space|remaining disk space|disk quota", words)
+            return Problem("The disk for the copies is full." if is_full else "Copying fails.", detail)
         if _THROTTLED.search(words):
             return Throttled("The cloud is busy.", detail)
         causes = (cause for pattern, cause in _CAUSES.items() if re.search(pattern, words, re.IGNORECASE))

@@ -14,12 +14,24 @@ from typing import Final
 
 from zyre.web.pages.inbox.backup.claims import Claims
 from zyre.web.pages.inbox.backup.rclone import Rclone
-from zyre.web.pages.inbox.backup.target import Interrupted, Problem, Proceed, Stamp, Upload, escaped, part_of
+from zyre.web.pages.inbox.backup.target import (
+    UNREADABLE,
+    Interrupted,
+    Problem,
+    Proceed,
+    Stamp,
+    Upload,
+    escaped,
+    part_of,
+)
 
 __all__ = ["RemoteTarget"]
 
 #: Control characters, bytes that are not UTF-8, and the characters with which rclone itself escapes others.
 _UNUSABLE: Final = re.compile("[\0-\x1f\x7f\ud800-\udfff\ufffe\uffff\u201b\u2400-\u2421]")
+#: The errors of crypt for the rest of an upload that has ended early, as on a full disk. A broken download can look
+#: the same, which costs a second copy.
+_CUT_OFF: Final = re.compile("too short to be encrypted|truncated block|authenticate decrypted block|unexpected EOF")
 #: The exit code of rclone for a folder that does not exist.
 _NO_FOLDER: Final = 3
 #: Without the time of the server, S3 needs a request for each file.
@@ -62,11 +74,18 @@ class RemoteTarget:
 
     def digests(self, names: Collection[str]) -> dict[str, str]:
         """Download the copies. Many servers have no hashes, and others only repeat the one that they were told."""
-        lines = self._ask("hashsum", "sha256", "--download", "--no-traverse", self._only(names)) if names else ""
+        if not names:
+            return {}
+        outcome = self._rclone.run("hashsum", "sha256", "--download", "--no-traverse", self._only(names), self._remote)
+        lines = outcome.output.decode(errors="replace")
         found = {name: digest for digest, name in re.findall(r"(?m)^([0-9a-f]{64})  (.*)$", lines)}
-        if found.keys() != set(names):
+        if any(layer.type == "crypt" for layer in self._rclone.layers):
+            found |= {name: UNREADABLE for name in names if _CUT_OFF.search(outcome.errors.get(name, ""))}
+        if found.keys() == set(names):
+            return found
+        if outcome.code in (0, _NO_FOLDER):
             raise Problem("The copy cannot be read back.")
-        return found
+        raise self._rclone.problem(outcome.last_words)
 
     def part(self, name: str, offset: int, size: int) -> bytes:
         """Download a part of a copy."""

@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Final, NamedTuple, Protocol, TypeAlias
 
 __all__ = [
+    "UNREADABLE",
     "Interrupted",
     "Problem",
     "Proceed",
@@ -28,6 +29,8 @@ __all__ = [
 #: Bytes that are read between two questions whether to go on.
 _BLOCK: Final = 1 << 20
 
+#: The digest of an encrypted copy that was cut off, so that no program can read it.
+UNREADABLE: Final = ""
 #: The size of a copy, or -1 if the server tells none, and its time. A copy with another stamp is checked again.
 Stamp: TypeAlias = tuple[int, str]
 #: Called often during long work. Raises Interrupted if the work has to stop.
