@@ -30,7 +30,8 @@ def test_each_thread_is_woken_before_or_during_its_wait(wakeups, timeout, waitin
 
 def test_a_wait_ends_at_its_timeout_also_after_the_queue_has_rested(wakeups):
     for timeout in (0.01, 0, -1):
-        assert not (parker := wakeups.new_parker()).park(timeout)
+        parker = wakeups.new_parker()
+        assert not parker.park(timeout)
         until(lambda: not wakeups._has_thread)
         parker.wake()
 

@@ -104,3 +104,12 @@ def test_a_late_subtitle_neither_damages_nor_lengthens_a_film(tmp_path, name):
     assert (damage_of(film), round(probe(film).seconds)) == ("", 20)
     film.write_bytes(film.read_bytes()[: film.stat().st_size // 2])
     assert "end is missing" in damage_of(film)
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("codec", ["mpeg4", "libx264"])
+def test_a_stream_of_old_tv_names_its_colours(tmp_path, codec):
+    source = "color=c=0x{:02x}{:02x}{:02x}:s=96x54:d=1".format(*COLOUR)
+    ffmpeg("-f", "lavfi", "-i", source, "-c:v", codec, film := tmp_path / "film.mkv")
+    assert stream(film).getpixel((20, 20)) == pytest.approx(COLOUR, abs=6)
+    assert probe(tmp_path / "piece.ts").coding[:3] == ("bt709", "bt709", True)

@@ -180,3 +180,18 @@ def test_in_the_car_a_child_first_sees_the_series_with_their_posters(web, browse
     for control in ("Otter", "Season 1", "S1 E1"):
         phone.tap(control)
     phone.says("Otter · S1 E1")
+
+
+@pytest.mark.full
+def test_a_kept_version_has_the_same_title_without_the_computer(web, browser, tmp_path):
+    for language in ("German", "English"):
+        film(tmp_path / f"Heidi.2015.720p.{language}.mp4", 2)
+    host = web("films", tmp_path)
+    phone = browser.open(host.url)
+    phone.tap("Heidi (2015) · German")
+    phone.tap("Keep on this device")
+    phone.says("open the link again")
+    switch_off(host)
+    reopen(phone, host.url)
+    phone.says("Heidi (2015) · German")
+    assert "English" not in phone.text()

@@ -5,7 +5,7 @@ from __future__ import annotations
 from zyre.web.files.media.ffmpeg import Coding
 from zyre.web.files.media.tone_mapping import mapping_filters, needs_mapping
 
-__all__ = ["filters_for_film", "filters_for_jpegs", "filters_for_still"]
+__all__ = ["filters_for_film", "filters_for_jpegs", "filters_for_still", "tags_for_copy"]
 
 
 def filters_for_still(coding: Coding, size: str) -> str:
@@ -19,7 +19,7 @@ def filters_for_film(coding: Coding, size: str) -> str:
         tags = "setparams=colorspace=bt709:color_primaries=bt709:color_trc=bt709"
         colours = [*_as_rgb(coding, size), "scale=out_color_matrix=bt709:out_range=tv", "format=yuv420p", tags]
     else:  # the film keeps its matrix and its tags, which saves the way through RGB
-        colours = [f"scale={size}:out_range=tv", "format=yuv420p"]
+        colours = [f"scale={size}:out_range=tv", "format=yuv420p", *_missing_tags(coding)]
     return ",".join([_deinterlacer(coding), *colours, "setsar=1"])
 
 
@@ -29,6 +29,22 @@ def filters_for_jpegs(coding: Coding, size: str, rate: int) -> str:
     scale, *mapping = _as_rgb(coding, size)
     colours = [scale, *mapping, "scale=out_color_matrix=bt601"] if mapping else [f"{scale}:out_color_matrix=bt601"]
     return ",".join([*combs, f"fps={rate}", *colours, "format=yuvj420p", "setsar=1"])
+
+
+def tags_for_copy(coding: Coding) -> str:
+    """Return the first filters for H.264 that is copied into a stream, with a comma at the end, or an empty text."""
+    tags = [f"sample_aspect_ratio={coding.pixel_shape}"] if coding.pixel_shape else []  # it may be the container's
+    if not (coding.names_matrix or coding.is_hd):  # as in ``_missing_tags``, with the numbers of ITU-T H.273
+        tags.append("matrix_coefficients=6:colour_primaries=1:transfer_characteristics=1")
+    return f"h264_metadata={':'.join(tags)}," if tags else ""
+
+
+def _missing_tags(coding: Coding) -> list[str]:
+    """In a stream that lacks one of its three tags, Chromium takes the matrix of HD also for old TV."""
+    tags = [] if coding.names_matrix else [f"colorspace={'bt709' if coding.is_hd else 'smpte170m'}"]
+    given = {"color_primaries": coding.primaries, "color_trc": coding.curve}
+    tags += [f"{name}=bt709" for name, value in given.items() if value in ("", "unknown")]
+    return [f"setparams={':'.join(tags)}"] if tags else []
 
 
 def _deinterlacer(coding: Coding) -> str:

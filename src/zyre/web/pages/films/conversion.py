@@ -26,7 +26,7 @@ from starlette.responses import Response
 from zyre.support.disk.busy_files import remove_file, replace_file
 from zyre.support.folders.changes import file_state
 from zyre.web.files.media.ffmpeg import FFMPEG, Media, Packet, ffmpeg, has_ffmpeg, input_of, packets, probe
-from zyre.web.files.media.film_filters import filters_for_film
+from zyre.web.files.media.film_filters import filters_for_film, tags_for_copy
 from zyre.web.site.page import Caller, Page, Refusal
 
 __all__ = ["WholeFilms", "format_of", "is_playable", "serve_streams"]
@@ -174,10 +174,9 @@ def _copied_piece(path: Path, number: int) -> tuple[str, ...]:
     if not 0 <= number < len(borders) - 1:
         return ()
     (start, first_byte, _), (end, next_byte, _) = borders[number : number + 2]
-    shape = probe(path).coding.pixel_shape  # perhaps only the container has it
-    stretch = f"h264_metadata=sample_aspect_ratio={shape}," if shape else ""
+    tags = tags_for_copy(probe(path).coding)
     # Frames are stored out of order, so a cut by time would lose or repeat some. This filter needs ffmpeg 5.
-    pictures = ("-c:v", "copy", "-bsf:v", rf"{stretch}noise=amount=0:drop=lt(pos\,{first_byte})+gte(pos\,{next_byte})")
+    pictures = ("-c:v", "copy", "-bsf:v", rf"{tags}noise=amount=0:drop=lt(pos\,{first_byte})+gte(pos\,{next_byte})")
     sound = _sound_between(round(start / _FRAME), round(end / _FRAME))
     seek = ("-ss", f"{start - 1:.6f}") if start > 1 else ()
     return (*seek, *input_of(path), "-copyts", "-to", f"{end + 1:.6f}", *pictures, *sound, "-output_ts_offset", "1")

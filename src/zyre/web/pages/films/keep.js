@@ -2,7 +2,7 @@
 import { address, call, fetchSubtitles, isRefusal, messageOf, redraw, urlOf } from "./computer.js";
 import { explain, t } from "./page.js";
 import { askToPersist, transact } from "./storage.js";
-import { titleWithFolders } from "./titles.js";
+import { namesakesOf, titleWithFolders } from "./titles.js";
 import { chooseSound, conversionOf, decodes, mustConvert, subtitlesOf } from "./tracks.js";
 import { byName, sleep, toast } from "./zyre-kit.js";
 import { fetchSignedIn } from "./zyre-login.js";
@@ -15,6 +15,7 @@ import { isWebKit, timeLimit } from "./zyre-safari.js";
  * @property {number} have bytes
  * @property {number} [total] bytes
  * @property {import("./tracks.js").About} [about] with the texts of the subtitles
+ * @property {string[]} [namesakes] keep its title the same without the computer
  * @property {Blob} [poster]
  * @property {(Blob | undefined)[]} [folderPosters] of its folder, and of those above it
  * @property {number} [sound]
@@ -76,7 +77,7 @@ export async function want(wanted, known) {
   askToPersist();
   const added = wanted
     .filter(({ id }) => !kept.has(id))
-    .map(({ id, name, size }) => ({ id, name, size, have: 0, ...known }));
+    .map(({ id, name, size }) => ({ id, name, size, have: 0, namesakes: namesakesOf(name), ...known }));
   await transact("readwrite", (films) => added.map((film) => films.put(film)));
   for (const film of added) kept.set(film.id, film);
   for (const { id } of wanted) failures.delete(id);

@@ -25,7 +25,7 @@ export function allFilms() {
   const films = onlyHere.length ? [...served, ...onlyHere].sort(inOrder) : served;
   if (films.length !== titled.length || films.some(({ name }, index) => name !== titled[index].name)) {
     titled = films;
-    setTitled(films.map(({ name }) => name));
+    setTitled([...films.map(({ name }) => name), ...onlyHere.flatMap(({ namesakes }) => namesakes ?? [])]);
   }
   return films;
 }

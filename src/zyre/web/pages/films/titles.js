@@ -119,6 +119,8 @@ function grouped(paths, keyOf) {
 let folders = new Map();
 /** The titles in the folders that were looked at, by path. @type {Map<string, string>} */
 const titles = new Map();
+/** The films and folders that would have the same title, by the path of each. @type {Map<string, string[]>} */
+const namesakes = new Map();
 addEventListener("zyre-language", () => titles.clear());
 
 /** Sets the films that titles must tell apart. @param {string[]} names */
@@ -127,6 +129,7 @@ export function setTitled(names) {
   for (const path of paths) if (folderOf(path)) paths.add(folderOf(path));
   folders = grouped(paths, folderOf);
   titles.clear();
+  namesakes.clear();
 }
 
 /** Adds the words in which names with one title differ. If these do not suffice, the names stay as they are.
@@ -146,9 +149,17 @@ export function titleOf(path) {
     const alike = folders.get(folderOf(path))?.filter((other) => other.endsWith("/") === path.endsWith("/")) ?? [];
     for (const [title, paths] of grouped(new Set([...alike, path]), (one) => cleanTitle(stemOf(one)))) {
       for (const [index, own] of toldApart(title, paths).entries()) titles.set(paths[index], own);
+      for (const one of paths) namesakes.set(one, paths);
     }
   }
   return titles.get(path) ?? path;
+}
+
+/** Returns the paths from which a film and its folders are told apart. @param {string} path @returns {string[]} */
+export function namesakesOf(path) {
+  if (!path) return [];
+  titleOf(path);
+  return [...(namesakes.get(path) ?? []).filter((other) => other !== path), ...namesakesOf(folderOf(path))];
 }
 
 /** Returns a title for places outside its folder, such as "Otter · S1 E1". @param {string} path */
