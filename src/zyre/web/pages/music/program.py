@@ -1,7 +1,7 @@
 """Music from all phones. Pages add songs to the map ``queue``, and votes to ``skips``; this program starts each song.
 
 The key ``now`` has the song with its ``start`` on the cluster's clock, so all loudspeakers play in step. During a pause
-it has its ``position`` instead. A second computer has the same songs, and makes the same decisions.
+it has its ``position`` instead. A second computer has the same songs, and decides if the first does not.
 """
 
 from __future__ import annotations
@@ -19,6 +19,7 @@ from zyre.web.pages.music.loudspeaker import Loudspeaker
 from zyre.web.pages.music.songs import Songs
 from zyre.web.pages.music.sound import MOST_SECONDS
 from zyre.web.pages.music.tags import one_line
+from zyre.web.pages.music.turns import Turns
 from zyre.web.site.page import Caller, Obstacle, Page, Refusal
 from zyre.web.stores.devices import is_person
 
@@ -34,6 +35,8 @@ _DISCOVERY: Final = 3.0
 #: The header of a computer that can play, and the one that names the present song while the computer lacks its file.
 _HEADER: Final = "loudspeaker"
 _LACKS: Final = "lacks-song"
+#: The header of a computer that waits for its turn to change the song.
+_TAKES_TURNS: Final = "takes-turns"
 
 _NO_LOUDSPEAKER: Final = Obstacle("A song waits for a loudspeaker.", 'Tap "Play here" on a phone or TV.')
 _ONLY_PAGES: Final = 'No loudspeaker yet: tap "Play here" on a phone or TV.'
@@ -77,6 +80,8 @@ class _Music:
         self._page, self._node, self._state, self._speaker, self._songs = page, page.node, page.state, speaker, songs
         self._queue, self._skips = page.state.map("queue"), page.state.map("skips")
         self._headers = {_HEADER: "no", _LACKS: ""}
+        self._turns = Turns(self._node.uuid)
+        self._node.set_header(_TAKES_TURNS, "yes")
         self._started_at = monotonic()
         self._lacks_loudspeaker = False
         self._has_output = True
@@ -119,17 +124,30 @@ class _Music:
         self._has_output = bool(computers or players)
         before = self._state.get("now")
         now = before and {**before, **({} if before.get("isRead") else self._read.get(before["id"], {}))}
-        if now and (cause := self._why_unplayable(now, players, bool(computers))):
-            self._state["skipped"] = {"text": self._page.unreadable(one_line(now["title"]), cause), "at": time}
-            now = None
-        if not now or self._has_ended(now, time) or self._is_voted_out(now, people):
+        title, cause = (now["title"], self._why_unplayable(now, players, bool(computers))) if now else ("", "")
+        if not now or cause or self._has_ended(now, time) or self._is_voted_out(now, people):
             now = self._first_waiting()
+        if not self._may_write(before, now):
+            return
+        if cause:
+            self._state["skipped"] = {"text": self._page.unreadable(one_line(title), cause), "at": time}
         has_page = bool(now and _can_play(players, now))
         self._lacks_loudspeaker = bool(now) and not (has_page or computers)
         if now:
             _set_running(now, not (self._lacks_loudspeaker or self._state.get("paused")), time)
         self._publish(before, now, bool(computers))
         self._play(now if not has_page and min(computers, default=None) == self._node.uuid else None, time)
+
+    def _may_write(self, before: Any, now: _Song | None) -> bool:
+        present = _id_of(before)
+        if _id_of(self._state.get("now")) != present:  # another computer has changed the song during this decision
+            return False
+        if _id_of(now) == present:
+            self._turns.stop_waiting()
+            return True
+        groups = {self._page.group, GROUP + _SONGS}
+        others = {one.uuid: _TAKES_TURNS in one.headers for one in self._node.peers.nodes if groups <= set(one.groups)}
+        return self._turns.may_replace(present, others, monotonic())
 
     def _announce(self, header: str, value: str) -> None:
         if self._headers[header] != value:
@@ -184,6 +202,10 @@ class _Music:
                 self._queue.pop(now["id"], None)
         if before is not None and (now is None or now["file"] != before["file"]):
             self._songs.delete(before)
+
+
+def _id_of(song: _Song | None) -> str | None:
+    return song["id"] if song else None
 
 
 def _can_play(players: list[dict[str, Any]], song: _Song) -> bool:
