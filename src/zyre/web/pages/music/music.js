@@ -1,6 +1,6 @@
 // The page of `zyre web music`: the song that plays, and the controls.
 import { addSong } from "./adding.js";
-import { enter, explain, find, remembered, t } from "./page.js";
+import { caveats, enter, explain, find, remembered, t } from "./page.js";
 import { isAnonymous, Party } from "./party.js";
 import { Player } from "./player.js";
 import { drawCover, QueueList } from "./queue-list.js";
@@ -67,7 +67,7 @@ function tick() {
   write(played, clockText(position));
   write(length, clockText(Math.round(now?.seconds ?? 0)));
   const problem = room.clock.now() - skipped?.at < EXPLAINED ? skipped.text : now?.warning;
-  write(find("#problem"), problem ? explain(`${problem}`) : "");
+  caveats(find("#problem"), problem ? explain(`${problem}`) : "");
 }
 
 function draw() {
