@@ -164,7 +164,7 @@ async function joinAt(site, key, groups, options) {
   } catch (error) {
     options.signal?.removeEventListener("abort", abort);
     room.close();
-    await texts; // for explain()
+    if (!options.signal?.aborted) await texts; // for explain()
     throw error;
   } finally {
     clearTimeout(timer);
