@@ -1,7 +1,7 @@
 // Lets this device be the camera, with a dark screen that stays on.
 import { seal } from "./cipher.js";
 import { seconds, useSound } from "./device.js";
-import { explain, find, t } from "./page.js";
+import { explain, find, format, t } from "./page.js";
 import { TIMEOUT } from "./pieces.js";
 import { openCamera, record } from "./recorder.js";
 import { Awake } from "./zyre-awake.js";
@@ -59,7 +59,8 @@ export class Sender {
       await this.#record(this.#run);
     } catch (error) {
       const { name, message } = /** @type {Error} */ (error);
-      throw new Error(name in FAILURES ? t(FAILURES[name]) : message);
+      if (name in FAILURES) throw new Error(t(FAILURES[name]));
+      throw new Error(format.language === "en" ? message : t("camera-busy")); // a browser's errors are English
     } finally {
       this.#run.abort();
       this.#run = undefined;

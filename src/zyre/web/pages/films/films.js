@@ -2,7 +2,7 @@
 import { computer, onChange, redraw } from "./computer.js";
 import { fetchWanted, loadKept } from "./keep.js";
 import { setServed } from "./library.js";
-import { enter, find } from "./page.js";
+import { enter, find, languageSwitch } from "./page.js";
 import { drawPlayer, player, resume } from "./player.js";
 import { isKeptPage, prepareReopening, returnToComputer } from "./reopen.js";
 import { drawShelf } from "./shelf.js";
@@ -26,6 +26,7 @@ async function start() {
   await loadKept();
   redraw();
   find("#away").hidden = !isKeptPage;
+  if (isKeptPage) find("header").append(languageSwitch());
   await (isKeptPage ? returnToComputer(() => player.open) : connect());
 }
 

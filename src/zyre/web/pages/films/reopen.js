@@ -7,7 +7,7 @@ import { kept } from "./keep.js";
 import { remembered, t } from "./page.js";
 import { riskOfDeletion } from "./storage.js";
 import { cacheFallback, cacheFile, cachePage } from "./zyre-cache.js";
-import { sleep } from "./zyre-kit.js";
+import { sleep, useKeptLanguages } from "./zyre-kit.js";
 import { isWebKit, timeLimit } from "./zyre-safari.js";
 
 const RETRY = 3; // seconds between two attempts to reach the computer
@@ -16,6 +16,7 @@ export const isKeptPage = location.pathname.endsWith("/kept/index.html");
 
 // Now, because the browser lists only the first few hundred requests.
 const files = performance.getEntriesByType("resource").flatMap(({ name }) => name.match(/[\w-]+\.(?:js|css)$/) ?? []);
+const catalogues = useKeptLanguages(new URL(isKeptPage ? "./" : "kept/", location.href));
 
 /** @type {boolean | undefined} */
 let wasWanted;
@@ -28,15 +29,17 @@ addEventListener("zyre-language", () => {
 export async function prepareReopening() {
   const page = computer.room?.online && computer.room.page;
   const isWanted = kept.size > 0;
-  if (!page || page.isHousehold || isWanted === wasWanted) return;
+  if (!page || isWanted === wasWanted) return;
   wasWanted = isWanted;
+  const languages = isWanted && Promise.allSettled(catalogues.map((url) => cacheFile(url)));
+  if (page.isHousehold) return; // its service worker keeps the rest
   const links = [location.pathname, ...(page.hasHome ? [new URL("../", location.href).pathname] : [])];
   if (!isWanted) {
     for (const link of links) remembered(`zyre-fallback ${link}`, "");
     return;
   }
   try {
-    await Promise.all(files.map((name) => cacheFile(`kept/${name}`)));
+    await Promise.all([languages, ...files.map((name) => cacheFile(`kept/${name}`))]);
     await cachePage("kept/index.html");
     for (const link of links) {
       remembered(`zyre-fallback ${link}`, new URL("kept/index.html", location.href).pathname);

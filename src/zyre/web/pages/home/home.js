@@ -1,6 +1,6 @@
 // The home page: the tiles of all pages, under headings that say what people want to do.
 import { each, enter, explain, find, format, make, remembered, t } from "./page.js";
-import { showCodes, sleep, write } from "./zyre-kit.js";
+import { borrowTexts, showCodes, sleep, write } from "./zyre-kit.js";
 
 /**
  * @typedef {object} Tile
@@ -23,19 +23,33 @@ const OF_INBOX = /\d[\d,]* (photo|video|file)s?\b|waiting for a cable$/g;
 let expiry = 0;
 /** @type {Tile[]} */
 let drawn = [];
+/** The pages that were asked for their texts in the present language. @type {Set<string>} */
+const asked = new Set();
+
+/** The many obstacles of inbox and door are only in the catalogues of those pages. @param {Tile} tile */
+function obstacleOf({ name, obstacle }) {
+  const text = explain(obstacle);
+  if (!text || text !== obstacle) return text;
+  if (!asked.has(name)) {
+    asked.add(name);
+    borrowTexts(new URL(`${encodeURIComponent(name)}/`, location.href)).then(
+      () => draw(drawn),
+      () => asked.delete(name),
+    );
+  }
+  return t("see-page");
+}
 
 /** Tiles arrive in the English of the terminal. The texts of a host's own page stay as they are. @param {Tile} tile */
 function inOwnLanguage(tile) {
   if (tile.author === "host" || format.language === "en") return tile;
   const parts = tile.name === "inbox" ? (tile.status.match(OF_INBOX) ?? []) : tile.status.split(", ");
-  const obstacle = explain(tile.obstacle);
   return {
     ...tile,
     title: explain(tile.title),
     about: explain(tile.about),
     status: parts.map(explain).join(t("comma")),
-    // The many causes of inbox and door are only in the catalogues of those pages.
-    obstacle: obstacle && obstacle === tile.obstacle ? t("see-page") : obstacle,
+    obstacle: obstacleOf(tile),
   };
 }
 
@@ -109,7 +123,10 @@ async function follow(room) {
   }
 }
 
-addEventListener("zyre-language", () => draw(drawn));
+addEventListener("zyre-language", () => {
+  asked.clear();
+  draw(drawn);
+});
 const joining = enter({ asks: false, crowd: true });
 if (navigator.serviceWorker?.controller) drawStoredTiles();
 follow(await joining);

@@ -3,8 +3,11 @@ import { STAGE } from "./zyre-devices.js";
 import { explain, make } from "./page.js";
 
 export { showCodes } from "./zyre-invite.js";
+export { recognize } from "./zyre-refusals.js";
 export { sendFiles } from "./zyre-sending.js";
 export { fillStage, isStage, Stage } from "./zyre-stage.js";
+export { useKeptLanguages } from "./zyre-switch.js";
+export { borrowTexts } from "./zyre-texts.js";
 
 export const counted = (number, noun) => `${number.toLocaleString("en")} ${noun}${number === 1 ? "" : "s"}`;
 export const sleep = (seconds) => new Promise((resolve) => setTimeout(resolve, seconds * 1000));

@@ -56,7 +56,7 @@ function templates() {
 }
 
 /** Returns the text of the catalogue with which `sentences` begin. @param {string} sentences */
-function recognize(sentences) {
+export function recognize(sentences) {
   for (const { key, names, pattern } of sentences.length > LONGEST ? [] : templates()) {
     const found = pattern.exec(sentences);
     if (!found) continue;

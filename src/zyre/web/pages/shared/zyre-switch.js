@@ -1,7 +1,7 @@
 // The button with which a guest chooses another language than that of the browser.
 import { translated, translatePage } from "./zyre-labels.js";
 import { siteUrl } from "./zyre-link.js";
-import { catalogue, chosenLanguage, isPageTranslated, loadLanguage } from "./zyre-texts.js";
+import { catalogue, catalogueUrl, chosenLanguage, isPageTranslated, loadLanguage } from "./zyre-texts.js";
 
 const YEAR = 365 * 86_400; // seconds
 
@@ -9,6 +9,8 @@ const YEAR = 365 * 86_400; // seconds
 let opener;
 /** @type {{online: boolean, unsent: number, unstored: boolean} | undefined} */
 let room;
+/** @type {URL | undefined} the folder from which the HTTP cache may have all languages */
+let keptAt;
 
 /** Lets the switch see whether a room has unsent changes. @param {NonNullable<typeof room>} joined */
 export function protectRoom(joined) {
@@ -37,11 +39,22 @@ function mayReload() {
 /** Only a reload reaches each text that a script has written. But it must not cost the guest anything.
  * @param {string} language */
 async function choose(language) {
-  await loadLanguage(siteUrl(), language);
+  const kept = !room?.online && keptAt;
+  await (kept ? loadLanguage(kept, language, "default") : loadLanguage(siteUrl(), language));
   remember(language);
-  if (chosenLanguage() === language && mayReload()) return location.reload();
+  if (!kept && chosenLanguage() === language && mayReload()) return location.reload();
   translatePage();
   dispatchEvent(new Event("zyre-language"));
+}
+
+/** Lets the switch work without the computer. Returns the addresses that the page must cache. @param {URL} folder */
+export function useKeptLanguages(folder) {
+  keptAt = folder;
+  const { language, languages } = catalogue();
+  const chosen = chosenLanguage() ?? language;
+  // A cached page starts in the language of its last visit. That stays if the cache lacks the chosen one.
+  if (chosen !== language && languages.includes(chosen)) choose(chosen).catch(() => {});
+  return languages.map((one) => catalogueUrl(folder, one));
 }
 
 /** @param {string} language */

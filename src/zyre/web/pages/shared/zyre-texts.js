@@ -38,17 +38,33 @@ export function chosenLanguage() {
   }
 }
 
-/** Replaces the catalogue, or throws. Without a language, loads only the shared texts.
- * @param {string | URL} site */
-export async function loadLanguage(site, language = "") {
+/** Without a language, the address has only the shared texts. @param {string | URL} site @param {string} language */
+export function catalogueUrl(site, language) {
   const url = new URL(`zyre-language.js?zyre-library&json&${language ? `language=${language}` : "shared"}`, site);
   url.username = url.password = ""; // the browser remembers them, and `fetch` refuses them
+  return url.href;
+}
+
+/** @param {string} url @param {RequestCache} cache @returns {Promise<Catalogue>} */
+async function fetchCatalogue(url, cache = "no-cache") {
   const controller = new AbortController();
   setTimeout(() => controller.abort(), PATIENCE);
-  const loaded = await (await fetch(url, { cache: "no-cache", signal: controller.signal })).json();
+  const loaded = await (await fetch(url, { cache, signal: controller.signal })).json();
   if (!loaded.texts || !loaded.english) throw new Error(`${url} is no catalogue`);
-  present = loaded;
+  return loaded;
+}
+
+/** Replaces the catalogue, or throws. @param {string | URL} site @param {RequestCache} [cache] */
+export async function loadLanguage(site, language = "", cache) {
+  present = await fetchCatalogue(catalogueUrl(site, language), cache);
   formatters.clear();
+}
+
+/** Adds the texts of another page, or throws. @param {string | URL} site */
+export async function borrowTexts(site) {
+  const { language, texts, english } = await fetchCatalogue(catalogueUrl(site, present.language));
+  if (language !== present.language) return;
+  present = { ...present, texts: { ...texts, ...present.texts }, english: { ...english, ...present.english } };
 }
 
 /** Whether the English texts in the code of the shared files suffice for this guest. */
