@@ -96,6 +96,12 @@ def test_shared_sentences_are_recognized_because_the_code_still_has_their_words(
             assert all(part.strip("'") in code for part in PLACEHOLDER.split(text)[::2]), key
 
 
+def test_hints_about_slides_are_recognized_because_the_code_still_has_their_words():
+    code = "\n".join(sources(PAGES / "talk", ".py"))
+    for key, text in read(PAGES / "talk" / "texts").items():
+        assert not key.startswith("said-deck-") or all(part in code for part in PLACEHOLDER.split(text)[::2]), key
+
+
 def test_the_reasons_of_closed_sockets_have_their_codes():
     reasons = re.findall(r'^  "([\w-]+)": /(.*)/,$', (PAGES / "shared" / "zyre-refusals.js").read_text("utf-8"), re.M)
     assert reasons

@@ -1,7 +1,7 @@
 // Shows one slide: its text, its pictures and films, or a page of a PDF.
 import { showFilm } from "./film.js";
 import { explain, find, make, t } from "./page.js";
-import { isStage, sleep } from "./zyre-kit.js";
+import { isStage, recognize, sleep } from "./zyre-kit.js";
 
 /** @typedef {import("./zyre.js").Room} Room */
 /** @typedef {import("./zyre.js").State<Record<string, any>>} State */
@@ -29,8 +29,15 @@ const SMALL_WIDTH = 1920;
 /** @param {string} sentence */
 const notice = (sentence) => make("span", { className: "notice" }, sentence);
 
+/** The program puts its hints among the speaker's notes, which stay as they are. @param {string} line */
+function translateHint(line) {
+  const found = recognize(line);
+  return found?.key.startsWith("said-hint-") && found.english === line ? explain(line) : line;
+}
+
 /** @param {string} notes */
-const showNotes = (notes) => Object.assign(find("#notes"), { textContent: notes, hidden: !notes });
+const showNotes = (notes) =>
+  Object.assign(find("#notes"), { textContent: notes?.replace(/.+/g, translateHint), hidden: !notes });
 
 /**
  * Returns the function that gives a text of a slide as the guest reads it. Only zyre's own example is translated.

@@ -13,6 +13,8 @@ import { reported } from "./zyre-safari.js";
 
 /** Also the keys of a presenter's remote control. @type {Record<string, number>} */
 const STEPS = { ArrowRight: 1, PageDown: 1, " ": 1, ArrowLeft: -1, PageUp: -1 };
+/** Characters of a title that fit beside the buttons of a phone. */
+const LONG_TITLE = 20;
 
 const room = await enter({ asks: false, crowd: true });
 const state = await reported(room.state());
@@ -101,6 +103,7 @@ function draw() {
   arrangeProjector();
   document.title = (!slide.isExample && slides[0].title) || t("title");
   write(find("h1"), document.title);
+  find("h1").classList.toggle("long", document.title.length > LONG_TITLE);
   write(find("#number"), `${format.number(currentIndex() + 1)} / ${format.number(slides.length)}`);
   write(find("#next"), nextLabel());
 }
