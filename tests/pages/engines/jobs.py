@@ -71,6 +71,12 @@ def do_job(phone, party, name):
     )
 
 
+def number_in(selector):
+    """The script for the first number in an element, also in Arabic digits."""
+    text = f"document.querySelector({selector!r}).innerText"
+    return rf"{text}.replace(/[\u0660-\u0669]/g, (digit) => digit.charCodeAt() % 16).match(/\d+/)?.[0]"
+
+
 def reload(phone):
     phone.run("window.isOld = true, location.reload()")
     phone.until("!window.isOld")
@@ -124,7 +130,7 @@ def films(phone, party):
     phone.run(f"rewinding = setInterval(() => {VIDEO}.currentTime > 220 && ({VIDEO}.currentTime = 160), 1000)")
     is_kept = f"{VIDEO}.src.startsWith('blob:')"
     for percent in (25, 50, 75):  # on a busy machine, the conversion takes longer than one wait
-        phone.until(rf"document.body.innerText.match(/Converting: (\d+)/)?.[1] > {percent} || {is_kept}")
+        phone.until(f"{number_in('#keep')} > {percent} || {is_kept}")
     phone.says("It plays without the computer")
     phone.until(is_kept)
     phone.run("clearInterval(rewinding)")
@@ -150,7 +156,7 @@ def game(phone, party):
     for corner in (0.05, 0.95):
         phone.touch("#board", (corner, corner))
         phone.until(f"Math.abs(parseFloat(document.querySelector('.own').style.left) - {100 * corner}) < 2")
-    phone.until("document.querySelector('#scores li').lastChild.innerText > 1")
+    phone.until(f"{number_in('#scores li > b')} > 1")
 
 
 def talk(phone, party):

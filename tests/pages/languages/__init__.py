@@ -4,19 +4,22 @@ import json
 from pathlib import Path
 
 from tests.web.browser import PHONE
+from tests.web.engines.webkit import WebKit
 
 #: Each text of the catalogues has accents, and is a third longer. Intl writes Greek, so no plain Latin word is left.
 MADE_UP = "made-up"
-_SCRIPT = Path(__file__).with_name("made-up.js")
 
 
 def open_in(browser, url, language, size=PHONE, *arguments, **options):
-    """Open a page in a Chromium that is set to a language."""
-    page = browser.open("about:blank", size, *arguments, **options)
-    agent, accepted = page.run("navigator.userAgent"), "en" if language == MADE_UP else language
-    page.call("Emulation.setUserAgentOverride", userAgent=agent, acceptLanguage=accepted)
-    if language == MADE_UP:
-        page.before_load(f"{{ {_SCRIPT.read_text('utf-8')} }}")
+    """Open a page in a Chromium or WebKit that is set to a language."""
+    accepted = "en" if language == MADE_UP else language
+    if isinstance(browser, WebKit):
+        page = browser.open("about:blank", size, *arguments, **options, language=accepted)
+    else:
+        page = browser.open("about:blank", size, *arguments, **options)
+        page.call("Emulation.setUserAgentOverride", userAgent=page.run("navigator.userAgent"), acceptLanguage=accepted)
+    for name in ("flaws.js", "made-up.js") if language == MADE_UP else ("flaws.js",):
+        page.before_load(f"{{ {Path(__file__).with_name(name).read_text('utf-8')} }}")
     page.go(url)
     return page
 

@@ -5,8 +5,10 @@ from types import SimpleNamespace
 
 import pytest
 
+from tests.pages.content import photo
 from tests.pages.host import below
 from tests.pages.languages import MADE_UP, flaws, open_in
+from tests.support.nodes import until
 from zyre.cli import READY_PAGES
 from zyre.web.pages.home.tiles import tile_of
 from zyre.web.site.app import PAGES
@@ -48,3 +50,29 @@ def test_no_text_is_forgotten_or_cut_off(web, browser, guest, tmp_path):
     found = phone.run("""document.querySelector("details").open = true,
         flawsOfLanguage([...document.querySelectorAll("svg :is(title, text)")].map((one) => one.textContent))""")
     assert found == []
+
+
+@pytest.mark.slow
+@pytest.mark.full
+def test_a_tile_names_an_obstacle_that_only_its_page_can_translate(web, browser):
+    phone = open_in(browser, "about:blank", "de")
+    phone.before_load("""const { json } = Response.prototype;
+        Response.prototype.json = async function () {
+          const answer = await json.call(this);
+          return answer.map?.((tile) => ({ ...tile, obstacle: "The cloud is full." })) ?? answer;
+        };""")
+    phone.go(web("--only", "inbox,chat").url)
+    phone.says(json.loads((PAGES / "inbox/texts/de.json").read_bytes())["said-cloud-full"])
+
+
+@pytest.mark.slow
+@pytest.mark.full
+def test_a_guest_without_a_name_gets_no_english_one(web, browser, tmp_path):
+    url = web("--only", "inbox,door", "--inbox", tmp_path / "inbox").host_url
+    phone = open_in(browser, below(url, "inbox"), "de")
+    phone.choose(photo(tmp_path / "1.jpg", (60, 40)))
+    until((tmp_path / "inbox/Handy/1.jpg").exists)
+    phone.go(below(url, "door"))
+    phone.fill("#guest", " ")
+    phone.press()
+    phone.until("document.querySelector('#host li').innerText.includes('Gast')")

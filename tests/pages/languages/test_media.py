@@ -11,6 +11,7 @@ from tests.pages.films.content import reopen
 from tests.pages.films.test_keeping import HAS_FALLBACK, switch_off
 from tests.pages.languages import MADE_UP, flaws, open_in
 from tests.support.nodes import until
+from tests.web.engines import in_engines
 from zyre.web.files.media.previews import _CAUSES
 from zyre.web.site.app import PAGES
 
@@ -48,6 +49,27 @@ def test_films(web, browser, tmp_path):
     reopen(phone, host.url)
     visit(phone, [("", "#away"), ("#storage summary", "#remove-all"), (".tile", "#subtitles")], *own)
     assert phone.run("document.documentElement.lang") != "en"
+
+
+@needs_ffmpeg
+@pytest.mark.full
+@in_engines("chromium", "webkit")
+def test_kept_films_change_their_language_without_the_computer(web, browser, tmp_path):
+    for name in ("1.mp4", "2.mp4"):
+        film(tmp_path / name, 2)
+    host = web("films", tmp_path)
+    phone = open_in(browser, host.url, "de")
+    phone.touch("#keep-all")
+    phone.says("öffne den Link erneut")
+    switch_off(host)
+    reopen(phone, host.url)
+    phone.touch(".zyre-language")
+    phone.touch("dialog [lang=ar]")
+    phone.until("document.dir === 'rtl' && !document.querySelector('.zyre-languages')")
+    assert flaws(phone, "mp4") == []
+    reopen(phone, host.url)
+    phone.until("document.dir === 'rtl' && document.querySelector('.tile')")
+    assert flaws(phone, "mp4") == []
 
 
 @pytest.mark.full

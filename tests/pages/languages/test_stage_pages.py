@@ -41,6 +41,20 @@ def test_the_example_of_a_talk_has_no_forgotten_text(web, browser, guest):
         phone.run("document.querySelector('dialog[open]').close()")
 
 
+def test_hints_about_slides_are_translated_but_no_notes_and_a_long_title_is_whole(web, browser, tmp_path):
+    title, note = "On the tides of the North Sea, and on their part in the history of its harbours", "The disk is full."
+    (slides := tmp_path / "1").write_text(f"# {title}\n\n<!-- {note} -->\n\n---\n\n# 2\n\n<!-- 3")
+    phone = open_in(browser, web("talk", slides).host_url, MADE_UP)
+    phone.says(note)
+    phone.says("<!--")
+    slides.write_text("# 1\n? several")
+    phone.says("[ ]")
+    assert flaws(phone, title, note) == []
+    assert (
+        phone.run("(({ scrollHeight, clientHeight }) => scrollHeight - clientHeight)(document.querySelector('h1'))") < 4
+    )
+
+
 def test_a_composed_word_outlasts_the_answers_of_others_and_each_comma_divides(web, browser, tmp_path):
     (tmp_path / "a.md").write_text("# Yes\n? words")
     url = web("talk", tmp_path / "a.md").url
@@ -79,3 +93,14 @@ def test_music_has_no_forgotten_text_and_shows_the_end_of_each_title(web, browse
     phone.run("document.documentElement.style.fontSize = '200%'")
     is_whole = "(one) => one.scrollWidth <= one.clientWidth && one.scrollHeight <= one.clientHeight + 2"
     assert phone.run(f"[...document.querySelectorAll('#title, #queue .words > bdi')].every({is_whole})")
+
+
+def test_a_warning_about_a_song_has_one_line_until_a_tap(web, browser, guest):
+    url = web("music", "--silent").url
+    phone = open_in(browser, url, MADE_UP)
+    guest(url).write({"1": {"file": "1.mp3", "title": "1", "seconds": 5, "at": 0}}, "queue")
+    phone.until("problem.offsetHeight")
+    assert phone.run("problem.offsetHeight") < 50
+    phone.touch("#problem summary")
+    phone.until("problem.offsetHeight > 50")
+    assert flaws(phone) == []

@@ -116,11 +116,11 @@ class WebKit(Engine):
         assert "error" not in answer, answer["error"]
         return answer["value"]
 
-    def open(self, url, size=PHONE, scheme="light", beside=None, is_private=False):
+    def open(self, url, size=PHONE, scheme="light", beside=None, is_private=False, language=None):
         """Open a page as a new phone, perhaps in a private window, or as another tab ``beside`` a page."""
         number = next(self._numbers)
         page = _Page(partial(self._ask, number), beside.phone if beside else number)
-        self._ask(number, "open", page.phone, is_private)
+        self._ask(number, "open", page.phone, is_private, language)
         page.look(size, scheme)
         page.go(url)
         return page

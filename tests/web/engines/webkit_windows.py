@@ -59,9 +59,11 @@ def trust_site(phone, url):
 
 
 class Window:
-    def open(self, phone, is_private):
+    def open(self, phone, is_private, language):
         if phone not in PHONES:
             PHONES[phone] = new_phone(phone, is_private)
+        if language:
+            PHONES[phone].set_preferred_languages([language])
         settings = WebKit2.Settings(
             enable_media_stream=True,
             enable_mock_capture_devices=True,
