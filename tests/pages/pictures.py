@@ -16,9 +16,10 @@ from PIL import Image
 
 import zyre
 from tests.pages import party
+from tests.pages.content import photo
 from tests.pages.host import Host, below
 from tests.support.network import enter_private_network
-from tests.web.browser import Browser
+from tests.web.browser import PROJECTOR, Browser
 
 TARGET = Path(__file__).parents[2] / "docs" / "pictures"
 PORT = 5670
@@ -48,9 +49,25 @@ def save(name, pictures):
     print(f"{path}, {path.stat().st_size / 1000:.0f} kB")
 
 
+def stage(browser, host, phones):
+    for phone in phones:
+        phone.go(below(host.url, "vote"))
+    screen = browser.open(below(host.url, "vote"), PROJECTOR)
+    screen.says("3 people")
+    screen.until("document.querySelector('aside img').naturalWidth && !document.getAnimations().length")
+    shot(screen, 640).save(TARGET / "web-stage.png", optimize=True)  # few colours would band its background
+    screen.go("about:blank")
+
+
 def pages(browser, folder):
+    for name in ("Pippi/poster", "Sea", "The.Long.Way.Home", party.NAMES[2]):
+        photo(folder / "films" / f"{name}.jpg", (400, 600))
     with Host(*party.prepare(folder), port=PORT) as host:
         _, phone, _ = phones = party.celebrate(browser, host, folder)
+        stage(browser, host, phones)
+        phone.go(below(host.url, "photos"))
+        phone.choose(*(photo(folder / f"IMG_210{number}.jpg", (900, 600)) for number in range(2)))
+        phone.says("11 pictures")
         for other in phones:
             other.go("about:blank")
         pictures = []
