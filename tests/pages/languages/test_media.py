@@ -72,6 +72,22 @@ def test_kept_films_change_their_language_without_the_computer(web, browser, tmp
     assert flaws(phone, "mp4") == []
 
 
+@needs_ffmpeg
+@pytest.mark.full
+@in_engines("webkit")
+def test_subtitles_have_their_own_direction(web, browser, tmp_path):
+    """On an Arabic phone, an English question began with its question mark."""
+    film(tmp_path / "1.mp4", 20)
+    for language, text in {"en": "There yet?", "ar": "هل وصلنا!"}.items():
+        (tmp_path / f"1.{language}.srt").write_text(f"1\n00:00:00,000 --> 00:01:00,000\n{text}\n", "utf-8")
+    phone = open_in(browser, web("films", tmp_path).url, "ar")
+    phone.touch(".tile")
+    phone.until("subtitles.length === 3")
+    for language, direction in {"en": "ltr", "ar": "rtl"}.items():
+        phone.run(f"subtitles.value = '{language}', subtitles.dispatchEvent(new Event('change'))")
+        phone.until(f"document.querySelector('video[dir={direction}] [srclang={language}]')")
+
+
 @pytest.mark.full
 def test_photos(web, browser, tmp_path):
     phone = open_in(browser, web("photos", tmp_path / "wall", "--hearts").url, MADE_UP)

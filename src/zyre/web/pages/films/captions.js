@@ -7,6 +7,13 @@ import { chooseSubtitles, namesOf, rememberSubtitles, subtitlesOf } from "./trac
 
 const SETTLING = 1500; // ms after a change of film or track in which the browser applies preferences of its own
 
+/** Returns the direction of most letters. @param {string} subtitles in WebVTT */
+function directionOf(subtitles) {
+  const letters = subtitles.replace(/^WEBVTT|-->.*|<[^<>]*>|\P{L}/gu, "");
+  const others = letters.replace(/[\p{sc=Arabic}\p{sc=Hebrew}]/gu, "");
+  return 2 * others.length < letters.length ? "rtl" : "ltr";
+}
+
 export class Captions {
   /** @type {Subtitles | undefined} */
   chosen;
@@ -78,6 +85,7 @@ export class Captions {
     const element = make("track", { kind: "subtitles", default: true, label, srclang: track.language ?? "", src });
     this.#shown = { track, element };
     this.#changedAt = performance.now();
+    this.video.dir = directionOf(text); // WebKit gives subtitles the direction of their video
     this.video.append(element);
     element.track.mode = "showing";
   }
