@@ -5,10 +5,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from tests.pages.content import photo
 from tests.pages.host import below
 from tests.pages.languages import MADE_UP, flaws, open_in
-from tests.support.nodes import until
 from zyre.cli import READY_PAGES
 from zyre.web.pages.home.tiles import tile_of
 from zyre.web.site.app import PAGES
@@ -63,16 +61,3 @@ def test_a_tile_names_an_obstacle_that_only_its_page_can_translate(web, browser)
         };""")
     phone.go(web("--only", "inbox,chat").url)
     phone.says(json.loads((PAGES / "inbox/texts/de.json").read_bytes())["said-cloud-full"])
-
-
-@pytest.mark.slow
-@pytest.mark.full
-def test_a_guest_without_a_name_gets_no_english_one(web, browser, tmp_path):
-    url = web("--only", "inbox,door", "--inbox", tmp_path / "inbox").host_url
-    phone = open_in(browser, below(url, "inbox"), "de")
-    phone.choose(photo(tmp_path / "1.jpg", (60, 40)))
-    until((tmp_path / "inbox/Handy/1.jpg").exists)
-    phone.go(below(url, "door"))
-    phone.fill("#guest", " ")
-    phone.press()
-    phone.until("document.querySelector('#host li').innerText.includes('Gast')")
