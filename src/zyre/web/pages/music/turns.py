@@ -9,6 +9,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
+from zyre.identity import PeerId
+
 __all__ = ["Turns"]
 
 #: Seconds for each computer that goes before this one. Its write must arrive in that time, also on a busy Wi-Fi.
@@ -18,12 +20,12 @@ _TURN: Final = 2.0
 class Turns:
     """The turn of the computer ``uuid``."""
 
-    def __init__(self, uuid: str) -> None:
+    def __init__(self, uuid: PeerId) -> None:
         self._uuid = uuid
         self._waiting: tuple[str | None, float] | None = None
         """The song that should be replaced, and since when."""
 
-    def may_replace(self, song: str | None, others: Mapping[str, bool], now: float) -> bool:
+    def may_replace(self, song: str | None, others: Mapping[PeerId, bool], now: float) -> bool:
         """``others`` says for each computer whether it takes turns. Earlier versions do not, so they go first."""
         if self._waiting is None or self._waiting[0] != song:
             self._waiting = song, now
