@@ -7,6 +7,8 @@ In a large group, it sends them to its branches, which pass them on.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
+from functools import reduce
+from operator import xor
 from typing import Final
 
 from zyre.core.timers import NEVER
@@ -425,6 +427,8 @@ class GroupSync(DigestExchange[StatePartner]):
         if replica.lacks(listing.known):  # items that have a newer value at the peer would seem to be deleted
             partner.has_more()
             return
+        if self.routes.is_tree and reduce(xor, listing.digests, 0) == replica.digest:
+            return  # writes on their way had made the difference
         replica.drop_deleted(listing.known, listing.digests)
         if not listing.flags & Flag.ANSWER:
             self._send(peer, Listing(replica.known, replica.digests(), Flag.ANSWER))

@@ -189,7 +189,7 @@ def encode_bases(bases: Iterable[tuple[int, int]]) -> bytes:
 
 
 def _pack_known(known: Mapping[int, int]) -> bytes:
-    return _COUNT.pack(len(known)) + b"".join(_PAIR.pack(*pair) for pair in known.items())
+    return _COUNT.pack(len(known)) + b"".join(map(_PAIR.pack, known, known.values()))
 
 
 def _pack_changes(changes: Changes) -> Iterable[bytes]:
@@ -250,7 +250,8 @@ def _read_have(fields: Cursor) -> Have:
 
 
 def _read_known(fields: Cursor) -> dict[int, int]:
-    return {fields.number8("life"): fields.number8("time") for _ in fields.count("writers", _PAIR.size)}
+    count = len(fields.count("writers", _PAIR.size))
+    return dict(_PAIR.iter_unpack(fields.raw(count * _PAIR.size, "writers")))
 
 
 def _read_listing(fields: Cursor) -> Listing:

@@ -20,6 +20,7 @@ __all__ = [
     "FILES",
     "FIRSTS",
     "JOBS",
+    "KNOCK",
     "LOGS",
     "MARK",
     "RECORDING",
@@ -35,6 +36,7 @@ __all__ = [
 
 MARK: Final = b"ZYS\x01"
 _LENGTH: Final = 5
+KNOCK: Final = 0  # only opens a connection; no service reads it
 CLOCK: Final = 1
 STATE: Final = 2
 EVENTLOG: Final = 3

@@ -6,7 +6,9 @@ import pytest
 
 import zyre
 from tests.services.tree.history import KINDS, Agreed, Group, Log, State
+from tests.support.nodes import drain
 from zyre.config import SUPPORTED_EXTENSIONS
+from zyre.core.overlay.exchange import Exchange
 from zyre.core.overlay.strain import Strain
 from zyre.services.circles import circles_of
 from zyre.services.runner import Runner
@@ -133,6 +135,23 @@ def test_overloaded_members_agree_after_the_crash_of_their_root(lan, monkeypatch
     group.wait(lambda: len(group.copies) == 9, 20)
     group.kill(group.nodes[0])
     all_write(group, within=20)
+
+
+def test_overloaded_members_find_their_parents_while_entries_are_held_up(lan, monkeypatch):
+    group = begin(lan, State, 24, uses=False)
+    monkeypatch.setattr(Strain, "was_felt", lambda strain: True)
+    spread = Exchange.spread
+    monkeypatch.setattr(Exchange, "spread", lambda own, news, now, source=None: source or spread(own, news, now))
+    monkeypatch.setattr(Exchange, "_must_compare", lambda *arguments: False)
+    states = []
+    for node in reversed(group.nodes):  # each child before its parent
+        states.append(node.state("ALL"))
+        lan.run_for(0.3)
+    lan.run_for(6)
+    for node, state in zip(reversed(group.nodes[1:]), states, strict=False):
+        best = Order(node.uuid, [peer.uuid for peer in node.peers]).parent()
+        assert best in state._content._sync.routes.branches
+        assert not [event for event in drain(node) if isinstance(event, zyre.Whisper)]
 
 
 def test_a_first_read_without_the_only_holder_warns(lan, caplog):

@@ -53,6 +53,9 @@ _BEHIND: Final = 0.75
 _NO_WAY: Final = 32
 #: Share of ``Timing.ask`` without news after which a node counts as quiet.
 _QUIET: Final = 0.4
+#: An overloaded node compares this many times less often while news flows. Most differences are only news on its way,
+#: and the comparisons would be two thirds of all entries.
+_STRAINED: Final = 6
 
 _octets: Final = attrgetter("octets")
 
@@ -111,7 +114,15 @@ class Exchange(Component):
         details = Details(*about, tuple(self._groups.own), dict(own_hello.headers))
         self._own = self._table.entry_of_self(Member(profile.identity, self._version, State.ALIVE, details))
         self.spread([self._own], now)
+        if roster.USES_HEADER in own_hello.headers:  # connected members may wait for it to choose their parent
+            for link in filter(self._is_delayed, self._connections.links.values()):
+                if not link.is_active:
+                    link.told = None
         return self._own
+
+    def _is_delayed(self, link: Link) -> bool:
+        """Whether overload holds news up. Links to earlier versions do not count, so that their journals replay."""
+        return self._strain.was_felt() and roster.CALM in link.record.extensions
 
     def send_last(self, link: Link, shouts: int) -> None:
         """Tell a member that this node leaves. ``shouts`` is the number of its last relayed shout."""
@@ -358,5 +369,6 @@ class Exchange(Component):
         elif (link.flags & QUIET and self.is_quiet(now)) or (lacks_some and now > link.differs_since):
             is_due = rested >= (self._timing.evasive if self.is_frugal(now) else self._timing.ask)
         else:  # a cluster that always changes is never quiet
-            is_due = min(rested, now - link.differs_since) >= self._timing.expired
+            pause = self._timing.expired * (_STRAINED if self._is_delayed(link) else 1)
+            is_due = min(rested, now - link.differs_since) >= pause
         return is_due and self._isolation.is_reliable(now)

@@ -21,7 +21,7 @@ _SHORT, _LONG, _SINGLE = 0.15, 0.5, 2
 #: Longest delay of a choice in seconds, while members keep coming.
 _LONGEST: Final = 2.0
 #: This delay on an overloaded computer, where entries spread slowly.
-_STRAINED_LONGEST: Final = 60.0
+_STRAINED_LONGEST: Final = 120.0
 #: Seconds for which a member without an answer is passed over, with exponential backoff.
 _FIRST_RETRY, _LAST_RETRY = 4.0, 120.0
 

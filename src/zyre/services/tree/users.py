@@ -40,9 +40,12 @@ class Users:
         """Number of users that need a tree."""
         self.order, self.calm = Order(uses.own), Calm()
         self._warned_at = self._added_at = -NEVER
+        self._likely: PeerId | None = None
+        """The parent if all members become users."""
+        self._is_likely_outdated = True
 
     def add(self, peer: PeerId, now: float) -> None:
-        self.members[peer], self._added_at = None, now
+        self.members[peer], self._added_at, self._is_likely_outdated = None, now, True
         if self._uses.is_unable(peer):
             self.unable[peer] = False
         self.calm.on_change(now)
@@ -51,6 +54,7 @@ class Users:
     def remove(self, peer: PeerId, now: float) -> None:
         self.members.pop(peer, None)
         self.unable.pop(peer, None)
+        self._is_likely_outdated = True
         self._change(peer, None, now)
 
     def read(self, peers: Iterable[PeerId], now: float) -> None:
@@ -77,7 +81,12 @@ class Users:
         """Whether the choice of a parent is put off, because overload delays the news of further users."""
         if len(self.all) == len(self.members) or not self._uses.is_strained:
             return False
-        if len(self.all) > self._uses.few and Order(self._uses.own, self.members).parent() in self.all:
+        if self._is_likely_outdated:
+            former, self._likely = self._likely, Order(self._uses.own, self.members).parent()
+            self._is_likely_outdated = False
+            if self._likely and self._likely != former and self._likely not in (*self.all, *self.unable):
+                self._uses.watch(self._likely)
+        if len(self.all) > self._uses.few and self._likely in self.all:
             return False  # no further user could be a better one
         return self.calm.prolong(len(self.members) / _ENTRIES_A_SECOND, now)
 

@@ -14,7 +14,9 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from zyre.errors import NodeStopped, UsageError
 from zyre.identity import PeerId
+from zyre.services.sending import send_to
 from zyre.wire.roster import USES_HEADER, decode_member
+from zyre.wire.services import KNOCK, MARK
 
 if TYPE_CHECKING:
     from zyre.core.overlay.entry import Entry
@@ -106,6 +108,10 @@ class Uses:
         if entry is None or entry.public is None:
             return None
         return _parse_cached(entry) if entry.size <= _LONGEST_CACHED else _parse_long(entry)
+
+    def watch(self, peer: PeerId) -> None:
+        """Connect to a peer for a minute, so that its entries need not wait behind those of all others."""
+        send_to(self._host, peer, (MARK + bytes([KNOCK]), b""))
 
     def is_unable(self, peer: PeerId) -> bool:
         """Whether a peer knows no trees, usually because it has an earlier version."""
