@@ -121,10 +121,17 @@ class TreeClock(ClockMachine):
             if peer not in self.standings and (self.me < peer or peer not in self.running):
                 self._tell(peer, GREETING, now)
 
+    @property
+    def _awaits_place(self) -> bool:
+        """Whether overload delays this node's first choice. It would follow the reference itself, as would hundreds."""
+        if self._is_tree or self._users is None or self._uses is None:
+            return False
+        return len(self._users.all) > self._uses.few and self._uses.is_strained
+
     def _strangers(self) -> Collection[PeerId]:
         if self._users is None:
             return super()._strangers()
-        return self.running.difference(self._users.all) if self._is_tree else self.running
+        return self.running.difference(self._users.all) if self._is_tree or self._awaits_place else self.running
 
     # -- messages ------------------------------------------------------------------------------------------------------
 
@@ -139,6 +146,8 @@ class TreeClock(ClockMachine):
         super()._on_time(peer, message, now)
 
     def _on_here(self, peer: PeerId, message: Here, now: float) -> None:
+        if self._awaits_place and not message.flags & GREETING:
+            return  # a child repeats its claim
         if self._is_tree and message.flags & CLAIM:
             if self._is_taking_over or message.standing.reference == self.reference:
                 return  # several children claim together, and each repeats it as long as necessary
