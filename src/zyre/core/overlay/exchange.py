@@ -56,6 +56,8 @@ _QUIET: Final = 0.4
 #: An overloaded node compares this many times less often while news flows. Most differences are only news on its way,
 #: and the comparisons would be two thirds of all entries.
 _STRAINED: Final = 6
+#: Multiple of ``Timing.expired`` for which such a node waits for the answer to a comparison.
+_UNANSWERED: Final = 3
 
 _octets: Final = attrgetter("octets")
 
@@ -346,10 +348,15 @@ class Exchange(Component):
                 self.spread(news, now, link)
             if table.about_self is not None or was_behind:
                 self.schedule(now)
+        # A node that has started again cannot wait for an answer: it would report running members as gone.
+        if flags & (WHOLE | WANTS_WHOLE) == WHOLE or self._isolation.is_searching(now):
+            self._synchronised_at = min(self._synchronised_at, now)
         if digest == table.digest ^ self.own_entry().digest or flags & WHOLE:
             link.differs_since = NEVER
         elif self._must_compare(link, members, is_stranger, now):
-            self._synchronised_at, link.differs_since = now, NEVER
+            # Under overload, the pause counts from the answer. Further questions would only delay that.
+            self._synchronised_at = now + _UNANSWERED * self._timing.expired * self._is_delayed(link)
+            link.differs_since = NEVER
             self.send(link, now, WHOLE | WANTS_WHOLE)
         # In a busy process, timers can be seconds late: one thread runs them, and competes with all reading threads.
         if table.about_self is not None or now >= self._round_due + (_OVERDUE if self.is_growing else _ROUND):
