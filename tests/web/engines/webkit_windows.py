@@ -21,10 +21,12 @@ gi.require_versions({"Gdk": "3.0", "Gtk": "3.0", "WebKit2": "4.1"})
 from gi.repository import Gdk, Gio, GLib, Gtk, WebKit2  # noqa: E402, the versions must be chosen first
 
 PHONES = {}
-RELEASED = """new Promise((done) => {
-    addEventListener("pointerup", () => done(""), { capture: true, once: true });
-    setTimeout(done, 5000, "");
-})"""
+#: Reports a release after the tasks that its click has begun.
+REPORT_RELEASE = """`${addEventListener(
+    "pointerup",
+    () => setTimeout(() => webkit.messageHandlers.released.postMessage(""), 50),
+    { capture: true, once: true },
+)}`"""
 
 
 def run_until(condition):
@@ -76,6 +78,9 @@ class Window:
         self._view.connect("permission-request", lambda _, request: request.allow() or True)
         self._view.connect("script-dialog", accept_dialog)
         self._view.connect("run-file-chooser", self._give_files)
+        self._ends, scripts = [], self._view.get_user_content_manager()
+        scripts.connect("script-message-received::released", lambda *_: self._ends.append("released"))
+        scripts.register_script_message_handler("released")
         self._window = Gtk.Window(child=self._view)
         self._window.show_all()
         self.go("about:blank")
@@ -93,12 +98,11 @@ class Window:
         self._view.load_uri(url)
         run_until(lambda: self._loads > loads or not self._view.props.is_loading)
 
-    def evaluate(self, expression, after_start=lambda: None):
+    def evaluate(self, expression):
         loads, results = self._loads, []
         self._view.call_async_javascript_function(
             f"return {expression}", -1, None, None, None, None, lambda _, result: results.append(result)
         )
-        after_start()
         run_until(lambda: results or self._loads > loads)
         try:
             return self._view.call_async_javascript_function_finish(results[0]).to_string()
@@ -118,7 +122,11 @@ class Window:
 
     def stroke(self, points):
         """Wait for the release: a script between press and release ends the user activation, which sound needs."""
-        self.evaluate(RELEASED, lambda: self._send_stroke(points))
+        self.evaluate(REPORT_RELEASE)
+        loads, self._ends = self._loads, []
+        GLib.timeout_add(5000, self._ends.append, "no report")
+        self._send_stroke(points)
+        run_until(lambda: self._ends or self._loads > loads)
 
     def _send_stroke(self, points):
         (x, y), held = points[0], Gdk.ModifierType.BUTTON1_MASK
