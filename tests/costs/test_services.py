@@ -53,5 +53,6 @@ def test_each_service_has_figures_for_two_sizes():
     names = {name.lower() for name in services.__all__ if isinstance(getattr(services, name), int)}
     # The row "guests" measures the relay. A diagnosis is between two nodes, on sockets of its own.
     # "firsts" is one question and one answer for each stream from another site, whatever the size of the group.
-    wanted = {f"{name} {size}" for name in names - {"relay", "diagnosis", "firsts"} for size in (3, 30)}
+    # "knock" is one message without an answer, and only an overloaded node in a large group sends it.
+    wanted = {f"{name} {size}" for name in names - {"relay", "diagnosis", "firsts", "knock"} for size in (3, 30)}
     assert wanted - figures.read().keys() == set()

@@ -165,6 +165,7 @@ OTHERS = {
         "web.pages.inbox.accounts",
         "web.pages.inbox.backup.disk",
     },
+    "passes no file on, and says no if one is left out": {"web.pages.inbox.fingerprints"},
     "tested below": {"engine.security.certificate_files", "web.pages.films.posters", "web.pages.films.subtitles"},
     "reads only its own files": {
         "cli.watch_and_test.dir_files",
