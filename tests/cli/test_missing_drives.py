@@ -9,7 +9,8 @@ from zyre.cli.common.errors_and_exit_codes import ExitCode, SystemFailure
 
 
 def parameters(command):
-    yield from command.params
+    if command.name != "sign":  # a person runs it once, with a file on a stick
+        yield from command.params
     context = click.Context(command)
     for name in command.list_commands(context) if isinstance(command, click.Group) else ():
         yield from parameters(command.get_command(context, name))

@@ -13,7 +13,6 @@ import click
 
 import zyre
 from zyre.cli.common.options import (
-    DrivePath,
     NodeSettings,
     UserPath,
     combined,
@@ -140,7 +139,7 @@ def authority(directory: str, name: str | None, node: str | None, as_json: bool)
 
 
 @click.command()
-@click.argument("path", type=DrivePath(dir_okay=False, exists=True))
+@click.argument("path", type=click.Path(dir_okay=False, exists=True))
 @membership_option
 @permission_options
 @json_option
