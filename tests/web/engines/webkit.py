@@ -122,5 +122,10 @@ class WebKit(Engine):
         page = _Page(partial(self._ask, number), beside.phone if beside else number)
         self._ask(number, "open", page.phone, is_private, language)
         page.look(size, scheme)
+        if number == 0:
+            # In a new home folder, the first use of sound lets GStreamer scan its plugins. WebKit asks for the user
+            # activation only after that (AudioContext::lazyInitialize), and it lasts 5 s. Under load, a bare page took
+            # 10 s there, and its context stayed suspended. With the scan before the tap, it took 1 s and ran.
+            page.run("new Audio().canPlayType('audio/mpeg')")
         page.go(url)
         return page
