@@ -4,9 +4,11 @@ import random
 
 import pytest
 
+import zyre
 from tests.pages.content import needs_ffmpeg, photo, song
 from tests.pages.music.files import headerless, id3, tagged
 from tests.pages.test_music import AUDIO, TITLE
+from tests.support.nodes import until
 from tests.web.browser import PROJECTOR
 from tests.web.engines import in_engines
 
@@ -99,3 +101,14 @@ def test_a_second_computer_has_the_rewritten_song_and_its_cover(web, browser, tm
     first.process.kill()
     other.click("Pause")  # a tap could miss, because the line that names the first computer vanishes
     other.until(f"{AUDIO}.paused && {TITLE('Tide')}")
+
+
+@pytest.mark.full
+def test_a_song_returns_after_a_late_write_of_silence(web, guest, port, tmp_path):
+    mia = guest(web("music", "--silent").url)
+    mia.upload("a.mp3", song(tmp_path / "a.mp3", 2).read_bytes())
+    mia.write({"a": {"file": "a.mp3", "title": "Tide", "seconds": 2, "at": 0, "isRead": True}}, "queue")
+    with zyre.Node("late computer", interface="lo", port=port) as node:
+        state = node.state("MUSIC")
+        until(lambda: state.pop("now", None))
+        until(lambda: state.get("now", {}).get("title") == "Tide")

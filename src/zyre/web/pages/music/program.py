@@ -15,6 +15,7 @@ from zyre.share.own_node import GROUP
 from zyre.support.plain_text import counted
 from zyre.web.files.media.reading import Unreadable
 from zyre.web.files.shared_folder import Sharing
+from zyre.web.pages.music.begun import LOOK_PAUSE, Begun
 from zyre.web.pages.music.loudspeaker import Loudspeaker
 from zyre.web.pages.music.songs import Songs
 from zyre.web.pages.music.sound import MOST_SECONDS
@@ -65,6 +66,7 @@ def start(page: Page, is_silent: bool = False) -> None:
     page.every(_PAUSE, music.decide)
     page.every(_LEAD, music.read_unprepared)
     page.every(_LEAD, speaker.check)
+    page.every(LOOK_PAUSE, music.begun.look)
 
 
 def _is_song(song: Any) -> bool:
@@ -79,6 +81,7 @@ class _Music:
     def __init__(self, page: Page, speaker: Loudspeaker, songs: Songs) -> None:
         self._page, self._node, self._state, self._speaker, self._songs = page, page.node, page.state, speaker, songs
         self._queue, self._skips = page.state.map("queue"), page.state.map("skips")
+        self.begun = Begun(page.state, lambda song: _is_song(song) and bool(songs.find(song)))
         self._headers = {_HEADER: "no", _LACKS: ""}
         self._turns = Turns(self._node.uuid)
         self._node.set_header(_TAKES_TURNS, "yes")
@@ -126,7 +129,7 @@ class _Music:
         now = before and {**before, **({} if before.get("isRead") else self._read.get(before["id"], {}))}
         title, cause = (now["title"], self._why_unplayable(now, players, bool(computers))) if now else ("", "")
         if not now or cause or self._has_ended(now, time) or self._is_voted_out(now, people):
-            now = self._first_waiting()
+            now = self._first_waiting(_id_of(before))
         if not self._may_write(before, now):
             return
         if cause:
@@ -178,8 +181,9 @@ class _Music:
         voters = votes | {uuid for uuid, person in people.items() if is_person(person)}
         return 2 * len(votes) > len(voters)
 
-    def _first_waiting(self) -> _Song | None:
-        waiting = [{**song, "id": name, "position": 0.0} for name, song in self._queue.items() if _is_song(song)]
+    def _first_waiting(self, present: str | None) -> _Song | None:
+        songs = self.begun.displaced(present) | self._queue.copy()
+        waiting = [{**song, "id": name, "position": 0.0} for name, song in songs.items() if _is_song(song)]
         first = min(waiting, key=lambda song: (song["at"], song["id"]), default=None)
         return None if first is None else {name: value for name, value in first.items() if name != "start"}
 
@@ -194,13 +198,20 @@ class _Music:
             self._state["hasComputer"] = has_computer
         if now == before:
             return
+        is_change = _id_of(now) != _id_of(before)
+        # Without the file, this computer cannot have played the song. Another one may, or the file may still arrive.
+        is_over = is_change and before is not None and not self._headers[_LACKS]
         with self._state.batch():
+            if is_over:
+                self.begun.songs.pop(before["id"], None)
+            if is_change and now is not None:
+                self.begun.songs[now["id"]] = now
             if now is None:
                 self._state.pop("now", None)
             else:
                 self._state["now"] = now
                 self._queue.pop(now["id"], None)
-        if before is not None and (now is None or now["file"] != before["file"]):
+        if is_over and (now is None or now["file"] != before["file"]):
             self._songs.delete(before)
 
 

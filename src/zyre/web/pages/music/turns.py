@@ -1,7 +1,8 @@
 """Lets one of several computers change the song.
 
 Of two writes at the same time, the later one wins. If one computer takes a new song from the queue while another one
-still sees an empty queue and ends the music, that song is lost. So the others write only if the first one does not.
+still sees an empty queue and ends the music, that song is cut off, and must begin again. If an earlier version took it,
+it is even lost, for lack of an entry in ``begun``. So the others write only if the first one does not.
 """
 
 from __future__ import annotations
@@ -13,7 +14,7 @@ from zyre.identity import PeerId
 
 __all__ = ["Turns"]
 
-#: Seconds for each computer that goes before this one. Its write must arrive in that time, also on a busy Wi-Fi.
+#: Seconds for each computer that goes before this one. Its write should arrive in that time, also on a busy Wi-Fi.
 _TURN: Final = 2.0
 
 
