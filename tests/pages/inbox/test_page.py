@@ -60,6 +60,9 @@ def test_a_guest_sees_only_its_own_files_and_keeps_them_when_a_target_is_added(w
     guests = [*(guest(host.url, "inbox", secret=secret * 32) for secret in "123"), guest(host.host_url, "inbox")]
     summary = "1 photo and 61 videos, all in the folder \u201cDisk\u201d"
     until(lambda: guests[3].call("overview")["summary"] == summary)
+    answer = guests[1].call("overview")
+    assert (answer["files"][0]["standing"], answer["problem"][:16]) == ("here", "No separate disk")
+    assert host.record("disk")["separate"] is False
     assert [one.call("overview")["total"] for one in guests] == [61, 1, 0, 62]
     assert [len(guests[0].call("overview", start=start)["files"]) for start in (0, 60, 999)] == [60, 1, 1]
     assert [one.post("preview", path="Mia%202/a.jpg").status_code for one in guests] == [409, 200, 409, 200]

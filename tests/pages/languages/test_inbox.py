@@ -26,7 +26,7 @@ def test_no_text_is_forgotten(web, browser, tmp_path):
     assert flaws(page, "Disk") == []
     page.fill("#owner", "Mia")
     page.choose(photo(tmp_path / "a.jpg", (60, 40)))
-    page.until("document.querySelector('#files .safe') !== null")
+    page.until("document.querySelector('#files .here') && document.querySelector('#problem').textContent")
     page.run("document.querySelectorAll('details').forEach((one) => one.open = true)")
     page.until("document.querySelectorAll('dd').length === 4")
     page.touch("#ask")

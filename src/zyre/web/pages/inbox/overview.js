@@ -16,7 +16,8 @@ import { trying, write } from "./zyre-kit.js";
  * @property {Record<string, number>} amounts by kind
  * @property {string} targetFolder the name of the folder for the copies; empty for a cloud
  * @property {number} total
- * @property {number} safe
+ * @property {number} safe the files with a checked copy
+ * @property {boolean} isSeparate whether the copies lie in a cloud or on a disk of their own
  * @property {string} where the place of the copies; empty if the computer makes none
  * @property {string} folder empty until this phone has an account
  * @property {import("./account.js").Returning} returning
@@ -43,11 +44,11 @@ export function showOverview(room, overview) {
   shown = files;
   delete find("#summary").dataset.t; // a switch of the language must not bring the first words back
   write(find("#summary"), summaryOf(overview));
-  find("#summary").classList.toggle("safe", total > 0 && safe === total);
+  find("#summary").classList.toggle("safe", total > 0 && safe === total && overview.isSeparate);
   write(find("#note"), noteFor(overview));
   Object.assign(find("progress"), { max: total || 1, value: safe, hidden: !where || safe === total });
   find("#trouble").hidden = !problem;
-  find("#retry").hidden = !where;
+  find("#retry").hidden = !where || (safe === total && !overview.isSeparate);
   write(find("#problem"), explain(problem));
   find("#naming").hidden = Boolean(folder);
   const place = folder ? t("in-folder", { name: folder }) : t("in-own-folder");
@@ -88,7 +89,7 @@ function noteFor(overview) {
   const { total, safe, where, problem, needsCable } = overview;
   if (!where) return total ? t("no-copy") : t("intro");
   if (!total) return t("intro-copy", { where: targetOf(overview) });
-  if (safe === total) return t("checked");
+  if (safe === total) return overview.isSeparate ? t("checked") : "";
   if (needsCable) return t("needs-cable");
   return problem ? t("retrying") : t("copying");
 }

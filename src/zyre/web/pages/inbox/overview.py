@@ -33,6 +33,7 @@ _PHOTOS: Final = (*PICTURES, ".dng", ".cr2", ".cr3", ".nef", ".arw", ".orf", ".r
 #: The standings of files, in the order of the page. Without a target, all are "here".
 _STANDINGS: Final = ("failed", "waiting", "safe", "here")
 _NO_ROOM: Final = "The computer cannot store files."
+_NOT_SEPARATE: Final = "No separate disk was found for the copies. Keep your photos on the phone."
 
 
 class _File(NamedTuple):
@@ -95,7 +96,9 @@ class Overview:
 
     def overview(self, guest: Caller, start: int = 0) -> dict[str, Any]:
         """Return the summary for a guest, and its files from the position ``start`` on."""
-        view, copier = self._view_of(guest), self._copier
+        copier = self._copier
+        is_separate = copier is not None and copier.is_separate  # first, because a new disk outdates the view
+        view = self._view_of(guest)
         start = max(0, min(start, len(view.files) - 1)) // _PAGE * _PAGE
         if copier is not None:
             copier.watch()
@@ -104,15 +107,16 @@ class Overview:
             "amounts": view.amounts,
             "targetFolder": copier.target.folder_name if copier else "",
             "total": len(view.files),
-            "safe": view.safe,
+            "safe": view.safe,  # earlier pages take a smaller number for work in progress
+            "isSeparate": is_separate,
             "where": _where(copier) if copier else "",
             "folder": self._accounts.folder_name(guest),
             "returning": self._returning.about(guest),
-            "problem": self._problem(view),
+            "problem": self._problem(view) or (_NOT_SEPARATE if view.safe and not is_separate else ""),
             "needsCable": bool(copier and copier.no_cable),
             "start": start,
             "step": _PAGE,
-            "files": [self._describe(file, guest) for file in view.files[start : start + _PAGE]],
+            "files": [self._describe(file, guest, is_separate) for file in view.files[start : start + _PAGE]],
         }
 
     def preview(self, guest: Caller, path: str, version: str = "", large: bool = False) -> Response:
@@ -195,12 +199,12 @@ class Overview:
         return f"{amounts}, {safe:,} {where}" if safe else f"{amounts} on the computer, not yet {where}"
 
     @staticmethod
-    def _describe(file: _File, guest: Caller) -> dict[str, str]:
+    def _describe(file: _File, guest: Caller, is_separate: bool) -> dict[str, str]:
         return {
             "path": quote(os.fsencode(file.name)),  # a name need not be UTF-8
             "version": str(file.state[2]),
             "name": _shown(file.name, guest),
             "kind": _kind_of(file.name),
-            "standing": file.standing,
+            "standing": "here" if file.standing == "safe" and not is_separate else file.standing,
             "cause": file.cause,
         }

@@ -89,8 +89,14 @@ class Copier:
         self._surveyed = self._cable_seen = -math.inf
         self._survey_seconds = 0.0
         self._is_watched = self._is_hurried = False
+        self._was_separate = True
         self._end = threading.Event()
         self._thread = threading.Thread(target=self._run, name="zyre web inbox copies", daemon=True)
+
+    @property
+    def is_separate(self) -> bool:
+        """Whether the copies lie in a cloud or on disks of their own. Only then may people be told "safe"."""
+        return all(disk.is_separate for disk in self.target.disks)
 
     def start(self) -> None:
         """Start the thread, unless it runs."""
@@ -152,12 +158,14 @@ class Copier:
             self.outage = self.outage and Retry(self.outage.problem, _FIRST_RETRY, -math.inf)
         if self.outage is not None and self._clock() < self.outage.due:
             return False
+        if any(not disk.is_separate and disk.has_appeared() for disk in self.target.disks):
+            self._prepare()
         pause = max(_SURVEY_WATCHED if self._is_watched else _SURVEY_UNWATCHED, _SURVEY_FACTOR * self._survey_seconds)
         if is_survey_due := self._clock() >= self._surveyed + pause:
             self._survey()
         files = self._next_batch()
         if files or is_survey_due or self.outage:
-            self.target.prepare()
+            self._prepare()
         if not self.failures:  # otherwise, only a copy can show that the outage is over
             self.outage = None
         if files:
@@ -168,6 +176,19 @@ class Copier:
         self.outage = None
         return bool(files)
 
+    def _prepare(self) -> None:
+        self.target.prepare(self._forget_copies)
+        if self.is_separate != self._was_separate:
+            self._was_separate, to = self.is_separate, self.target.label
+            place = "a separate disk now" if self.is_separate else "no separate disk, so its copies are not safe"
+            self._report("disk", f"{to} is on {place}.", to=to, separate=self.is_separate)
+
+    def _forget_copies(self) -> None:
+        try:
+            self.ledger.update(dict.fromkeys(self.ledger.copies))
+        finally:
+            self.version += 1
+
     def _survey(self) -> None:
         """Forget the copies that have vanished or changed at the target."""
         began, copies = self._clock(), self.ledger.copies
@@ -177,7 +198,7 @@ class Copier:
                 stamps = look({copy.name for copy in doubted.values()})
                 doubted = {name: copy for name, copy in doubted.items() if stamps.get(copy.name) != copy.stamp}
         except (Problem, OSError) as error:  # one folder that cannot be read must not hold up the new files
-            self.target.prepare()
+            self._prepare()
             self._unsurveyed.add(self.target.label, _as_problem(error).cause)
             doubted = {}
         self._surveyed, self._survey_seconds, self._is_watched = self._clock(), self._clock() - began, False
@@ -216,7 +237,7 @@ class Copier:
         except Throttled as problem:
             return dict.fromkeys(files, problem)
         except Exception as error:  # also an unforeseen one needs the long backoff, as each attempt may download
-            self.target.prepare()
+            self._prepare()
             if len(files) == 1:
                 return dict.fromkeys(files, _as_problem(error))
         items, half = list(files.items()), len(files) // 2
@@ -231,7 +252,7 @@ class Copier:
             raise next(iter(problems.values()))
         self._left_out.update({name: str(one.problem) for name, one in failures.items()})
         if safe := [name for name, state in files.items() if self.ledger.is_safe(name, state)]:
-            self._report("copied", "", files=safe, to=self.target.label)
+            self._report("copied", "", files=safe, to=self.target.label, separate=self.is_separate)
         for problem in problems.values():
             if isinstance(problem, Throttled):  # the next batch waits, too
                 raise problem

@@ -70,7 +70,7 @@ def _add_disks(rclone: Rclone, inbox: Path, data: Path) -> None:
     for folder in (Path(os.path.abspath(layer.path)) for layer in rclone.layers if layer.type == "local"):
         if is_within(folder, inbox):  # each copy would be copied again
             raise InvalidConfig(f"--to: {rclone.label} leads into the inbox {inbox}; name a folder elsewhere")
-        rclone.depend_on(Disk(folder, _own_folder(data, str(folder)), is_wrapped=True))
+        rclone.depend_on(Disk(folder, inbox, _own_folder(data, str(folder)), is_wrapped=True))
 
 
 def _own_folder(data: Path, target: str) -> Path:

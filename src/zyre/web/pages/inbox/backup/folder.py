@@ -6,7 +6,7 @@ import errno
 import os
 import re
 import sys
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
 from hashlib import blake2b
 from pathlib import Path
@@ -42,7 +42,8 @@ class FolderTarget:
     host: str | None = None
 
     def __init__(self, folder: Path, inbox: Path, data: Path, proceed: Proceed) -> None:
-        self._folder, self._inbox, self._disk, self._proceed = folder, inbox, Disk(folder, data), proceed
+        self._folder, self._inbox, self._disk, self._proceed = folder, inbox, Disk(folder, inbox, data), proceed
+        self.disks = [self._disk]
         self.label, self.folder_name = str(folder), self._disk.folder_name
         # The name is the same at each start, so that crashes leave at most one behind.
         writer = blake2b(ascii((lasting_host_id(), data)).encode(), digest_size=8).hexdigest()
@@ -54,13 +55,13 @@ class FolderTarget:
         """The mount point of the disk. Empty before its first use."""
         return self._disk.mount
 
-    def prepare(self) -> None:
+    def prepare(self, forget_copies: Callable[[], None] = lambda: None) -> None:
         """Check the disk and the folder."""
         if self._disk.check().mount != self.mount:
             self._is_fat = None
         if overlap(self._folder, self._inbox):
             raise Problem("The folder for the copies leads into the inbox.", "Name another one with --to.")
-        self._disk.prepare()
+        self._disk.prepare(forget_copies)
         if not os.access(self._folder, os.W_OK):
             raise Problem("The folder for the copies is read-only.", f"Allow writing to {self._folder}.")
 

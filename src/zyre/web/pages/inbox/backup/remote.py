@@ -6,7 +6,7 @@ import json
 import re
 import shutil
 import time
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
 from datetime import datetime
 from pathlib import Path
@@ -48,16 +48,16 @@ class RemoteTarget:
     """A ``Target``. It writes its working files into the folder ``data``."""
 
     def __init__(self, remote: str, rclone: Rclone, data: Path) -> None:
-        self.label = rclone.label
+        self.label, self.disks = rclone.label, rclone.disks
         self.folder_name = rclone.disks[0].folder_name if rclone.is_local else ""
         self.host = None if rclone.is_local else rclone.host
         self._remote, self._rclone, self._data = remote, rclone, data
         self._claims = Claims(remote, rclone, data)
 
-    def prepare(self) -> None:
+    def prepare(self, forget_copies: Callable[[], None]) -> None:
         """Try the disks, the connection and the login."""
-        for disk in self._rclone.disks:
-            disk.prepare()
+        for disk in self.disks:
+            disk.prepare(forget_copies)
         self._ask("lsf", "--dirs-only")
 
     def usable_name(self, name: str) -> str:

@@ -7,7 +7,10 @@ import os
 import re
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from pathlib import Path
-from typing import Final, NamedTuple, Protocol, TypeAlias
+from typing import TYPE_CHECKING, Final, NamedTuple, Protocol, TypeAlias
+
+if TYPE_CHECKING:
+    from zyre.web.pages.inbox.backup.disk import Disk
 
 __all__ = [
     "UNREADABLE",
@@ -70,9 +73,11 @@ class Target(Protocol):
     """The name for phones. Empty for a cloud."""
     host: str | None
     """The server. Empty if it is somewhere in the Internet, and None for a folder."""
+    disks: list[Disk]
+    """The disks of this computer that get copies."""
 
-    def prepare(self) -> None:
-        """Raise Problem if the target as a whole cannot be used now."""
+    def prepare(self, forget_copies: Callable[[], None]) -> None:
+        """Raise Problem if the target as a whole cannot be used now. See ``Disk.prepare`` for the argument."""
 
     def usable_name(self, name: str) -> str:
         """Return a name without the characters that the target cannot store."""
