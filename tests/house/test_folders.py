@@ -23,6 +23,7 @@ MAY_LIST = {
     "files.trash.batches": "its own hidden files",
     "share.disk": "its own control folder",
     "share.watching": "only tells when to list the folder",
+    "support.disk.devices": "/sys",
     "support.inherited": "/dev/fd",
     "web.files.library": "files of the package",
     "web.pages.results": "names its own last file, and opens nothing",
