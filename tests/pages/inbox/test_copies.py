@@ -287,6 +287,14 @@ def test_the_mount_point_of_a_missing_disk_gets_no_copies(start, tmp_path, monke
     assert (inbox.work(HOUR), inbox.causes) == (set(), {"": "The folder for the copies is missing."})
 
 
+def test_a_missing_folder_is_told_without_a_warning_about_its_files(start, tmp_path, caplog):
+    fill(tmp_path, {"inbox/a": b"1"})
+    (inbox := start(tmp_path / "disk")).work()
+    shutil.rmtree(tmp_path / "disk")
+    assert (inbox.work(HOUR), inbox.causes) == (set(), {"": "The folder for the copies is missing."})
+    assert "checking" not in caplog.text
+
+
 @needs_links
 def test_a_link_to_the_original_is_no_copy(start, tmp_path):
     fill(tmp_path, {"inbox/Mia/a": b"1", "disk/other": b"2"})

@@ -203,12 +203,13 @@ class Copier:
             doubted = {}
         self._surveyed, self._survey_seconds, self._is_watched = self._clock(), self._clock() - began, False
         if doubted:
-            files = counted(len(doubted), "file")
-            _log.warning("checking %s again: missing in %s, or with another size or date", files, self.target.label)
             try:
                 self.ledger.update(dict.fromkeys(doubted))
             finally:
                 self.version += 1
+            self._prepare()  # if the whole folder is missing, only that is told
+            files = counted(len(doubted), "file")
+            _log.warning("checking %s again: missing in %s, or with another size or date", files, self.target.label)
 
     def _next_batch(self) -> dict[str, State]:
         if (version := (self._contents.version, self.version)) != self._unsafe_version:
