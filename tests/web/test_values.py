@@ -77,3 +77,16 @@ def test_a_rounded_integer_in_shared_data_is_named(browser, node, tmp_path, capl
         page.until("window.done")
     assert "at ['started'] in the state of 'G'" in caplog.text
     assert "at ['t'] in the event log of 'G'" in caplog.text
+
+
+def test_a_page_that_changes_a_value_leaves_its_integers_whole(browser, node, tmp_path):
+    (tmp_path / "index.html").write_text(phones.PAGE)
+    large = 2**60 + 1
+    task = {"begin": large, "end": large + 1, "ids": [-large, 2**53 + 1, 10**30 + 1], "done": False}
+    with serve(node, tmp_path) as site:
+        (state := node.state("CLASS")).update(task=task, bare=large, alike=[large, large + 1])
+        page = phones.open_phone(browser, site.url)
+        page.run("game.set(({ task, bare }) => ({ task: { ...task, done: true }, bare: [bare, 7] }))")
+        refusal = page.run("refusal(game.set({ alike: [...game.data.alike, 7] }))")
+        assert f"cannot tell {large} from {large + 1}" in refusal
+        assert state.copy() == {"task": task | {"done": True}, "bare": [large, 7], "alike": [large, large + 1]}

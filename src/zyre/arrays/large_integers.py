@@ -1,6 +1,6 @@
-"""Names the integers that a page rounds, because JavaScript has only floats.
+"""Names the integers that a page rounds, because JavaScript has only floats, and restores those that it writes back.
 
-This is a warning and never an error: the page can read the message, and a rounded ``time.time_ns()`` is often enough.
+Sending one is no error: the page can read the message, and a rounded ``time.time_ns()`` is often enough.
 """
 
 from __future__ import annotations
@@ -8,15 +8,16 @@ from __future__ import annotations
 import json
 import logging
 import re
+import sys
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from functools import lru_cache
 from numbers import Integral
-from typing import Final
+from typing import Any, Final
 
 from zyre.identity import PeerId
 
-__all__ = ["has_long_number", "message_place", "warn_of_message", "warn_of_value"]
+__all__ = ["has_long_number", "message_place", "restore_digits", "warn_of_message", "warn_of_value"]
 
 _LARGEST_EXACT: Final = 1 << 53
 #: JavaScript writes numbers from this size on with an exponent, so they return as floats.
@@ -76,17 +77,46 @@ def _named(node: PeerId, place: str) -> set[str]:
     return set()
 
 
+def restore_digits(written: object, before: object) -> object:
+    """Return the value that a page has ``written``, with all digits of the integers that it has read in ``before``.
+    Changes its lists and dicts in place. Raises ValueError if a rounded number could stand for several integers."""
+    anywhere: dict[float, set[float]] = {}
+    at_path: dict[tuple[str, float], set[float]] = {}
+    for path, holder, key in _leaves([before]):
+        if _is_large(exact := holder[key]):
+            anywhere.setdefault(float(exact), set()).add(exact)
+            at_path.setdefault((path, float(exact)), set()).add(exact)
+    for path, holder, key in _leaves(whole := [written]):
+        if _is_large(holder[key]) and (rounded := float(holder[key])) in anywhere:
+            holder[key], *others = sorted(at_path.get((path, rounded), anywhere[rounded]))
+            if others:
+                raise ValueError(f"a page cannot tell {holder[key]} from {others[0]}: store such integers as texts")
+    return whole[0]
+
+
+def _is_large(value: object) -> bool:
+    return isinstance(value, (int, float)) and _LARGEST_EXACT <= abs(value) <= sys.float_info.max
+
+
 def _rounded(whole: object) -> Iterator[str]:
-    """Yield the paths of rounded integers. All elements of a list have one path."""
-    parts = [("", whole)]
-    for path, value in parts:
+    """Yield the paths of rounded integers."""
+    for path, holder, key in _leaves([whole]):
+        if isinstance(holder[key], (int, Integral)) and not _keeps_digits(abs(int(holder[key]))):
+            yield path
+
+
+def _leaves(box: list[object]) -> Iterator[tuple[str, Any, Any]]:
+    """Yield path, container and key of each plain value within ``box[0]``. All elements of a list have one path."""
+    parts: list[tuple[str, Any, Any]] = [("", box, 0)]
+    for path, holder, key in parts:
+        value = holder[key]
         if isinstance(value, dict):
-            parts += [(f"{path}[{key!r}]"[:_LONGEST_NAME], item) for key, item in value.items()]
+            parts += [(f"{path}[{name!r}]"[:_LONGEST_NAME], value, name) for name in value]
         elif isinstance(value, (list, tuple)):
             within = f"{path}[...]"[:_LONGEST_NAME]
-            parts += [(within, item) for item in value]
-        elif isinstance(value, (int, Integral)) and not _keeps_digits(abs(int(value))):
-            yield path
+            parts += [(within, value, index) for index in range(len(value))]
+        else:
+            yield path, holder, key
 
 
 def _keeps_digits(number: int) -> bool:

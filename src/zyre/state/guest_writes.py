@@ -7,6 +7,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from types import MappingProxyType
 from typing import Any, Final, NamedTuple
 
+from zyre.arrays.large_integers import has_long_number, restore_digits
 from zyre.state import counters
 from zyre.state.guest_notes import (
     AUTHORS,
@@ -20,7 +21,7 @@ from zyre.state.guest_notes import (
     receipt_of,
 )
 from zyre.state.replica import COUNTER, MAP, Replica, Slot
-from zyre.state.values import StateError, check_key, check_name, encode_value
+from zyre.state.values import StateError, check_key, check_name, decode_value, encode_value
 
 __all__ = ["AGAIN", "DELETED", "DONE", "LOST", "GuestBatch", "GuestWrite", "Outcome", "Room", "judge"]
 
@@ -70,6 +71,8 @@ class GuestBatch(NamedTuple):
     """Whether the page has sent the batch before, perhaps to another node."""
     refused: Mapping[int, str] = MappingProxyType({})
     """Earlier writes of the page that were refused, by number. A batch that writes nothing leaves no receipt."""
+    rounds_integers: bool = False
+    """Whether the guest is a page, which has only floats. A device keeps all digits."""
 
     @property
     def writer(self) -> str:
@@ -200,9 +203,19 @@ class _Judgement:
         if section.startswith(COUNTER):
             return {(section, self._batch.writer): counters.encode_part(section[1:], write.values.get(""))}
         return {
-            (section, check_key(key)): None if value is DELETED else encode_value(key, value)
+            (section, check_key(key)): None if value is DELETED else self._encode_value(section, key, value)
             for key, value in write.values.items()
         }
+
+    def _encode_value(self, section: str, key: str, value: object) -> bytes:
+        """A page that changes one field of a value writes the others back, and must not round their integers."""
+        item = self._replica.get((section, key)) if self._batch.rounds_integers else None
+        if item is not None and item.value is not None and has_long_number(b"[" + item.value):
+            try:
+                value = restore_digits(value, decode_value(item.value))
+            except ValueError as error:
+                raise StateError(key, str(error)) from None
+        return encode_value(key, value)
 
     def _check_own(self, slot: Slot) -> None:
         section, key = slot

@@ -82,7 +82,17 @@ class StateStore(Store):
         page, number, records = read_batch(record)
         writes = [read_write(one) for one in records]
         is_repeated, refused = record.get("repeated") is True, read_refused(record)
-        batch = GuestBatch(writer.uuid, writer.name, page, number, writes, writer.rights != "all", is_repeated, refused)
+        batch = GuestBatch(
+            writer.uuid,
+            writer.name,
+            page,
+            number,
+            writes,
+            writer.rights != "all",
+            is_repeated,
+            refused,
+            rounds_integers=True,
+        )
         if batch.has_condition and len(writes) > 1:
             raise DecodeError("a write with a condition is not alone in its batch")
         (self._conditional if batch.has_condition else self._plain).append(_Job(follower, batch))
