@@ -3,7 +3,7 @@ import pytest
 import zyre
 from zyre.events import Join, Shout, Whisper
 from zyre.identity import PeerId
-from zyre.node.handlers import Handlers, matcher
+from zyre.waiting.handlers import Handlers, matcher
 
 ALICE, BOB = PeerId("A" * 32), PeerId("B" * 32)
 WHISPER = Whisper(ALICE, "alice", (b"x",))

@@ -19,6 +19,7 @@ from tests.support.nodes import drain, expect, in_threads, maker, meeting, repea
 from tests.support.patience import PATIENCE
 from zyre import Enter, Exit, Join, Leader, Leave, NodeConfig, Shout, Updated, Whisper
 from zyre.engine.network.interfaces import list_interfaces, selected
+from zyre.services.runtime import runtime_of
 
 pytestmark = pytest.mark.lan
 
@@ -506,7 +507,7 @@ def test_a_node_stops_although_a_service_fails(caplog):
 
     node = new()
     node.start()
-    node._last_messages.add(fail)
+    runtime_of(node).last_messages.add(fail)
     node.stop()
     with pytest.raises(zyre.NodeStopped):
         node.whisper(node.uuid, "too late")

@@ -11,8 +11,8 @@ from tests.support.patience import PATIENCE
 from zyre.config import Limits, NodeConfig
 from zyre.events import ReliableShout, ReliableWhisper
 from zyre.fates import Fate
-from zyre.node.receipts import REFUSED, TAKEN, Receipt
 from zyre.testing import simulated
+from zyre.waiting.receipts import REFUSED, TAKEN, Receipt
 
 
 def test_a_receipt_is_true_unless_it_was_refused_and_counts_like_a_bool():

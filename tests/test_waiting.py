@@ -11,7 +11,7 @@ from tests.support.loops import LOOPS
 from tests.support.patience import PATIENCE
 from zyre.engine.threads import ThreadParker
 from zyre.errors import UsageError
-from zyre.node.waiting import checkpoint, new_async_parker
+from zyre.waiting.waits import checkpoint, new_async_parker
 
 
 class TestThreadParker:

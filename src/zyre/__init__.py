@@ -95,11 +95,11 @@ from zyre.events import (
 from zyre.fates import Fate, Fates
 from zyre.identity import PeerId
 from zyre.node import Node
-from zyre.node.handlers import HANDLED
-from zyre.node.receipts import Receipt, Receipts
 from zyre.roster import Leadership, Peer, Roster
 from zyre.statistics import Statistics
 from zyre.support.log_shield import shield_loggers as _shield_loggers
+from zyre.waiting.handlers import HANDLED
+from zyre.waiting.receipts import Receipt, Receipts
 
 if _typing.TYPE_CHECKING:  # many programs never use these names, so ``__getattr__`` imports them on first access
     from zyre import bridge as bridge

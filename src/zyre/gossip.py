@@ -39,7 +39,6 @@ from zyre.errors import (
     WouldBlock,
     ZyreError,
 )
-from zyre.node.waiting import checkpoint, new_async_parker, take_in_task
 from zyre.security.access_rules import ANYONE, Access
 from zyre.security.certificate import Certificate
 from zyre.security.keys import decode_key
@@ -47,6 +46,7 @@ from zyre.support.closing import Closing
 from zyre.support.deadline import require_seconds
 from zyre.support.disk.textfiles import user_path
 from zyre.valid_names import check_text
+from zyre.waiting.waits import checkpoint, new_async_parker, take_in_task
 from zyre.wire.zpl import Setting
 
 __all__ = ["AsyncGossip", "BaseGossip", "Delivery", "Gossip"]

@@ -16,6 +16,7 @@ from tests.support.loops import LOOPS
 from tests.support.nodes import DeafPeer, meeting, until
 from tests.support.patience import PATIENCE
 from zyre import AsyncNode, Enter, NodeConfig
+from zyre.services.runtime import runtime_of
 
 pytestmark = pytest.mark.lan
 
@@ -97,7 +98,7 @@ class TestAsking:
             await loop.cancelled_when(lambda: bob.ask("G", "slow", timeout=100).all(), lambda: running[1:])
             until(lambda: alice.statistics().calls == {"cancelled": 2})
             assert bob.statistics().calls == {"asked": 2, "unanswered": 2}
-            assert len(bob._calls._asking) == 0
+            assert len(runtime_of(bob).calls._asking) == 0
 
     async def test_stopping_ends_the_waiting(self, loop):
         async with pair() as (alice, bob):
@@ -113,12 +114,12 @@ class TestAsking:
                     await bob.ask("G", "slow", timeout=100).all()
 
             async def stop():
-                while len(alice._calls._serving) < 2:
+                while len(runtime_of(alice).calls._serving) < 2:
                     await loop.pause()
                 await bob.stop()
                 release.set()
 
-            alice._calls  # noqa: B018
+            runtime_of(alice).calls  # noqa: B018
             await loop.together(ask, iterate, stop)
 
     async def test_a_full_queue(self, loop):
@@ -314,7 +315,7 @@ def test_requests_may_wait_while_trio_ends():
         until(lambda: bob.uuid in alice.peers)
         for thread in threads:
             thread.start()
-        while len(bob._calls._serving) < len(threads):
+        while len(runtime_of(bob).calls._serving) < len(threads):
             await trio.sleep(0.001)
 
     def ask():

@@ -12,6 +12,7 @@ from tests.support.patience import PATIENCE
 from zyre import Enter, Exit, NodeConfig, Reply, Shout, Whisper
 from zyre.calls.dispatcher import Calls
 from zyre.calls.wire import MAGIC, Ask, encode_ask
+from zyre.services.runtime import runtime_of
 
 #: For real nodes: a request may take as long as any other step of a test.
 PATIENT = NodeConfig(timing=zyre.Timing(request=PATIENCE))
@@ -29,7 +30,7 @@ def refused(error, call):
 def notice_stop(monkeypatch):
     """An event that is set as soon as a node that stops waits for its services. It waits as long as necessary."""
     stopping, finish = threading.Event(), Calls.finish
-    monkeypatch.setattr("zyre.node.last_messages._LONGEST", PATIENCE)
+    monkeypatch.setattr("zyre.services.last_messages._LONGEST", PATIENCE)
     monkeypatch.setattr(Calls, "finish", lambda self, timeout: stopping.set() or finish(self, timeout))
     return stopping
 
@@ -389,7 +390,7 @@ class TestGroups:
         for _ in alice.ask("CREW", "load"):
             break
         lan.run_for(10)
-        assert len(alice._calls._asking) == 0
+        assert len(runtime_of(alice).calls._asking) == 0
         assert repr(alice.ask("CREW", "load")) == "<Answers of 'CREW' to 'load': 0 replies, 0 errors, 4 silent>"
 
 
@@ -434,7 +435,7 @@ class TestLimits:
     def test_a_request_that_comes_while_the_last_idle_thread_ends_is_served(self, lan):
         alice, bob = pair(lan, config=NodeConfig(limits=zyre.Limits(service_threads=1)))
         bob.service("echo")(lambda request: request.content)
-        calls, work_once = bob._calls, bob._calls._work_once
+        calls, work_once = runtime_of(bob).calls, runtime_of(bob).calls._work_once
 
         def pause_at_the_end():
             goes_on = work_once()

@@ -126,7 +126,7 @@ def test_a_change_and_a_newcomer_cost_no_more(name, size, room, monkeypatch):
     monkeypatch.setattr("zyre.share.folder._POLL", 3600)  # the regular requests belong to the idle minute
     # A collector repeats its questions while a peer is slow or its clock is inexact, and both depend on the machine.
     for constant, value in {"_EXACT": 0, "_SOON": 1.0, "_RETRY": PATIENCE, "_SLOWEST": PATIENCE}.items():
-        monkeypatch.setattr(f"zyre.recording.collector.{constant}", value)
+        monkeypatch.setattr(f"zyre.flight.collector.{constant}", value)
     for node in room.nodes:
         room.open(node)
     figures.check(f"{name} {size}", [*lowest(lambda: room.cost_of(room.change)), *lowest(room.cost_of_newcomer)])

@@ -28,6 +28,7 @@ from zyre.core.timers import NEVER
 from zyre.endpoint import Endpoint
 from zyre.engine import factory, node_host
 from zyre.engine.background_thread import EngineAlarm
+from zyre.services.runtime import runtime_of
 from zyre.wire.bundle import MOST_MESSAGES
 from zyre.wire.discovery.beacon import Beacon, encode_beacon
 
@@ -102,7 +103,7 @@ class TestSlowReader:
             try:
                 until(lambda: bob.statistics().dropped.get("mailbox_full", 0) > 1000, "dropping")
                 unread = bob.statistics().unread
-                assert 100 <= unread <= 100 + max(bob._limits.batch, MOST_MESSAGES)
+                assert 100 <= unread <= 100 + max(runtime_of(bob).limits.batch, MOST_MESSAGES)
                 for number in range(20):  # commands of both nodes work, and membership changes arrive
                     alice.join(f"a{number}")
                     bob.join(f"b{number}")

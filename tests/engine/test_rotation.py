@@ -11,6 +11,7 @@ from tests.support.clusters import look
 from tests.support.nodes import SOON, drain, expect, maker, until
 from tests.support.patience import PATIENCE
 from zyre.engine.security.authority import load_member, save_revoked
+from zyre.services.runtime import runtime_of
 
 pytestmark = pytest.mark.lan
 
@@ -177,7 +178,7 @@ def test_a_certificate_that_was_signed_again_is_used(lab, start):
     zyre.save_certificate(signed, folder / "node.cert")
     look(one)
     expect(two, zyre.Join, peer=one.uuid, group="office")
-    records = two._protection
+    records = runtime_of(two).protection
     assert str(records.member_records.of(key).expires) == signed.metadata["expires"]
     assert one.public_key == key
     one.shout("office", "hello")

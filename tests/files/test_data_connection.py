@@ -23,6 +23,7 @@ from zyre.files import data_connection
 from zyre.files.data_connection import DataConnections
 from zyre.files.service import Files
 from zyre.files.wire import Message
+from zyre.services.runtime import runtime_of
 from zyre.wire.direct_stream import HEADER
 
 
@@ -113,7 +114,7 @@ def test_a_connection_is_opened_in_the_background_and_then_carries_all_requests(
 @pytest.mark.parametrize("obstacle", ["only one is secured", "busy", "stopped"])
 def test_a_refused_connection_is_tried_again_after_30_seconds(linked, clock, monkeypatch, obstacle):
     a, b, ask = linked
-    a._protection = Mock() if obstacle == "only one is secured" else None
+    runtime_of(a).protection = Mock() if obstacle == "only one is secured" else None
     monkeypatch.setattr(data_connection, "_MOST_SERVED", 0 if obstacle == "busy" else 1)
     if obstacle == "stopped":
         a.files._data_server.close()

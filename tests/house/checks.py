@@ -20,18 +20,17 @@ LAYERS = {
     **dict.fromkeys(("wire", "security"), 1),
     "core": 2,
     **dict.fromkeys(("engine", "sim"), 3),
-    **dict.fromkeys(("", "node", "streams", "aio", "calls", "gossip", "lowlevel", "testing", "pytest_plugin"), 4),
-    **dict.fromkeys(("groups", "services"), 4),
+    **dict.fromkeys(("waiting", "calls", "services", "streams", "gossip", "lowlevel"), 4),
     **dict.fromkeys(("sockets", "conformance", "clock", "files", "guests"), 5),
-    **dict.fromkeys(("state", "eventlog", "documents", "timeline", "share", "filemq", "localsend", "bridge"), 6),
-    **dict.fromkeys(("logs", "metrics", "triggers", "jobs", "vitals", "remote_diagnosis"), 6),
-    **dict.fromkeys(("recording", "overview", "compute", "web", "devices"), 7),
-    **dict.fromkeys(("cli", "__main__"), 8),
+    **dict.fromkeys(("groups", "state", "eventlog", "documents", "timeline", "share", "filemq", "localsend"), 6),
+    **dict.fromkeys(("logs", "triggers", "jobs", "vitals", "remote_diagnosis", "flight"), 6),
+    **dict.fromkeys(("node", "aio", "testing", "pytest_plugin"), 7),
+    **dict.fromkeys(("recording", "overview", "compute", "web", "devices", "bridge", "metrics"), 8),
+    "": 9,
+    **dict.fromkeys(("cli", "__main__"), 10),
 }
 #: Layers with packages that do not import each other.
-SEPARATE = {3, 5, 6, 7}
-#: The modules that give programs the services and their errors. They load each when a program first uses it.
-LOAD_SERVICES = ("", "node.services")
+SEPARATE = {3, 5, 6, 8}
 #: Packages that import from fewer layers than their own allows: plain sockets have nothing to do with nodes.
 HIGHEST_IMPORT = {"sockets": 0}
 #: The layers inside a package, from the lowest. Parts of one layer do not import each other. "" is its __init__.py.
@@ -75,7 +74,7 @@ PURE_MODULES = {
     *("jobs.issuer", "jobs.machine", "jobs.all_jobs", "jobs.wire", "jobs.worker"),
     *("metrics.families", "metrics.text", "metrics.totals", "metrics.wire"),
     *("triggers.cluster", "triggers.machine", "triggers.rule"),
-    *("recording.wire", "recording.reporter", "recording.collector"),
+    *("flight.wire", "flight.reporter", "flight.collector"),
 }
 BANNED_MODULES = {
     "asyncio", "datetime", "logging", "multiprocessing", "os", "queue", "random", "secrets", "select", "selectors",
@@ -140,8 +139,6 @@ def layering(module, source):
     layer = LAYERS.get(own)
     if layer is None:
         return [f"{own} has no layer: give it one in LAYERS, and in ARCHITECTURE.md"]
-    if module in LOAD_SERVICES:
-        layer = LAYERS["cli"] - 0.5  # above all services, below the commands
     return [complaint for name in imports(source) if (complaint := _judge(own, layer, name))]
 
 

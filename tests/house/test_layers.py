@@ -1,5 +1,7 @@
 """Packages import from lower layers only, and layers 1 and 2 use neither clock nor I/O."""
 
+import re
+
 import pytest
 
 from tests.house.checks import BANNED_MODULES, INNER_LAYERS, impurities, inner_layering, layering, modules, package
@@ -27,6 +29,12 @@ def test_commands_lie_in_the_folder_of_their_heading(heading):
 
 def test_the_lower_layers_are_pure():
     assert {module: found for module, source in SOURCES.items() if (found := impurities(module, source))} == {}
+
+
+def test_only_the_runtime_reaches_into_a_node():
+    outside = {module: source for module, source in SOURCES.items() if package(module) != "node"}
+    private = re.compile(r"\b_?node(\(\))?\._[a-z]|(?<!self)\._host\b|\._node_runtime")
+    assert [module for module, source in outside.items() if private.search(source)] == ["services.runtime"]
 
 
 # -- the checks can complain -------------------------------------------------------------------------------------------
@@ -94,14 +102,14 @@ def test_services_do_not_import_each_other():
     assert layering("files.machine", "from zyre.sockets import Socket") == [
         "files imports zyre.sockets of its own layer"
     ]
-    assert layering("files.machine", "from zyre.files import wire\nfrom zyre.node import Node") == []
+    assert layering("files.machine", "from zyre.files import wire\nfrom zyre.services.runtime import Runtime") == []
     assert layering("state.service", "from zyre.clock import ClusterClock") == []
 
 
-def test_one_module_of_a_node_may_load_services():
+def test_the_node_knows_its_services_but_they_do_not_know_it():
     assert layering("node.services", "from zyre.files.service import Files\nfrom zyre.state import State") == []
-    assert len(layering("node.services", "from zyre.cli import main")) == 1
-    assert len(layering("node.base", "from zyre.files.service import Files")) == 1
+    assert len(layering("state.service", "from zyre.node.base import BaseNode")) == 1
+    assert len(layering("state.service", "import zyre")) == 1
 
 
 def test_banned_modules_are_reported_in_pure_layers_only():

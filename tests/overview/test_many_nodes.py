@@ -14,6 +14,7 @@ from zyre.cli.common.waiting import wait_for_all_peers
 from zyre.overview import Entry, Overview
 from zyre.vitals import Vitals, Watch
 from zyre.vitals.selection import Selection
+from zyre.vitals.service import vitals_of
 
 PEERS = crowd()
 
@@ -47,7 +48,7 @@ def test_a_watch_asks_only_selected_peers_in_a_large_cluster(lan):
         watch.select(node.uuid for node in selected)
         lan.run_for(2)
         assert [node for node in others if watch.vitals(node.uuid)] == selected
-        assert [node for node in others if node._vitals._reporter._viewers] == selected, "the others have stopped"
+        assert [node for node in others if vitals_of(node)._reporter._viewers] == selected, "the others have stopped"
     watch.open(others[-1].uuid)
     lan.run_until(lambda: (vitals := watch.vitals(others[-1].uuid)) and vitals.links)
 

@@ -11,6 +11,7 @@ from tests.cli.command import Command, run
 from tests.support.nodes import expect, until
 from zyre.engine.security.authority import load_member
 from zyre.engine.security.private_computer import PrivateComputer
+from zyre.services.runtime import runtime_of
 
 pytestmark = pytest.mark.slow
 
@@ -107,7 +108,7 @@ def test_a_certificate_that_was_not_confirmed_is_revoked(at, pair, place):
 
 def test_arguments_and_variables_win(at, lan, monkeypatch):
     def mode(**arguments):
-        return type(zyre.Node(port=0, **arguments)._protection).__name__
+        return type(runtime_of(zyre.Node(port=0, **arguments)).protection).__name__
 
     private_alone(at, "desk")
     assert (mode(), mode(secret=""), mode(secret="a long secret")) == (

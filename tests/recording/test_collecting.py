@@ -14,15 +14,17 @@ from tests.support.nodes import expect, meeting, until, unused_port
 from tests.support.patience import PATIENCE
 from zyre.engine.receiving.flight_recorder import LargeMessage, Segment
 from zyre.engine.receiving.recent_warnings import LogLine
+from zyre.flight.collector import Collector, Source
+from zyre.flight.excerpts import records_of
+from zyre.flight.reporter import Reporter
+from zyre.flight.service import recording_of
+from zyre.flight.wire import CODEC, Ask, Part
 from zyre.identity import PeerId
 from zyre.recording import Reader, collect
 from zyre.recording.capture import Capture
-from zyre.recording.collector import Collector, Source
-from zyre.recording.excerpts import records_of
 from zyre.recording.merged_histories import History, labels_of, merge
 from zyre.recording.records import moment_of
-from zyre.recording.reporter import Reporter
-from zyre.recording.wire import CODEC, Ask, Part
+from zyre.services.runtime import runtime_of
 from zyre.services.testing import Network
 
 A, B = PeerId("A" * 32), PeerId("B" * 32)
@@ -158,8 +160,8 @@ def test_the_state_comes_first_and_the_next_seconds_are_included(path):
         expect(bob, zyre.Whisper)
         with ThreadPoolExecutor(1) as pool:
             future = pool.submit(collect, alice, path, last=0.0, following=3.0)
-            until(lambda: "recording" in bob._services, "bob was asked")
-            until(lambda: bob._recording._machines[0]._answers, "bob has begun his answer")
+            until(lambda: "recording" in runtime_of(bob).services, "bob was asked")
+            until(lambda: recording_of(bob)._machines[0]._answers, "bob has begun his answer")
             alice.shout("CAMS", "after")
     collected = future.result()
     assert [(one.name, one.problem) for one in collected.nodes] == [("bob", ""), ("alice", "")]

@@ -14,6 +14,7 @@ from zyre.diagnosis import Finding
 from zyre.remote_diagnosis import inquiry
 from zyre.remote_diagnosis.machine import DiagnosisMachine
 from zyre.remote_diagnosis.messages import encode_json, read_json
+from zyre.remote_diagnosis.service import diagnosis_of
 
 ADDRESS, BROADCAST, TCP = "10.0.0.2", "10.0.0.255", "tcp://10.0.0.2:5672"
 UUID = "B" * 32
@@ -69,7 +70,7 @@ def prover(secret):
 def examine(port, monkeypatch):
     def examine(peer, ways, own=b"", other=b"", duration=1.0, results=(), local=()):
         """The findings of ann, and the path. Ann and bob have the secrets ``own`` and ``other``."""
-        path, service = Path(ways, other, duration), ann._remote_diagnosis
+        path, service = Path(ways, other, duration), diagnosis_of(ann)
         calls = ("select", "sendto", "recvfrom", "send_multipart", "recv_multipart")
         system = Mock(connect=path.dialled.add, **{name: getattr(path, name) for name in calls})
         system.configure_mock(monotonic=lambda: path.now, socket=lambda *_: system, DefaultSelector=lambda: system)

@@ -14,6 +14,7 @@ from tests.support.patience import PATIENCE
 from zyre.errors import InvalidPeer, NetworkError, NodeNotStarted, UsageError
 from zyre.remote_diagnosis.messages import Knock, decode_small, encode_knock
 from zyre.remote_diagnosis.report import EndReport
+from zyre.remote_diagnosis.service import diagnosis_of
 
 
 @pytest.fixture
@@ -66,8 +67,8 @@ def test_for_a_guest_the_node_that_represents_it_is_examined(ann):
         wait_for(ann, "gate", "phone")
         for guest in ("phone", ann.peers["phone"]):
             assert ann.diagnose(0.5, peer=guest).codes == {"same-computer"}
-        assert ann._remote_diagnosis.find("10.77.0.9") is None
-        assert not ann._remote_diagnosis.is_connected(EndReport(uuid="F" * 32))
+        assert diagnosis_of(ann).find("10.77.0.9") is None
+        assert not diagnosis_of(ann).is_connected(EndReport(uuid="F" * 32))
 
 
 @pytest.mark.slow
@@ -84,7 +85,7 @@ def test_a_node_still_gets_beacons_while_a_knock_has_opened_it_for_questions(ann
     """The sockets for questions receive the datagrams that were sent to this computer alone."""
     address = "10.77.0.1"
     monkeypatch.setattr("zyre.remote_diagnosis.machine._OPEN", PATIENCE)
-    assert not ann._remote_diagnosis.describe().local
+    assert not diagnosis_of(ann).describe().local
     with socket.create_server((address, 0)) as server, socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sender:
         server.settimeout(PATIENCE)
         sender.settimeout(PATIENCE)
@@ -106,9 +107,9 @@ def test_an_unplugged_cable_is_named_before_the_peer(ann, monkeypatch):
         monkeypatch.setattr(f"zyre.{module}.has_carrier", lambda name: name != "va")
     first, *_ = ann.diagnose(0.5, peer="10.77.0.9")
     assert (first.code, first.subject, first.culprits) == ("interface-alone", "va", ("here",))
-    assert ann._remote_diagnosis.has_network(()), "a peer without a known address may be behind vb"
+    assert diagnosis_of(ann).has_network(()), "a peer without a known address may be behind vb"
     monkeypatch.setattr("zyre.remote_diagnosis.service.has_carrier", lambda name: False)
-    assert not ann._remote_diagnosis.has_network(())
+    assert not diagnosis_of(ann).has_network(())
 
 
 @pytest.mark.lan
@@ -127,7 +128,7 @@ def test_a_process_that_can_open_no_more_files(ann, monkeypatch):
 @pytest.mark.veth
 def test_a_node_reports_its_interfaces_and_its_security():
     with zyre.Node("ann", interface="va", secret="correct horse battery staple") as ann:
-        report = ann._remote_diagnosis.describe()
+        report = diagnosis_of(ann).describe()
         assert (report.security, ann.endpoint) == ("secret", f"tcp://10.77.0.1:{report.tcp_port}")
     assert set(report.addresses) == {("va", "10.77.0.1", 24, True), ("vb", "10.77.1.1", 24, False)}
     assert all(link.endswith("%va") for link in report.links)

@@ -12,6 +12,7 @@ import zyre
 from tests.support.nodes import until
 from tests.support.patience import PATIENCE
 from zyre.services.content_file import ContentFile
+from zyre.services.runtime import runtime_of
 from zyre.state.group_sync import GroupSync
 from zyre.state.wire import Closed
 
@@ -270,7 +271,7 @@ def test_a_document_that_is_opened_while_its_node_stops_can_be_closed(node, tmp_
 
     def start_late(file):
         node.stop()
-        until(lambda: node._services["documents"]._jobs.is_closed, "the end of all documents")
+        until(lambda: runtime_of(node).services["documents"]._jobs.is_closed, "the end of all documents")
         start(file)
 
     monkeypatch.setattr(ContentFile, "start", start_late)

@@ -4,6 +4,7 @@ import time
 
 import zyre
 from zyre.engine.security.authority import Authority, join_cluster, new_request
+from zyre.services.runtime import runtime_of
 
 
 class LabCluster:
@@ -23,5 +24,5 @@ class LabCluster:
 
 def look(node):
     """Have the node check its files now, and not within two seconds."""
-    protection = node._protection
+    protection = runtime_of(node).protection
     protection.alarm.set(time.monotonic())

@@ -6,7 +6,9 @@ import pytest
 
 import zyre
 from tests.support.nodes import meeting, until
+from zyre.services.runtime import runtime_of
 from zyre.vitals import Watch
+from zyre.vitals.service import vitals_of
 
 
 @pytest.mark.slow
@@ -40,7 +42,7 @@ def test_a_node_answers_although_its_program_does_nothing():
 
 def test_a_node_has_one_watch_at_a_time_and_measures_only_while_it_is_watched():
     with meeting("viewer", "other") as (viewer, other):
-        assert "vitals" not in other._services
+        assert "vitals" not in runtime_of(other).services
         with Watch(viewer) as watch:
             until(lambda: watch.vitals(other.uuid), "an answer")
             with pytest.raises(zyre.UsageError, match="has a Watch already"):
@@ -82,7 +84,7 @@ def test_idle_nodes_send_no_probes_that_count(lan):
     lan.settle()
     watch = Watch(viewer)
     watch.open(others[0].uuid)
-    others[1]._vitals.take(viewer.uuid, [b"\1"])  # too short for any kind of message
+    vitals_of(others[1]).take(viewer.uuid, [b"\1"])  # too short for any kind of message
     for _ in range(10):
         lan.run_for(1)
         rates = [watch.vitals(node.uuid).sent_rate for node in others if watch.vitals(node.uuid)]

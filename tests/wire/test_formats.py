@@ -11,9 +11,9 @@ from tests.wire.random_values import damaged, random_message
 from zyre.bridge import wire as bridge
 from zyre.clock import wire as clock
 from zyre.errors import DecodeError
+from zyre.flight import wire as recording
 from zyre.identity import PeerId
 from zyre.jobs import wire as jobs
-from zyre.recording import wire as recording
 from zyre.timeline import wire as timeline
 from zyre.timeline.plan import Cue, Plan
 from zyre.vitals import wire as vitals

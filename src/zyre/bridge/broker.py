@@ -22,7 +22,6 @@ from contextlib import suppress
 from math import inf
 from typing import ClassVar, Final, NamedTuple, Protocol, Self
 
-import zyre
 from zyre.bridge.broker_numbering import Numbering
 from zyre.bridge.broker_outbox import BrokerOutbox, Message
 from zyre.bridge.broker_peers import MOST_PEERS, BrokerPeers
@@ -36,7 +35,9 @@ from zyre.core.guests.limits import GROUPS, GROUPS_BYTES
 from zyre.core.host import Life
 from zyre.errors import NodeStopped, ZyreError
 from zyre.identity import PeerId
+from zyre.node import Node
 from zyre.roster import Peer
+from zyre.services.runtime import runtime_of
 from zyre.valid_names import check_collection, check_group
 from zyre.wire.guests import BROKER, NO_NODE_HEADER, ROUTE_HEADER, is_far
 
@@ -97,7 +98,7 @@ class BrokerBridge(ABC):
     _topics: _Topics
     _outbox: BrokerOutbox
 
-    def __init__(self, node: zyre.Node, name: str, groups: Collection[str], others: Iterable[str] = ()) -> None:
+    def __init__(self, node: Node, name: str, groups: Collection[str], others: Iterable[str] = ()) -> None:
         """``name`` is the name of the guest, the peer that stands for the broker in this cluster. ``groups`` are names
         or patterns of the connected groups. ``others`` are further groups that the guest joins; their messages are not
         sent to the broker."""
@@ -268,7 +269,12 @@ class BrokerBridge(ABC):
             return
         self._own_node.represent([Way(self, {}, ()), Way(self._peers, {}, ())], now)
         self._peers.own = {}
-        if now < self._check_at or self.problem or self._has_signs is None or self.node._host.life is Life.NEW:
+        if (
+            now < self._check_at
+            or self.problem
+            or self._has_signs is None
+            or runtime_of(self.node).host.life is Life.NEW
+        ):
             return
         self._check_at, other = now + _CHECK, self._active_bridge()
         is_silent = other is not None and now > max(self._heard.get(other, self._active_at), self._closed_at) + SILENCE

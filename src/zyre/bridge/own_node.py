@@ -32,6 +32,7 @@ from zyre.events import Collision, Enter, Event, Exit, Join, Leave, Updated
 from zyre.identity import PeerId
 from zyre.node.base import BaseNode
 from zyre.roster import Peer
+from zyre.services.runtime import runtime_of
 from zyre.support.frozen_dict import FrozenDict
 from zyre.wire.extensions import application_headers
 from zyre.wire.guests import ROUTE_HEADER
@@ -154,7 +155,7 @@ class OwnNode:
     def __init__(
         self, node: BaseNode, wake: Callable[[], object], gets_itself: Callable[[Shout], bool] = lambda shout: False
     ) -> None:
-        self._host = node._host
+        self._host = runtime_of(node).host
         self._wake = wake
         self._gets_itself = gets_itself
         self._guard = threading.Lock()

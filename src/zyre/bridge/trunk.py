@@ -38,6 +38,7 @@ from zyre.core.host import Life
 from zyre.engine.receiving.loop_reader import READING
 from zyre.errors import DecodeError, InvalidConfig, NodeNotStarted, NodeStopped, StoreError, ZyreError
 from zyre.node.base import BaseNode
+from zyre.services.runtime import runtime_of
 from zyre.support.background import Background
 from zyre.valid_names import check_collection, check_group
 
@@ -109,7 +110,7 @@ class Trunk(Background):
         new_session = partial(secrets.token_bytes, 16)
         self._relay = Relay(self._own_node, node.name, groups, new_session, prefix=prefix, joins=joins)
         self._connections: dict[Link, Connection] = {}
-        node._last_messages.add(self._finish)
+        runtime_of(node).last_messages.add(self._finish)
         self._start()
 
     # -- for the program -----------------------------------------------------------------------------------------
@@ -189,7 +190,7 @@ class Trunk(Background):
                 self._own_node.close()
             if self._listener is not None:
                 self._listener.close()
-            self._node._last_messages.remove(self._finish)
+            runtime_of(self._node).last_messages.remove(self._finish)
             await asyncio.sleep(0)  # lets asyncio release the sockets of closed connections
 
     async def _work(self) -> None:
@@ -222,7 +223,7 @@ class Trunk(Background):
     async def _send_rest(self) -> None:
         """Send the last messages of the node, and wait until the connected bridges have confirmed them."""
         with suppress(NodeStopped):
-            with self._node._host.calling("bridge"):
+            with runtime_of(self._node).host.calling("bridge"):
                 pass  # the node passes on the messages that it has collected
             self._relay.look(time.monotonic())
         for link, connection in self._connections.items():
@@ -415,9 +416,9 @@ def trunk(
 
     Raises NodeNotStarted, InvalidConfig, AddressInUse, StoreError, OSError.
     """
-    if node._host.life is Life.NEW:
+    if runtime_of(node).host.life is Life.NEW:
         raise NodeNotStarted("zyre.bridge.trunk")
-    node._real_host("zyre.bridge.trunk()")
+    runtime_of(node).real_host("zyre.bridge.trunk()")
     require_port("port", port)
     if rate is not None and not rate > 0:
         raise InvalidConfig(f"rate is {rate!r}; it must be a number of bytes per second above 0")

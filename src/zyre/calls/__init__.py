@@ -12,5 +12,4 @@ Each module uses only the modules above it:
     async_requests     the replies of a group in asyncio and trio
     one_member         requests to any one member of a group
     async_services     running services in asyncio and trio
-    interface          the methods that Node and AsyncNode inherit from this package
 """

@@ -6,7 +6,7 @@ from collections.abc import AsyncIterator
 
 from zyre.calls.requests import BaseAnswers
 from zyre.calls.values import Reply
-from zyre.node.waiting import new_async_parker
+from zyre.waiting.waits import new_async_parker
 
 __all__ = ["AsyncAnswers"]
 

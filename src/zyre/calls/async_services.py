@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 from zyre.calls.tracing import serving
 from zyre.core.messaging.outcome import Outcome
 from zyre.errors import ZyreError
-from zyre.node.waiting import new_async_parker, send_when_free
+from zyre.waiting.waits import new_async_parker, send_when_free
 
 if TYPE_CHECKING:
     from zyre.calls.dispatcher import Calls

@@ -24,20 +24,20 @@ from zyre.engine.receiving.event_queue import EventQueue
 from zyre.engine.receiving.held_events import HeldEvents
 from zyre.errors import BarrierBroken, InvalidConfig, NodeStopped, RecvTimeout, UsageError
 from zyre.identity import PeerId
-from zyre.node.waiting import checkpoint, new_async_parker, take_in_task, take_in_thread
 from zyre.services.absence import add_refusal
 from zyre.services.feed import Feed
 from zyre.services.group_limit import GroupLimit
 from zyre.services.runner import Runner
+from zyre.services.runtime import ServiceNode, runtime_of, service_of
 from zyre.services.tree.uses import uses_of
 from zyre.support.deadline import deadline_of, seconds_until
 from zyre.valid_names import check_group, check_text
+from zyre.waiting.waits import checkpoint, new_async_parker, take_in_task, take_in_thread
 
 if TYPE_CHECKING:
     from zyre.clock.system_time import SystemTime
-    from zyre.node.base import BaseNode
 
-__all__ = ["Clock", "ClockPeer"]
+__all__ = ["Clock", "ClockPeer", "clock_of"]
 
 #: ``sleep_until`` waits at most this number of seconds at once, and then reads the clock again, because the clock may
 #: have been corrected.
@@ -79,8 +79,8 @@ class ClockPeer(NamedTuple):
 class Clock:
     """The cluster's clock on one node: see ``node.clock``. Its methods may be called from any thread."""
 
-    def __init__(self, node: BaseNode) -> None:
-        host = self._host = node._host
+    def __init__(self, node: ServiceNode) -> None:
+        host = self._host = runtime_of(node).host
         if host.life.over:
             raise why_not(host.life, "clock")
         self._local = host.unadjusted_time
@@ -105,15 +105,15 @@ class Clock:
         """The clock of the operating system, if this node follows it."""
         self._next_measurement = NEVER
         self._has_warned = False
-        if is_real and node._config.clock == "system":
+        if is_real and runtime_of(node).config.clock == "system":
             from zyre.clock.system_time import SystemTime  # imported here, because ctypes loads slowly
 
-            self._system = SystemTime(self._local, node._config.clock_error)
+            self._system = SystemTime(self._local, runtime_of(node).config.clock_error)
             self._next_measurement = self._local()
         self._places: list[_Place[Any]] = []
         """The threads and tasks that wait for the clock."""
         self._runner = Runner(host, self._machine, self._after)
-        node._last_messages.add(self._send_rest)
+        runtime_of(node).last_messages.add(self._send_rest)
         with self._runner.use() as machine:
             machine.open()
 
@@ -463,3 +463,8 @@ class _Place(Feed[T]):
             self.put(result)
         if result is not None or self._host.life.over:
             self.close(partial(NodeStopped, "clock"))
+
+
+def clock_of(node: ServiceNode) -> Clock:
+    """Return the cluster clock of a node. The first call starts it."""
+    return service_of(node, "clock", Clock)

@@ -19,11 +19,11 @@ from distributed import Security
 from distributed.comm.core import Comm, Connector, FatalCommClosedError
 from distributed.comm.registry import Backend, get_backend
 
-import zyre
 from zyre.compute.announcements import Place, Scheduler, Versions
 from zyre.compute.find_scheduler import Access, Finder
 from zyre.compute.joblib_errors import raise_errors_in_joblib
 from zyre.compute.own_modules import send_own_modules
+from zyre.errors import ZyreError
 from zyre.support.system.socket_options import tune
 
 __all__ = ["ZyreBackend"]
@@ -61,7 +61,7 @@ class _Connector(Connector):
                         comm = await _connect(finder, deserialize, arguments)
                 except TimeoutError:
                     raise FatalCommClosedError(f"{access.place}: {finder.why_nothing()}") from None
-        except zyre.ZyreError as error:  # after other exceptions Dask would try again, and hide the reason
+        except ZyreError as error:  # after other exceptions Dask would try again, and hide the reason
             raise FatalCommClosedError(f"{access.place}: {error}") from error
         self._began.pop(address, None)
         return comm

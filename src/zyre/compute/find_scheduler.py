@@ -7,10 +7,12 @@ from collections.abc import AsyncIterator
 from dataclasses import dataclass
 from typing import Any, Final
 
-import zyre
 from zyre.compute.announcements import GROUP, Place, Scheduler, choose, schedulers
 from zyre.compute.authority import KEY_SIZE, Authority, secrets_given
 from zyre.config import DISCOVERY_PORT
+from zyre.errors import RecvTimeout
+from zyre.events import Refused
+from zyre.node.async_node import AsyncNode
 from zyre.support.system.command_lines import quote
 
 __all__ = ["KEY_SERVICE", "Access", "Finder"]
@@ -31,7 +33,7 @@ class Access:
     interface: str | None = None
     timeout: float | None = None
 
-    def make_node(self) -> zyre.AsyncNode:
+    def make_node(self) -> AsyncNode:
         """Create a node that can find the scheduler. Without security, only schedulers on this computer can be used, so
         the node looks for no others.
         """
@@ -44,8 +46,8 @@ class Access:
             "groups": [GROUP],
         }
         name = f"client@{socket.gethostname()}"
-        node = zyre.AsyncNode(name, **arguments)
-        return node if node.public_key else zyre.AsyncNode(name, scope="host", **arguments)
+        node = AsyncNode(name, **arguments)
+        return node if node.public_key else AsyncNode(name, scope="host", **arguments)
 
     def derived_authority(self) -> Authority | None:
         """The authority for certificates that is derived from the cluster's secret. None if the cluster has no
@@ -61,7 +63,7 @@ class Finder:
     def __init__(self, access: Access) -> None:
         self._access = access
         self._node = access.make_node()
-        self._refused: zyre.Refused | None = None
+        self._refused: Refused | None = None
         self.tried: Scheduler | None = None
         """The last scheduler to which the program could not connect."""
 
@@ -82,9 +84,9 @@ class Finder:
                 yield scheduler
             try:
                 event = await self._node.recv(None if scheduler is None else _AGAIN)
-            except zyre.RecvTimeout:
+            except RecvTimeout:
                 continue
-            if isinstance(event, zyre.Refused):
+            if isinstance(event, Refused):
                 self._refused = event
 
     async def authority(self, scheduler: Scheduler) -> Authority | None:

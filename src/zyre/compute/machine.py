@@ -16,7 +16,6 @@ from dataclasses import dataclass
 from typing import Any, Final
 from urllib.parse import urlsplit
 
-import zyre
 from zyre.calls.values import Request
 from zyre.compute.announcements import (
     DASHBOARD_HEADER,
@@ -36,7 +35,11 @@ from zyre.config import peer_ports
 from zyre.core.own_addresses import is_address
 from zyre.endpoint import Endpoint
 from zyre.engine.network.interfaces import has_carrier, list_interfaces, selected
+from zyre.errors import CallError, NetworkError, NodeStopped
+from zyre.events import Exit, NetworkChanged, Refused
 from zyre.identity import PeerId
+from zyre.node import Node
+from zyre.services.runtime import runtime_of
 from zyre.support.deadline import take_from
 from zyre.support.plain_text import counted
 from zyre.support.system.processors import usable_processors
@@ -109,7 +112,7 @@ class News:
 class Machine:
     """One machine of the cluster: ``for news in machine.run(): ...``, and then ``close``."""
 
-    def __init__(self, node: zyre.Node, settings: Settings, authority: Authority | None) -> None:
+    def __init__(self, node: Node, settings: Settings, authority: Authority | None) -> None:
         """``node`` is not started yet. ``authority`` follows from the cluster's secret. If the cluster is encrypted
         without a secret, pass None: its machines agree on an authority.
         """
@@ -186,7 +189,7 @@ class Machine:
         try:
             for event in self._node:
                 self._events.put((event, {}))
-        except zyre.NodeStopped:
+        except NodeStopped:
             pass
 
     def _next(self, deadline: float | None) -> Iterator[News]:
@@ -200,11 +203,11 @@ class Machine:
         else:
             if isinstance(source, Child):
                 self._on_report(source, report)
-            elif isinstance(source, zyre.Exit) and self._own is not None and self._scheduler is not None:
+            elif isinstance(source, Exit) and self._own is not None and self._scheduler is not None:
                 self._scheduler.order("gone", node=_tag(source.peer))
-            elif isinstance(source, zyre.NetworkChanged):
+            elif isinstance(source, NetworkChanged):
                 self._follow_address()
-            elif isinstance(source, zyre.Refused):
+            elif isinstance(source, Refused):
                 sentence = f"a node at {source.address} was refused: {source.explanation}"
                 self._tell("refused", sentence, address=source.address, reason=source.code)
         news, self._news = self._news, []
@@ -248,7 +251,7 @@ class Machine:
             self._failures += 1
             problem = f"Dask's {child.role} ended with code {report['code']} before it was ready"
             if not self._has_entered or self._failures > _MOST_FAILURES:
-                raise zyre.NetworkError(problem)
+                raise NetworkError(problem)
             self._tell_once("restarted", f"{problem}; another one starts")
         if event == "missing":
             self._tell_once("missing", report["text"])
@@ -288,7 +291,7 @@ class Machine:
             self._tell("workers", sentence, workers=number, threads=report["threads"], waiting=waiting)
         elif event == "ended":
             if self._own is None:
-                raise zyre.NetworkError(f"Dask's scheduler ended with code {report['code']} before it was ready")
+                raise NetworkError(f"Dask's scheduler ended with code {report['code']} before it was ready")
             self._scheduler = self._own = None
             self._is_finishing = False
             for name in (SCHEDULER_HEADER, DASHBOARD_HEADER):
@@ -317,10 +320,10 @@ class Machine:
     def _follow_address(self) -> None:
         """Move the scheduler and the workers if other machines cannot reach their address any more. Without any
         network, they stay: the former address may come back."""
-        host = self._node._real_host("zyre dask")
+        host = runtime_of(self._node).real_host("zyre dask")
         try:
             present = selected(host.transport.selection, list_interfaces())
-        except zyre.NetworkError:
+        except NetworkError:
             return
         useful = ("lan", "vpn") if self._settings.host_only else ("lan",)
         networks = [one for one in present if one.kind in useful and not (one.is_loopback or one.is_ipv6)]
@@ -395,7 +398,7 @@ class Machine:
         else:
             try:
                 authority = self._authority_of(chosen)
-            except zyre.CallError:
+            except CallError:
                 self._wake_at = time.monotonic() + _ASK_AGAIN
                 return False
             self._order = {

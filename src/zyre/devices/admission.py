@@ -13,6 +13,7 @@ from zyre.errors import UsageError
 from zyre.identity import PeerId
 from zyre.node.base import BaseNode
 from zyre.security.access_rules import is_allowed_address
+from zyre.services.runtime import runtime_of
 from zyre.support.event_json import Record
 
 __all__ = ["Admission", "Rights"]
@@ -35,8 +36,8 @@ class Admission:
     """The rules of one host. ``keyring`` is None in an open cluster, and ``groups`` if the host serves all groups."""
 
     def __init__(self, node: BaseNode, keyring: Keyring | None, groups: frozenset[str] | None) -> None:
-        self.keyring, self._protection = keyring, node._protection
-        self._machine, self._groups = node._host.machine, groups
+        self.keyring, self._protection = keyring, runtime_of(node).protection
+        self._machine, self._groups = runtime_of(node).host.machine, groups
 
     def serves(self, group: str) -> bool:
         """Whether devices may use a group through this host."""

@@ -22,6 +22,7 @@ from zyre.errors import DecodeError, NodeStopped, UsageError, ZyreError
 from zyre.events import Collision, Event, Exit, Gap, Shout, Whisper
 from zyre.identity import PeerId
 from zyre.node.base import BaseNode
+from zyre.services.runtime import runtime_of
 from zyre.support.plain_text import counted
 
 __all__ = ["Gateway"]
@@ -92,7 +93,7 @@ class Gateway:
         """Keep the node in the groups of its devices, because other implementations shout only to nodes."""
         wanted = frozenset(group for session in self._sessions.values() for group in session.guest.groups)
         for group in self._groups ^ wanted:
-            change = self._node._host.join if group in wanted else self._node._host.release_group
+            change = runtime_of(self._node).host.join if group in wanted else runtime_of(self._node).host.release_group
             with suppress(NodeStopped, UsageError):  # the node may be in too many groups
                 change(group, _USER)
         self._groups = wanted
@@ -122,7 +123,7 @@ class Gateway:
         frames = encode_handover(session.handover(), self._node.uuid, self._admission.keyring)
         is_sent = False
         with suppress(NodeStopped):
-            is_sent = self._node._host.sending.whisper_nowait(session.guest.uuid, frames) is Outcome.SENT
+            is_sent = runtime_of(self._node).host.sending.whisper_nowait(session.guest.uuid, frames) is Outcome.SENT
         self._end(session, "another host serves a device with this name or key", is_handed_over=is_sent)
 
     def _on_change(self, slot: Slot) -> None:

@@ -21,6 +21,7 @@ from zyre.engine.network.taken_ports import refuse_overlap
 from zyre.errors import InvalidConfig, NetworkError, NodeStopped
 from zyre.node.base import BaseNode
 from zyre.services.closing import Closable
+from zyre.services.runtime import runtime_of
 from zyre.support.background import Background
 from zyre.support.system.server_loop import run_server
 from zyre.valid_names import check_collection, check_group
@@ -39,7 +40,7 @@ def serve(node: BaseNode, groups: Iterable[str] | None = None, *, tcp_port: int 
     With ``groups``, devices may use only these. ``tcp_port`` is 5667 by default, or any port if that one is taken.
     Raises NodeNotStarted, InvalidName, InvalidConfig, NetworkError.
     """
-    require_started(node._host, "devices.serve")
+    require_started(runtime_of(node).host, "devices.serve")
     served = None if groups is None else frozenset(map(check_group, check_collection("groups", groups)))
     if tcp_port is not None and tcp_port not in range(1 << 16):
         raise InvalidConfig(f"tcp_port must be a number from 0 to 65535, not {tcp_port!r}")
@@ -81,7 +82,7 @@ class DeviceHost(Background, Closable):
             asyncio.create_task(answer_questions(self._udp, self.tcp_port, node, admission, problems)),
         )
         try:
-            while not self._is_closed and not node._host.life.over:
+            while not self._is_closed and not runtime_of(node).host.life.over:
                 gateway.look_after(time.monotonic())
                 await asyncio.sleep(_TICK)
         finally:

@@ -14,6 +14,7 @@ from zyre.devices.hello import Slot, texts_field
 from zyre.errors import DecodeError, NodeStopped, UsageError
 from zyre.node.base import BaseNode
 from zyre.services.machine import ANSWER_TIME
+from zyre.services.runtime import runtime_of
 from zyre.state.guest_access import GuestAccess
 from zyre.state.guest_writes import GuestBatch, GuestWrite, Room
 from zyre.support.event_json import json_object
@@ -121,4 +122,4 @@ class DeviceStates:
         for access in self._open.values():
             access.close()
         with suppress(NodeStopped):
-            self._node._host.remove_header(HOST_HEADER)
+            runtime_of(self._node).host.remove_header(HOST_HEADER)

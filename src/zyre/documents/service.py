@@ -31,6 +31,7 @@ from zyre.services.meeting.answers import Answers
 from zyre.services.meeting.first_copy import FirstCopy
 from zyre.services.meeting.handover import Writes, handover_of
 from zyre.services.runner import Runner
+from zyre.services.runtime import ServiceNode, runtime_of
 from zyre.support.signals import ShieldedLock
 from zyre.valid_names import check_text
 from zyre.wire.services import DOCUMENT
@@ -38,7 +39,6 @@ from zyre.wire.services import DOCUMENT
 if TYPE_CHECKING:
     from pycrdt import TransactionEvent
 
-    from zyre.node.base import BaseNode
 
 __all__ = ["Documents"]
 
@@ -94,8 +94,8 @@ class _Relay(ServiceMachine):
 class Documents:
     """All documents of one node."""
 
-    def __init__(self, node: BaseNode) -> None:
-        host = self._host = require_started(node._host, "document")
+    def __init__(self, node: ServiceNode) -> None:
+        host = self._host = require_started(runtime_of(node).host, "document")
         self._guard = ShieldedLock()
         self._documents: dict[str, SharedDoc] = {}
         self._files: dict[str, ContentFile] = {}
@@ -109,8 +109,8 @@ class Documents:
         self._is_over = threading.Event()
         atexit.register(self._end_at_exit)
         host.spawn(self._work)
-        node._last_messages.add(self._send_last_edits)
-        node._last_messages.after_stop.append(self._complete_files)
+        runtime_of(node).last_messages.add(self._send_last_edits)
+        runtime_of(node).last_messages.after_stop.append(self._complete_files)
         self._handover = handover_of(node)
         self._handover.sources.append(self._all_writes)
         self._mute: frozenset[PeerId] = frozenset()

@@ -17,10 +17,10 @@ from zyre.eventlog.quick_feed import QuickFeed
 from zyre.eventlog.records import Missed, Record, records_of
 from zyre.eventlog.wire import Batch, StreamKey
 from zyre.identity import PeerId
-from zyre.node.waiting import TURN, checkpoint
 from zyre.services.feed import Feed
 from zyre.support.deadline import deadline_of, seconds_until
 from zyre.support.signals import ShieldedLock
+from zyre.waiting.waits import TURN, checkpoint
 
 if TYPE_CHECKING:
     from zyre.core.host import Host

@@ -6,8 +6,9 @@ import logging
 import random
 from contextlib import suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
+from zyre.clock.service import clock_of
 from zyre.core.host import require_started
 from zyre.engine.node_host import NodeHost
 from zyre.engine.storage.identity import new_incarnation
@@ -23,15 +24,12 @@ from zyre.eventlog.log import EventLog
 from zyre.eventlog.machine import LogMachine
 from zyre.eventlog.reader_positions import file_name
 from zyre.identity import PeerId
-from zyre.node.node import Node
 from zyre.services.bell import Bell
 from zyre.services.meeting.handover import handover_of
 from zyre.services.runner import Runner
+from zyre.services.runtime import ServiceNode, runtime_of
 from zyre.support.signals import ShieldedLock
 from zyre.valid_names import check_group
-
-if TYPE_CHECKING:
-    from zyre.node.base import BaseNode
 
 __all__ = ["EventLogs"]
 
@@ -43,16 +41,16 @@ _log = logging.getLogger("zyre")
 class EventLogs:
     """The event logs of a node."""
 
-    def __init__(self, node: BaseNode) -> None:
-        require_started(node._host, "eventlog")
+    def __init__(self, node: ServiceNode) -> None:
+        require_started(runtime_of(node).host, "eventlog")
         self._node = node
-        self._host = host = node._host
+        self._host = host = runtime_of(node).host
         self._is_real = isinstance(host, NodeHost)
         # Simulations must be reproducible.
         self._chance = random.SystemRandom() if self._is_real else random.Random(f"{node.uuid} {host.now()}")
         self._logs: dict[str, EventLog] = {}
         self._guard = ShieldedLock()
-        self._clock = node._open_clock().now
+        self._clock = clock_of(node).now
         self._bell = Bell(host)
         self._own = node.uuid, new_incarnation()  # a new stream at each start, so that no number is used twice
         folder = host.beside_store(".eventlogs")
@@ -61,7 +59,7 @@ class EventLogs:
         machine.attach(node, "node.eventlog")
         self._limit, self._circles, self._require_opening = machine.limit, machine.circles, machine.require_opening
         self._runner = Runner(host, machine, self._after)
-        node._last_messages.add(self._runner.send_rest)
+        runtime_of(node).last_messages.add(self._runner.send_rest)
         self._handover = handover_of(node)
         self._handover.sources.append(lambda: [one for log in [*self._logs.values()] for one in log._writes])
         self._circles.listeners.append(self._on_circle)
@@ -116,7 +114,7 @@ class EventLogs:
         with self._host.opening_turn(), self._runner.use() as machine:
             now = self._host.unadjusted_time()
             replica = machine.open(group, now, keep=keep.records, size=keep.size, age=keep.age, **hooks)
-            waits = isinstance(self._node, Node)
+            waits = not runtime_of(self._node).is_async
             log = EventLog(
                 self._runner, replica, self._bell, self._clock, disk, waits, self._remove, self._limit, self._handover
             )
@@ -153,7 +151,7 @@ class EventLogs:
             machine.add(group, replica, now)
             if votes and replica.chosen and votes != replica.chosen:
                 _log.warning("the event log of %r began with size=%d; size=%d is ignored", group, replica.chosen, votes)
-            waits = isinstance(self._node, Node)
+            waits = not runtime_of(self._node).is_async
             log = AgreedLog(
                 self._runner, replica, self._bell, self._clock, disk, waits, self._remove, self._limit, self._handover
             )
@@ -175,7 +173,7 @@ class EventLogs:
                 replica.written(count, self._host.unadjusted_time())
 
     def _join(self, group: str) -> None:
-        self._host.join(self._node._joinable(group), _USER)
+        self._host.join(runtime_of(self._node).joinable(group), _USER)
 
     def _remove(self, log: EventLog) -> None:
         """End the replication of a log that the program closes, and leave its group."""

@@ -22,6 +22,7 @@ from zyre.files.thread_priority import ThreadPriority
 from zyre.files.wire import SERVICE, Message, encode
 from zyre.services.absence import add_refusal
 from zyre.services.circles import circles_of
+from zyre.services.runtime import ServiceNode, runtime_of
 from zyre.services.sending import EXTENSION
 from zyre.wire.guests import NO_NODE_HEADER, ROUTE_HEADER
 from zyre.wire.services import FILES, MARK
@@ -31,7 +32,6 @@ if TYPE_CHECKING:
     from zyre.engine.circuits.door import Door
     from zyre.files.data_connection import DataConnections
     from zyre.identity import PeerId
-    from zyre.node.base import BaseNode
     from zyre.roster import Peer, Roster
 
 __all__ = ["OwnNode"]
@@ -46,15 +46,15 @@ _READY: Final = b"ready"
 class OwnNode:
     """The interface between file transfers and their node. ``on_stop`` is called when the node stops."""
 
-    def __init__(self, node: BaseNode, on_stop: Callable[[], object]) -> None:
+    def __init__(self, node: ServiceNode, on_stop: Callable[[], object]) -> None:
         self._node = node
         self._on_stop = on_stop
         self._ready: RecentPeers[threading.Event] = RecentPeers()
         """An event for each peer that was asked to load its file transfers. It is set when the peer has loaded them."""
         self._data_connections: weakref.WeakValueDictionary[int, DataConnections] = weakref.WeakValueDictionary()
-        counters = node._host.machine.counters
+        counters = runtime_of(node).host.machine.counters
         self.thread_priority = ThreadPriority(lambda: counters.sent + counters.received)
-        node._host.subscribe(self, lambda machine: None)
+        runtime_of(node).host.subscribe(self, lambda machine: None)
 
     def follow_relays(self, connections: DataConnections) -> None:
         """Renew the data connections of a transfer whenever a relay changes."""
@@ -67,9 +67,9 @@ class OwnNode:
         """Repeat the requests to a peer at once when its way changes. Their timeouts would stop a transfer for half
         a minute."""
         for loss in [event for event in events if type(event) is MessagesLost]:
-            record = self._node._host.machine.directory.by_id.get(loss.peer)
+            record = runtime_of(self._node).host.machine.directory.by_id.get(loss.peer)
             has_moved = record is not None and (record.was_relayed or record.has_changed_way)
-            if has_moved and (calls := self._node._made_calls) is not None:
+            if has_moved and (calls := runtime_of(self._node).made_calls) is not None:
                 calls.give_up(loss.peer, SERVICE)
                 for reference in self._data_connections.valuerefs():
                     if (connections := reference()) is not None:
@@ -80,7 +80,7 @@ class OwnNode:
 
     def require_start(self, method: str) -> None:
         """Raise NodeNotStarted if the node was not started yet."""
-        if self._node._host.life is Life.NEW:
+        if runtime_of(self._node).host.life is Life.NEW:
             raise NodeNotStarted(method)
 
     @property
@@ -90,7 +90,7 @@ class OwnNode:
     @property
     def is_secured(self) -> bool:
         """Whether the node is secured: then all its peers have proved that they belong to the cluster."""
-        return self._node._protection is not None
+        return runtime_of(self._node).protection is not None
 
     @property
     def peers(self) -> Roster:
@@ -103,7 +103,7 @@ class OwnNode:
     def meet(self, target: object) -> None:
         """Let a new node find the peer with this name, or all members of this group, if it knows neither yet."""
         if isinstance(target, str) and not self.peers.in_group(target):
-            meet(self._node._host, lambda: self.peers.named(target) or self.peers.get(target))
+            meet(runtime_of(self._node).host, lambda: self.peers.named(target) or self.peers.get(target))
 
     def find(self, target: object) -> Peer:
         """Return a connected peer. Raises InvalidPeer. If this node has refused other nodes, or was refused, the error
@@ -146,7 +146,7 @@ class OwnNode:
 
     def circuit_to(self, peer: PeerId) -> tuple[Door, str] | None:
         """This node's door and the token, if connections to a peer lead through a circuit."""
-        host = self._node._host
+        host = runtime_of(self._node).host
         if not isinstance(host, NodeHost) or (door := host.circuits.door) is None:
             return None
         record = host.machine.directory.by_id.get(peer)  # single reads need no lock
@@ -156,7 +156,7 @@ class OwnNode:
     def listen(self) -> list[socket.socket]:
         """Listen for a data connection. Uses one of the TCP ports that users open in their firewall for zyre, if one is
         free. Raises OSError."""
-        host = self._node._host
+        host = runtime_of(self._node).host
         if not isinstance(host, NodeHost):
             raise OSError("a simulated node has no ports")
         return listen_tcp(host.transport.listening_hosts(), peer_ports(host.transport.beacon_port))
@@ -165,7 +165,7 @@ class OwnNode:
     def records_secrets(self) -> bool:
         """Whether the node's journal would record the secrets of an encrypted data connection, which travel in ordinary
         messages. Such a node opens none."""
-        host = self._node._host
+        host = runtime_of(self._node).host
         return self.is_secured and isinstance(host, NodeHost) and host.has_journal
 
     def parties(self, peer: PeerId) -> Parties:
@@ -174,7 +174,7 @@ class OwnNode:
 
     def request(self, peer: PeerId, message: Message, timeout: float) -> tuple[bytes, ...]:
         """Send a request to a peer, and return the frames of the reply. Raises CallError, NodeStopped."""
-        return requests.request(self._node._calls, peer, SERVICE, (encode(message),), timeout).content
+        return requests.request(runtime_of(self._node).calls, peer, SERVICE, (encode(message),), timeout).content
 
     def is_ours(self, peer: PeerId) -> bool:
         """Whether a peer runs this package, and has not switched off its protocol extensions."""
@@ -198,11 +198,11 @@ class OwnNode:
         if bytes(frames[0]) == _READY and (ready := self._ready.get(peer)):
             ready.set()
         elif bytes(frames[0]) == _LOAD:
-            self._node._host.spawn(lambda: self._tell(peer, _READY))
+            runtime_of(self._node).host.spawn(lambda: self._tell(peer, _READY))
 
     def _tell(self, peer: PeerId, word: bytes) -> None:
         try:
-            self._node._host.sending.whisper_nowait(peer, (_MARK, word))
+            runtime_of(self._node).host.sending.whisper_nowait(peer, (_MARK, word))
         except ZyreError:  # the node has stopped
             pass
 

@@ -14,7 +14,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Final, TypeAlias
+from typing import TYPE_CHECKING, Final, Protocol, TypeAlias
 
 from zyre.config import require_positive
 from zyre.errors import CallError, InvalidConfig, NodeStopped, UsageError
@@ -27,14 +27,14 @@ from zyre.files.source import BLOCK, Source
 from zyre.files.values import RECEIVES_NO_FILES, Begun, Offer
 from zyre.files.wire import ENDED, Message, decode
 from zyre.identity import PeerId
+from zyre.services.runtime import ServiceNode
 from zyre.support.disk.drives import DriveFolder
 from zyre.support.signals import ShieldedLock
 
 if TYPE_CHECKING:
     from zyre.calls.values import Request
-    from zyre.node.base import BaseNode
 
-__all__ = ["Accept", "Files", "Inbox"]
+__all__ = ["Accept", "FileNode", "Files", "Inbox"]
 
 #: Decides which offers are accepted: ``"always"`` accepts all, and ``"members"`` accepts those of all peers if the node
 #: is secured. A function gets an Offer, and returns whether to accept it. With None, offers wait for ``accept_offer``.
@@ -85,7 +85,7 @@ class Inbox(Begun[Incoming]):
 class Files:
     """File transfers of one node: see ``node.files``. Its methods may be called from any thread."""
 
-    def __init__(self, node: BaseNode) -> None:
+    def __init__(self, node: ServiceNode) -> None:
         self._guard = ShieldedLock()
         self._outgoing: dict[str, Outgoing] = {}
         self._incoming: list[Incoming] = []
@@ -332,3 +332,10 @@ class Files:
             self.accept_offer(offer)
         else:
             self.refuse(offer)
+
+
+class FileNode(ServiceNode, Protocol):
+    """A node, as a service sees it that uses its file transfers."""
+
+    @property
+    def files(self) -> Files: ...

@@ -11,9 +11,9 @@ from functools import partial
 from typing import Final, Generic, NamedTuple, TypeVar
 
 from zyre.identity import PeerId
-from zyre.node.waiting import checkpoint, new_async_parker
 from zyre.support.deadline import deadline_of, wait_in_pieces
 from zyre.support.plain_text import safe
+from zyre.waiting.waits import checkpoint, new_async_parker
 
 __all__ = ["RECEIVES_NO_FILES", "Begun", "Ended", "Offer", "Progress", "Tracked", "summary"]
 

@@ -17,8 +17,8 @@ from zyre.errors import ForkedNodeError, NodeStopped, WouldBlock
 from zyre.events import Event, Exit, Join, Leave
 from zyre.groups.waiting import Attention
 from zyre.identity import PeerId
-from zyre.node.waiting import checkpoint, take_in_task, take_in_thread
 from zyre.support.closing import Closing
+from zyre.waiting.waits import checkpoint, take_in_task, take_in_thread
 
 __all__ = ["AsyncChanges", "BaseChanges", "Change", "Changes"]
 

@@ -7,13 +7,13 @@ import math
 from typing import TYPE_CHECKING, Final
 
 from zyre.core.host import require_started
-from zyre.node.waiting import new_async_parker
 from zyre.services.meeting.search import is_connecting
+from zyre.services.runtime import ServiceNode, runtime_of
 from zyre.support.deadline import deadline_of
+from zyre.waiting.waits import new_async_parker
 
 if TYPE_CHECKING:
     from zyre.identity import PeerId
-    from zyre.node import BaseNode
 
 __all__ = ["SETTLE", "Gathering"]
 
@@ -34,9 +34,9 @@ class Gathering:
     The result has the name and address of each member that is still missing at the ``timeout``.
     """
 
-    def __init__(self, node: BaseNode, group: str, timeout: float | None, settle: float = SETTLE) -> None:
-        require_started(node._host, "wait_for_all")
-        self._host, self._group, self._settle = node._host, group, settle
+    def __init__(self, node: ServiceNode, group: str, timeout: float | None, settle: float = SETTLE) -> None:
+        require_started(runtime_of(node).host, "wait_for_all")
+        self._host, self._group, self._settle = runtime_of(node).host, group, settle
         self._began = self._host.now()
         self._deadline = deadline_of(self._host.now, timeout)
         self._since = self._host.ask(lambda machine: machine.roll_calls.count)
@@ -44,7 +44,7 @@ class Gathering:
         self._asked_at = -math.inf
         self._missing: list[str] = []
         # A node with its own list of peers may lack members on purpose.
-        self._admits_all = getattr(node._protection, "access", None) is None
+        self._admits_all = getattr(runtime_of(node).protection, "access", None) is None
 
     def wait(self) -> list[str]:
         """Wait in this thread. Raises NodeStopped."""

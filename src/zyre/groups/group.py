@@ -13,18 +13,19 @@ from zyre.groups.changes import AsyncChanges, Changes
 from zyre.groups.locks import NO_VOTE, AsyncLock, Lock, Requests, leader_watch
 from zyre.groups.votes import VoteLimit
 from zyre.identity import PeerId
-from zyre.node.receipts import Receipts
-from zyre.node.waiting import SILENCE, explain_wait, take_in_task, take_in_thread
 from zyre.roster import Leadership, Peer, Roster
+from zyre.services.runtime import runtime_of, service_of
 from zyre.support.deadline import deadline_of, seconds_until
 from zyre.valid_names import check_group
+from zyre.waiting.receipts import Receipts
+from zyre.waiting.waits import SILENCE, explain_wait, take_in_task, take_in_thread
 
 if TYPE_CHECKING:
     from zyre.calls.async_requests import AsyncAnswers
     from zyre.calls.requests import Answers
+    from zyre.clock import Clock
     from zyre.groups.gathering import Gathering
-    from zyre.node import BaseNode, Node
-    from zyre.node.async_node import AsyncNode
+    from zyre.groups.nodes import AsyncMember, BlockingMember, Member
     from zyre.payload import Codec
 
 #: Shortest and longest lease in seconds. A vote must fit into the shortest one. If the holder crashes, other nodes must
@@ -40,7 +41,7 @@ _log = logging.getLogger("zyre")
 class BaseGroup:
     """The methods that Group and AsyncGroup have in common. None of them waits."""
 
-    def __init__(self, node: BaseNode, name: str, *, include_self: bool = False) -> None:
+    def __init__(self, node: Member, name: str, *, include_self: bool = False) -> None:
         self.name = check_group(name)
         self.include_self = include_self
         self._node = node
@@ -73,13 +74,13 @@ class BaseGroup:
         _check_vote(size, lease)
         VoteLimit(self._node, "group.contest").require(self.name, size)
         self._node.join(self.name)
-        if FEATURE not in self._node._host.machine.extensions:
+        if FEATURE not in runtime_of(self._node).host.machine.extensions:
             _log.warning("%s cannot become the leader of %r: %s", self._node.name, self.name, NO_VOTE)
-        self._node._host.claim(self.name, LEADER, lease, size)
+        runtime_of(self._node).host.claim(self.name, LEADER, lease, size)
 
     @property
     def _lock_requests(self) -> Requests:
-        return self._node._service("locks", lambda node: Requests())
+        return service_of(self._node, "locks", lambda node: Requests())
 
     @property
     def members(self) -> Roster:
@@ -89,12 +90,12 @@ class BaseGroup:
         if self.include_self and self.name in node.groups:
             headers = dict(node.headers)
             peers[node.uuid] = Peer(node.uuid, node.name, node.endpoint, headers, node.groups, "self")
-        return node._last_messages.seen(Roster(peers))
+        return runtime_of(node).last_messages.seen(Roster(peers))
 
     def _gathering(self, deadline: float | None) -> Gathering:
         from zyre.groups.gathering import Gathering
 
-        return Gathering(self._node, self.name, seconds_until(self._node._host.now, deadline))
+        return Gathering(self._node, self.name, seconds_until(runtime_of(self._node).host.now, deadline))
 
     @property
     def _with_one_other(self) -> int:
@@ -118,6 +119,12 @@ class BaseGroup:
     def __len__(self) -> int:
         return len(self.members)
 
+    @property
+    def _cluster_clock(self) -> Clock:
+        from zyre.clock.service import clock_of  # only barriers need its code
+
+        return clock_of(self._node)
+
     def __repr__(self) -> str:
         return f"<{type(self).__name__} {self.name} of {self._node.name}>"
 
@@ -137,7 +144,7 @@ def _check_members(members: object) -> None:
 class Group(BaseGroup):
     """A group of a zyre.Node: see ``Node.group``."""
 
-    _node: Node
+    _node: BlockingMember
 
     def shout(
         self,
@@ -164,11 +171,11 @@ class Group(BaseGroup):
 
     def changes(self) -> Changes:
         """Follow the members of the group: ``for change in group.changes():``."""
-        return Changes(require_own_process(self._node._host, "group"), self.name, self.include_self)
+        return Changes(require_own_process(runtime_of(self._node).host, "group"), self.name, self.include_self)
 
     def leader(self, timeout: float | None = None) -> Leadership:
         """Wait until the group has a leader, and return it. Raises LockTimeout, NodeStopped."""
-        host = self._node._host
+        host = runtime_of(self._node).host
         with leader_watch(host, self.name, timeout) as watch:
             return take_in_thread(watch.get_nowait, watch, host, timeout)
 
@@ -190,13 +197,13 @@ class Group(BaseGroup):
         """Wait until the group has at least ``members`` members, and return all members. Raises GroupTimeout,
         NodeStopped."""
         _check_members(members)
-        self._node._last_messages.on_wait()
+        runtime_of(self._node).last_messages.on_wait()
         if timeout is None:
             try:
                 return self.wait_for(members, SILENCE)
             except GroupTimeout as cause:
                 explain_wait(cause)
-        clock = self._node._host.now
+        clock = runtime_of(self._node).host.now
         deadline = deadline_of(clock, timeout)
         with self.changes() as changes:
             while len(changes.members) < members:
@@ -209,7 +216,7 @@ class Group(BaseGroup):
     def wait_for_all(self, timeout: float | None = 10.0) -> Roster:
         """Wait for another member, and then for all members that the peers know. Returns the members. Raises
         GroupTimeout, which names the missing ones, and NodeStopped."""
-        deadline = deadline_of(self._node._host.now, timeout)
+        deadline = deadline_of(runtime_of(self._node).host.now, timeout)
         self.wait_for(self._with_one_other, timeout)
         return self._all_members(self._gathering(deadline).wait())
 
@@ -220,13 +227,13 @@ class Group(BaseGroup):
         Joins the group. If one node gives up after its ``timeout``, all get BarrierBroken with the names of the missing
         nodes. Raises InvalidName, InvalidConfig, NodeStopped, and UsageError for more than ``Limits.mesh`` other nodes.
         """
-        return self._node.clock.barrier(self.name, name, size, timeout)
+        return self._cluster_clock.barrier(self.name, name, size, timeout)
 
 
 class AsyncGroup(BaseGroup):
     """A group of a zyre.AsyncNode: see ``AsyncNode.group``."""
 
-    _node: AsyncNode
+    _node: AsyncMember
 
     async def shout(
         self,
@@ -253,11 +260,11 @@ class AsyncGroup(BaseGroup):
 
     def changes(self) -> AsyncChanges:
         """Follow the members of the group: ``async for change in group.changes():``."""
-        return AsyncChanges(require_own_process(self._node._host, "group"), self.name, self.include_self)
+        return AsyncChanges(require_own_process(runtime_of(self._node).host, "group"), self.name, self.include_self)
 
     async def leader(self, timeout: float | None = None) -> Leadership:
         """Wait until the group has a leader, and return it. Raises LockTimeout, NodeStopped."""
-        host = self._node._host
+        host = runtime_of(self._node).host
         with leader_watch(host, self.name, timeout) as watch:
             return await take_in_task(watch.get_nowait, watch, host.now, timeout)
 
@@ -270,13 +277,13 @@ class AsyncGroup(BaseGroup):
         """Wait until the group has at least ``members`` members, and return all members. Raises GroupTimeout,
         NodeStopped."""
         _check_members(members)
-        self._node._last_messages.on_wait()
+        runtime_of(self._node).last_messages.on_wait()
         if timeout is None:
             try:
                 return await self.wait_for(members, SILENCE)
             except GroupTimeout as cause:
                 explain_wait(cause)
-        clock = self._node._host.now
+        clock = runtime_of(self._node).host.now
         deadline = deadline_of(clock, timeout)
         with self.changes() as changes:
             while len(changes.members) < members:
@@ -288,11 +295,11 @@ class AsyncGroup(BaseGroup):
 
     async def wait_for_all(self, timeout: float | None = 10.0) -> Roster:
         """Wait for all members that the peers know; see ``Group.wait_for_all``."""
-        deadline = deadline_of(self._node._host.now, timeout)
+        deadline = deadline_of(runtime_of(self._node).host.now, timeout)
         await self.wait_for(self._with_one_other, timeout)
         return self._all_members(await self._gathering(deadline).wait_async())
 
     async def barrier(self, name: str, size: int, timeout: float | None = None) -> float:
         """Wait until ``size`` nodes have called this method with the same ``name``. Returns their common start time.
         ``Group.barrier`` explains the details."""
-        return await self._node.clock.barrier_async(self.name, name, size, timeout)
+        return await self._cluster_clock.barrier_async(self.name, name, size, timeout)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from typing import TYPE_CHECKING, Any, Final, Generic, TypeVar
+from typing import Any, Final, Generic, TypeVar
 
 from zyre.core.elections.lease_voting import FEATURE, LEADER, LockFreed, LockTaken
 from zyre.core.host import Host, require_own_process, why_ended
@@ -13,13 +13,11 @@ from zyre.errors import LockTimeout, NodeStopped, RecvTimeout, WouldBlock
 from zyre.events import Leader
 from zyre.groups.votes import VoteLimit
 from zyre.groups.waiting import Attention
-from zyre.node.waiting import take_in_task, take_in_thread
 from zyre.roster import Leadership
+from zyre.services.runtime import ServiceNode, runtime_of
 from zyre.support.signals import ShieldedLock
 from zyre.valid_names import check_group
-
-if TYPE_CHECKING:
-    from zyre.node.base import BaseNode
+from zyre.waiting.waits import take_in_task, take_in_thread
 
 __all__ = ["NO_VOTE", "AsyncLock", "BaseLock", "LeaderWatch", "Lock", "Requests", "leader_watch"]
 
@@ -153,9 +151,9 @@ class Requests:
 class BaseLock:
     """The methods that Lock and AsyncLock have in common. None of them waits."""
 
-    def __init__(self, node: BaseNode, requests: Requests, group: str, name: str, lease: float, size: int) -> None:
+    def __init__(self, node: ServiceNode, requests: Requests, group: str, name: str, lease: float, size: int) -> None:
         self.group, self.name, self.lease, self.size = group, check_group(name), lease, size
-        self._host = node._host
+        self._host = runtime_of(node).host
         self._limit = VoteLimit(node, "group.lock")
         self._requests = requests
 

@@ -2,14 +2,10 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 from zyre.core.elections.large_groups import FOR_POLLS, wrong_size
 from zyre.errors import UsageError
 from zyre.services.group_limit import GroupLimit
-
-if TYPE_CHECKING:
-    from zyre.node.base import BaseNode
+from zyre.services.runtime import ServiceNode, runtime_of
 
 __all__ = ["VoteLimit"]
 
@@ -17,9 +13,9 @@ __all__ = ["VoteLimit"]
 class VoteLimit:
     """``call`` names the method in messages."""
 
-    def __init__(self, node: BaseNode, call: str) -> None:
+    def __init__(self, node: ServiceNode, call: str) -> None:
         self._limit = GroupLimit(node, call)
-        self._can_poll = node._host.machine.extensions >= FOR_POLLS
+        self._can_poll = runtime_of(node).host.machine.extensions >= FOR_POLLS
 
     def require(self, group: str, size: int = 0) -> None:
         """Raise UsageError if the group is large, and this node lacks an extension, or ``size`` is far too small."""

@@ -32,6 +32,7 @@ from zyre.guests.feed import EventFeed
 from zyre.guests.guest import Guest
 from zyre.identity import GuestId, PeerId
 from zyre.roster import Peer, Roster
+from zyre.services.runtime import ServiceNode, runtime_of
 from zyre.support.frozen_dict import FrozenDict
 from zyre.valid_names import check_collection, check_group, check_headers, check_name
 from zyre.wire.extensions import application_headers
@@ -40,7 +41,6 @@ from zyre.wire.guests import DEVICE, JSON_HEADER
 if TYPE_CHECKING:
     from zyre.core.guests.table import GuestRecord
     from zyre.core.node import NodeMachine
-    from zyre.node.base import BaseNode
 
 __all__ = ["Guests"]
 
@@ -55,9 +55,9 @@ _FOR_MEMBERS: Final = (Shout, Leader, Leaderless)
 class Guests:
     """The guests of one node. Can be iterated; ``len`` is their number."""
 
-    def __init__(self, node: BaseNode) -> None:
-        self._host = node._host
-        self.limits = node._limits
+    def __init__(self, node: ServiceNode) -> None:
+        self._host = runtime_of(node).host
+        self.limits = runtime_of(node).limits
         self._json_mark = DEVICE
         """The value of ``JSON_HEADER`` for pages and devices."""
         self._feed = EventFeed(self._host)

@@ -27,11 +27,11 @@ from zyre.jobs.ticket import Ticket
 from zyre.jobs.values import STATES, JobInfo, info_of, parse_id
 from zyre.jobs.wire import pack_content
 from zyre.jobs.worker import Task
-from zyre.node.waiting import checkpoint
 from zyre.payload import Codec, Frame, encode_content, encode_frames, encode_objects
 from zyre.services.feed import Feed
 from zyre.support.deadline import require_seconds
 from zyre.support.signals import ends_program
+from zyre.waiting.waits import checkpoint
 
 __all__ = ["Jobs"]
 

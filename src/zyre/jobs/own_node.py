@@ -3,16 +3,14 @@
 from __future__ import annotations
 
 from contextlib import suppress
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from zyre.engine.node_host import NodeHost
 from zyre.engine.transport.descriptor_budget import LINK, budget, open_limit, raise_open_limit
 from zyre.errors import NodeStopped
 from zyre.identity import PeerId
 from zyre.jobs.contacts import Surroundings
-
-if TYPE_CHECKING:
-    from zyre.node.base import BaseNode
+from zyre.services.runtime import ServiceNode, runtime_of
 
 __all__ = ["OwnNode"]
 
@@ -27,10 +25,10 @@ _EXTENSION: Final = "polls"
 
 
 class OwnNode(Surroundings):
-    def __init__(self, node: BaseNode) -> None:
-        self._host, self._limits = node._host, node._limits
-        self.mesh = node._limits.mesh
-        self.tells_versions = _EXTENSION in node._host.machine.extensions
+    def __init__(self, node: ServiceNode) -> None:
+        self._host, self._limits = runtime_of(node).host, runtime_of(node).limits
+        self.mesh = runtime_of(node).limits.mesh
+        self.tells_versions = _EXTENSION in runtime_of(node).host.machine.extensions
 
     def is_sparse(self) -> bool:
         return self._host.machine.is_sparse()

@@ -27,12 +27,12 @@ from zyre.services.absence import why_absent
 from zyre.services.bell import Bell
 from zyre.services.feed import Feed
 from zyre.services.runner import Runner
+from zyre.services.runtime import ServiceNode, runtime_of
 
 if TYPE_CHECKING:
     from zyre.identity import PeerId
     from zyre.jobs.all_jobs import Answers, Survey
     from zyre.jobs.worker import Task
-    from zyre.node.base import BaseNode
 
 __all__ = ["GroupJobs", "JobsService"]
 
@@ -51,8 +51,8 @@ _DROPPED: Final = "the program ended its work on the job without job.done() or j
 class JobsService:
     """The jobs of all groups of a node."""
 
-    def __init__(self, node: BaseNode) -> None:
-        host = node._host
+    def __init__(self, node: ServiceNode) -> None:
+        host = runtime_of(node).host
         if host.life is not Life.RUNNING:
             raise why_not(host.life, "jobs")
         path = host.beside_store(".jobs")
@@ -74,7 +74,7 @@ class JobsService:
             raise
         self._syncing = None if path is None else Syncing(path)
         if path is None:
-            node._last_messages.add(self._warn)
+            runtime_of(node).last_messages.add(self._warn)
 
     def _warn(self, timeout: float) -> None:
         """Log a warning if the stop of the node loses unfinished jobs in memory."""

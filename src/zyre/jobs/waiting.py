@@ -7,11 +7,11 @@ from collections.abc import Callable
 from typing import Any
 
 from zyre.errors import RecvTimeout, WouldBlock
-from zyre.node.waiting import take_in_thread
 from zyre.services.bell import Bell, BellWait
 from zyre.services.message_wait import MessageWait
 from zyre.services.runner import Runner
 from zyre.support.deadline import deadline_of
+from zyre.waiting.waits import take_in_thread
 
 __all__ = ["wait_in_thread"]
 

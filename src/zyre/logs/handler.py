@@ -5,13 +5,11 @@ from __future__ import annotations
 import logging
 import weakref
 from collections.abc import Collection, Iterable
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 from zyre.errors import NodeStopped
 from zyre.logs.store import Arguments, LineStore
-
-if TYPE_CHECKING:
-    from zyre.node.base import BaseNode
+from zyre.services.runtime import ServiceNode, runtime_of
 
 __all__ = ["Handler", "install"]
 
@@ -35,12 +33,12 @@ class Handler(logging.Handler):
     the network, and never raises an exception because of this handler.
     """
 
-    def __init__(self, node: BaseNode, level: int | str = logging.NOTSET) -> None:
+    def __init__(self, node: ServiceNode, level: int | str = logging.NOTSET) -> None:
         super().__init__(level)
         # This may run in logging.config.dictConfig, which holds the lock of the module logging. So it must not wait for
         # a lock of the node: a thread that holds the node's lock may be waiting for that of logging.
         self._store = store_of(node)
-        self._spawn = node._host.spawn
+        self._spawn = runtime_of(node).host.spawn
 
     def handle(self, record: logging.LogRecord) -> bool:
         """Keep a record, unless a filter of this handler drops it."""
@@ -125,7 +123,7 @@ class Handler(logging.Handler):
         self._store.add(level, level_name, name, message, arguments, traceback, size)
 
 
-def install(node: BaseNode, level: int | str = logging.NOTSET) -> Handler:
+def install(node: ServiceNode, level: int | str = logging.NOTSET) -> Handler:
     """Add a Handler for a node to the root logger, unless it has one, and return it."""
     root = logging.getLogger()
     store = store_of(node)
@@ -198,14 +196,14 @@ def cut(text: str) -> str:
 
 # -- the store of a node -----------------------------------------------------------------------------------------------
 
-_stores: Final[weakref.WeakKeyDictionary[BaseNode, LineStore]] = weakref.WeakKeyDictionary()
+_stores: Final[weakref.WeakKeyDictionary[ServiceNode, LineStore]] = weakref.WeakKeyDictionary()
 
 
-def store_of(node: BaseNode) -> LineStore:
+def store_of(node: ServiceNode) -> LineStore:
     """The store with the lines of a node. The first call also starts the service that shows them to viewers."""
     store = _stores.get(node)
     if store is None:
-        host = node._host
+        host = runtime_of(node).host
         store = LineStore(host.unadjusted_time)
         kept = _stores.setdefault(node, store)
         if kept is not store:  # another thread was faster
@@ -217,10 +215,10 @@ def store_of(node: BaseNode) -> LineStore:
     return store
 
 
-def _serve(node: BaseNode, store: LineStore) -> None:
-    from zyre.logs.service import service_of  # imported here, because it imports this module
+def _serve(node: ServiceNode, store: LineStore) -> None:
+    from zyre.logs.service import logs_of  # imported here, because it imports this module
 
     try:
-        service_of(node).serve(store)
+        logs_of(node).serve(store)
     except NodeStopped:
         store.close()

@@ -25,13 +25,13 @@ from zyre.logs.viewer import LogView, Wish
 from zyre.logs.wire import ClockReading
 from zyre.services.feed import Feed
 from zyre.services.runner import Runner
+from zyre.services.runtime import ServiceNode, runtime_of, service_of
 from zyre.support.closing import Closing
 
 if TYPE_CHECKING:
     from zyre.clock import Clock
-    from zyre.node.base import BaseNode
 
-__all__ = ["LogService", "View", "service_of", "watch"]
+__all__ = ["LogService", "View", "logs_of", "watch"]
 
 #: While a viewer wants lower levels, they are set again after this number of seconds, because new loggers and handlers
 #: may exist.
@@ -53,8 +53,8 @@ _READERS: Final = "LOGS"
 class LogService:
     """The log lines that one node sends and receives."""
 
-    def __init__(self, node: BaseNode) -> None:
-        host = self._host = node._host
+    def __init__(self, node: ServiceNode) -> None:
+        host = self._host = runtime_of(node).host
         self._node = weakref.ref(node)
         """A weak reference, so that the background thread of the service does not keep a node alive that the program
         has dropped.
@@ -78,7 +78,7 @@ class LogService:
             machine.source = LogSource(store, self._read_source_clock, machine.send)
         node = self._node()
         if node is not None:
-            node._last_messages.add(self._send_last)
+            runtime_of(node).last_messages.add(self._send_last)
 
     def _may_read(self, peer: PeerId) -> bool:
         record = self._host.machine.directory.by_id.get(peer)
@@ -88,7 +88,7 @@ class LogService:
         """Send the last lines before the node stops. These lines often say why a program ends."""
         node = self._node()
         if self._store is not None:
-            add_last_words(self._store, None if node is None else node._last_messages.reason)
+            add_last_words(self._store, None if node is None else runtime_of(node).last_messages.reason)
         self._runner.send_rest(timeout)
         with self._runner.use() as machine:
             if machine.source is not None:
@@ -133,7 +133,9 @@ class LogService:
         node = self._node()
         if node is not None:
             with suppress(NodeStopped):
-                self._clock = node.clock
+                from zyre.clock.service import clock_of
+
+                self._clock = clock_of(node)
 
     def _read_clock(self) -> ClockReading:
         """Compare the cluster's time with the local clock. The result is used again for some milliseconds."""
@@ -231,7 +233,7 @@ class View(Closing):
 
 
 def watch(
-    node: BaseNode,
+    node: ServiceNode,
     *names: str,
     level: int | str = 0,
     logger: str = "",
@@ -261,11 +263,11 @@ def watch(
         raise InvalidConfig(f"last is {last!r}; it must be a number of lines, from 0 to {_MOST_LAST}")
     if wrong := [given for given in (*names, logger, text) if not isinstance(given, str)]:
         raise InvalidConfig(f"watch takes names as texts, as in watch(node, 'cam*', logger='lens'), not {wrong[0]!r}")
-    if node._host.life is Life.NEW:
+    if runtime_of(node).host.life is Life.NEW:
         raise NodeNotStarted("zyre.logs.watch")
-    return service_of(node).open(Wish(names, level_number(level), logger, text, last, follow))
+    return logs_of(node).open(Wish(names, level_number(level), logger, text, last, follow))
 
 
-def service_of(node: BaseNode) -> LogService:
+def logs_of(node: ServiceNode) -> LogService:
     """The service of a node, which is started by the first call. Raises NodeStopped."""
-    return node._service("logs", LogService)
+    return service_of(node, "logs", LogService)

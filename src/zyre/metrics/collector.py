@@ -13,6 +13,7 @@ from zyre.events import ExitReason
 from zyre.fates import Fate
 from zyre.metrics.families import FAMILIES, Report, Row, Sample
 from zyre.node.base import BaseNode
+from zyre.services.runtime import runtime_of
 from zyre.support.plain_text import safe
 
 if TYPE_CHECKING:
@@ -92,7 +93,7 @@ def _samples(node: BaseNode) -> Iterator[Sample]:
         for kind, value in table.items():
             yield Sample(origin, Row(f"zyre_{family}_total", (kind,)), value)
     yield from _groups(node, origin)
-    for peer, peer_name, sent, received in node._host.ask(_traffic):
+    for peer, peer_name, sent, received in runtime_of(node).host.ask(_traffic):
         yield Sample(origin + peer, Row("zyre_peer_messages_total", (peer_name, "sent")), sent)
         yield Sample(origin + peer, Row("zyre_peer_messages_total", (peer_name, "received")), received)
 

@@ -14,6 +14,7 @@ from zyre.core.host import Life
 from zyre.errors import InvalidConfig, NetworkError, NodeNotStarted, UsageError
 from zyre.metrics.port import LOOPBACK, SharedPort
 from zyre.node.base import BaseNode
+from zyre.services.runtime import runtime_of
 from zyre.support.closing import Closing
 from zyre.support.inherited import close_inherited
 from zyre.support.system.server_loop import run_server
@@ -120,7 +121,7 @@ class Metrics(Closing):
 
     def _present(self) -> Iterable[BaseNode]:
         with self._lock:
-            self._nodes = [node for node in self._nodes if node._host.life is Life.RUNNING]
+            self._nodes = [node for node in self._nodes if runtime_of(node).host.life is Life.RUNNING]
             return self._nodes
 
     def _has_nodes(self) -> bool:
@@ -171,9 +172,9 @@ def serve(node: BaseNode, *, port: int = PORT, host: str = "127.0.0.1") -> Metri
 
     Raises NodeNotStarted, AddressInUse, InvalidConfig, UsageError.
     """
-    if node._host.life is not Life.RUNNING:
+    if runtime_of(node).host.life is not Life.RUNNING:
         raise NodeNotStarted("zyre.metrics.serve")
-    node._real_host("zyre.metrics.serve()")
+    runtime_of(node).real_host("zyre.metrics.serve()")
     if type(port) is not int or not 0 < port < 65536:  # it may come from a variable of the environment, as a text
         raise InvalidConfig(f"port is {port!r}; it must be a number from 1 to 65535, the same for all programs")
     hosts = _hosts(host)

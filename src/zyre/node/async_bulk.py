@@ -9,10 +9,10 @@ from typing import Any
 
 from zyre.identity import PeerId
 from zyre.node.bulk import BatchSend, batches, encoder_for
-from zyre.node.receipts import Receipt, Receipts
 from zyre.node.sending import Sends
-from zyre.node.waiting import checkpoint, identify_in_task, new_async_parker
 from zyre.valid_names import check_group
+from zyre.waiting.receipts import Receipt, Receipts
+from zyre.waiting.waits import checkpoint, identify_in_task, new_async_parker
 from zyre.wire.bundle import Content
 
 __all__ = ["AsyncBulk"]

@@ -19,7 +19,6 @@ from typing import TYPE_CHECKING, Any, Self, overload
 import zyre.engine.discovery.join_addresses
 import zyre.engine.factory  # noqa: F401
 from zyre.calls.async_services import new_runner
-from zyre.calls.interface import AsyncCaller
 from zyre.config import NodeConfig, require_ttl
 from zyre.core.host import Host, stop_times
 from zyre.core.messaging.outcome import Outcome
@@ -28,9 +27,13 @@ from zyre.events import Event
 from zyre.identity import NOBODY, PeerId
 from zyre.node.async_bulk import AsyncBulk
 from zyre.node.base import BaseNode
-from zyre.node.handlers import HANDLED, call_handlers
-from zyre.node.receipts import REFUSED, TAKEN, Receipt, Receipts, taken_by
-from zyre.node.waiting import (
+from zyre.node.calling import AsyncCaller
+from zyre.payload import Codec, Frame
+from zyre.support.deadline import deadline_of, seconds_until
+from zyre.valid_names import check_group
+from zyre.waiting.handlers import HANDLED, call_handlers
+from zyre.waiting.receipts import REFUSED, TAKEN, Receipt, Receipts, taken_by
+from zyre.waiting.waits import (
     TURN,
     AsyncParker,
     call_in_thread,
@@ -39,9 +42,6 @@ from zyre.node.waiting import (
     new_async_parker,
     send_when_free,
 )
-from zyre.payload import Codec, Frame
-from zyre.support.deadline import deadline_of, seconds_until
-from zyre.valid_names import check_group
 
 if TYPE_CHECKING:
     from zyre.diagnosis import Diagnosis
@@ -96,8 +96,8 @@ class AsyncNode(BaseNode, AsyncBulk, AsyncCaller):
         self._finish_reading()
         if self._host.roster:
             self._handlers.warn_if_unused(self.name)
-        self._last_messages.reason = sys.exc_info()[1]
-        await call_in_thread(lambda: self._last_messages.stop_node(seconds, drain))
+        self._node_runtime.last_messages.reason = sys.exc_info()[1]
+        await call_in_thread(lambda: self._node_runtime.last_messages.stop_node(seconds, drain))
 
     async def diagnose(  # type: ignore[override]
         self, seconds: float | str | PeerId = 2.0, *, peer: object = None
@@ -265,7 +265,7 @@ class AsyncNode(BaseNode, AsyncBulk, AsyncCaller):
         for peer in blocked:
             send = partial(self._sending.shout_to_nowait, peer, name, content)
             sent += await send_when_free(self._host, peer, send) is Outcome.SENT
-        self._last_messages.count_receivers(name, sent)
+        self._node_runtime.last_messages.count_receivers(name, sent)
         return taken_by(sent)
 
     async def _send_assured_to_all(
@@ -294,7 +294,7 @@ class AsyncNode(BaseNode, AsyncBulk, AsyncCaller):
         """Wait until a peer is present, and return it. ``Node.wait_for`` explains the arguments."""
         from zyre.node.peer_watch import wait_in_task
 
-        self._last_messages.on_wait()
+        self._node_runtime.last_messages.on_wait()
         return await wait_in_task(self._host, peer, timeout)
 
     # -- events ----------------------------------------------------------------------------------------------------

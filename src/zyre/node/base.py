@@ -10,8 +10,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from numbers import Real
 from typing import TYPE_CHECKING, Final, Literal, Self, TypeVar, cast
 
-from zyre.calls.interface import Offering
-from zyre.config import DISCOVERY_PORT, PRIVATE, NodeConfig, require_room
+from zyre.config import DISCOVERY_PORT, NodeConfig
 from zyre.core.host import Closed, Host, Life, identify, require_own_process, why_ended
 from zyre.core.profile import NodeProfile
 from zyre.endpoint import Endpoint
@@ -22,23 +21,24 @@ from zyre.errors import InvalidType, NodeNotStarted, UsageError, WouldBlock
 from zyre.events import Event
 from zyre.fates import Fates
 from zyre.identity import PeerId
+from zyre.node.calling import Offering
 from zyre.node.forks import Blueprint
-from zyre.node.handlers import Handlers, Registering
 from zyre.node.headers import Headers
 from zyre.node.sending import Sends
 from zyre.node.services import Services
 from zyre.roster import Peer, Roster
+from zyre.services.runtime import Runtime
 from zyre.statistics import Statistics
 from zyre.support.environment import with_trigger_mark
 from zyre.support.plain_text import safe
 from zyre.support.replaceable import replaceable
 from zyre.valid_names import check_collection, check_group
+from zyre.waiting.handlers import Handlers, Registering
 
 if TYPE_CHECKING:
     from zyre.diagnosis import Diagnosis
     from zyre.engine.gossip.endpoint_publisher import NodeGossip
     from zyre.engine.network.interfaces import Selection
-    from zyre.engine.node_host import NodeHost
     from zyre.engine.security.curve_protection import Protection
     from zyre.security.access_rules import Access
     from zyre.security.certificate import Certificate
@@ -137,7 +137,7 @@ class BaseNode(Offering, Registering, Sends, Services):
                 with using_store(store, privacy := privacy_of(protection, secrets)):
                     host = open_host(profile, interfaces, seeds, journal_wanted, protection, store, remember, life.kept)
                 node._attach(host, profile.config, protection)
-                node._private, node._privacy = private, privacy
+                node._node_runtime.hides_texts, node._node_runtime.privacy = private, privacy
 
             build(self, profile)
             if uuid is None and life.kept is None and journal is None:
@@ -150,13 +150,10 @@ class BaseNode(Offering, Registering, Sends, Services):
 
     def _attach(self, host: Host, config: NodeConfig, protection: Protection | None = None) -> None:
         self._host = host
-        self._protection = protection
-        self._limits = config.limits
-        self._private = PRIVATE in host.machine.extensions
+        self._node_runtime = Runtime(host, config, protection, is_async=self._has_loop)
         self._sending = host.sending
         self._peer_batches = self._sending.peer_batches if config.mode == "best_effort" else {}
-        self._attach_calls(config)
-        self._attach_services(config)
+        self._prepare_on_demand()
         self._choose_modes(config)
         self._handlers = Handlers()
         self._finalizer = weakref.finalize(self, host.stop_soon)
@@ -170,7 +167,12 @@ class BaseNode(Offering, Registering, Sends, Services):
         """Start the node. If a copy of it has started in another process, first give it a new identity."""
         blueprint, self._blueprint = self._blueprint, None
         # Objects of services cannot move to another host. Such a node keeps its identity, and the clash is reported.
-        if blueprint is not None and not blueprint.is_first() and self._host.life is Life.NEW and not self._services:
+        if (
+            blueprint is not None
+            and not blueprint.is_first()
+            and self._host.life is Life.NEW
+            and not self._node_runtime.services
+        ):
             groups, headers, handlers = self.groups, dict(self.headers), self._handlers
             self._finalizer.detach()
             blueprint.build(self)
@@ -201,7 +203,7 @@ class BaseNode(Offering, Registering, Sends, Services):
         InvalidName: if the group's name is empty, contains a NUL, or takes more than 255 bytes in UTF-8.
         InvalidConfig: if the node would have more groups than peers accept (``Limits.groups``).
         """
-        self._joinable(group)
+        self._node_runtime.joinable(group)
         if newest is not None and not isinstance(newest, bool):
             raise InvalidType(f"newest is {newest!r}; it must be True or False")
         if newest:  # before the JOIN, so that senders know it from their first shout on
@@ -222,7 +224,7 @@ class BaseNode(Offering, Registering, Sends, Services):
         self._host.make_live(check_group(group), keep_last=keep_last)
         self._group_modes[group] = "best_effort"
         if keep_last:
-            self._last_messages.kept_groups.add(group)
+            self._node_runtime.last_messages.kept_groups.add(group)
         self._note(lambda node: node._make_live(group, live=live, keep_last=keep_last))
 
     def _end_wish(self, group: str) -> None:
@@ -243,14 +245,9 @@ class BaseNode(Offering, Registering, Sends, Services):
         """
         from zyre.groups.votes import VoteLimit
 
-        VoteLimit(self, "node.contest").require(self._joinable(group))
+        VoteLimit(self, "node.contest").require(self._node_runtime.joinable(group))
         self._host.contest(group)
         self._note(lambda node: node.contest(group))
-
-    def _joinable(self, group: str) -> str:
-        machine = self._host.machine
-        require_room({*machine.own_groups, check_group(group)}, machine.headers, self._limits)
-        return group
 
     def connect(self, endpoint: str, peer: object = None, public_key: str | None = None) -> None:
         """Connect to the node at ``endpoint``, which this node cannot discover by itself, for example in another
@@ -268,7 +265,7 @@ class BaseNode(Offering, Registering, Sends, Services):
 
         Raises InvalidEndpoint, InvalidPeer, InvalidKey.
         """
-        target = target_of(endpoint, public_key, self._protection)
+        target = target_of(endpoint, public_key, self._node_runtime.protection)
         self._host.connect(target, None if peer is None else PeerId.parse(peer))
         self._note(lambda node: node.connect(endpoint, peer, public_key))
 
@@ -279,7 +276,7 @@ class BaseNode(Offering, Registering, Sends, Services):
         """
         from zyre.engine.security.factory import replace_access
 
-        replace_access(self._protection, access)
+        replace_access(self._node_runtime.protection, access)
         self._note(lambda node: node.set_access(access))
 
     def set_secret(self, secret: str | Iterable[str]) -> None:
@@ -293,14 +290,14 @@ class BaseNode(Offering, Registering, Sends, Services):
         """
         from zyre.engine.security.factory import replace_secret
 
-        replace_secret(self._protection, secrets := _lasting(secret))
+        replace_secret(self._node_runtime.protection, secrets := _lasting(secret))
         self._note(lambda node: node.set_secret(secrets))
 
     @property
     def peers_by_other_secret(self) -> tuple[Peer, ...]:
         """Peers that still use another secret than this node; see ``set_secret``."""
         require_own_process(self._host, "peers_by_other_secret")
-        return () if self._protection is None else self._protection.lagging()
+        return () if self._node_runtime.protection is None else self._node_runtime.protection.lagging()
 
     def set_header(self, name: str, value: str) -> None:
         """Set a header that peers can see. ``node.headers[name] = value`` does the same. Raises InvalidName."""
@@ -343,7 +340,9 @@ class BaseNode(Offering, Registering, Sends, Services):
         """
         if not encrypted and (public_key is not None or "|" in endpoint):
             raise UsageError("gossip_connect(encrypted=False) uses no public key: leave out one of them")
-        self._gossip.connect(target_of(endpoint, public_key, self._protection if encrypted else None), encrypted)
+        self._gossip.connect(
+            target_of(endpoint, public_key, self._node_runtime.protection if encrypted else None), encrypted
+        )
         self._note(lambda node: node.gossip_connect(endpoint, public_key, encrypted=encrypted))
 
     def gossip_unpublish(self, peer: object) -> bool:
@@ -357,17 +356,7 @@ class BaseNode(Offering, Registering, Sends, Services):
 
     @property
     def _gossip(self) -> NodeGossip:
-        return self._real_host("gossip").gossip
-
-    def _real_host(self, what: str) -> NodeHost:
-        """The host of a node that is not simulated. Raises UsageError for a simulated one, because ``what`` would open
-        a port that its peers cannot reach."""
-        from zyre.engine.node_host import NodeHost  # takes no time: every real node has already loaded it
-
-        if not isinstance(self._host, NodeHost):
-            raise UsageError(f"{what} needs real sockets, but this node runs in the simulator")
-        require_own_process(self._host, what)
-        return self._host
+        return self._node_runtime.real_host("gossip").gossip
 
     def _begin_gossip(self, bind: str | Iterable[str], connect: str | Iterable[str]) -> None:
         for endpoint in (bind,) if isinstance(bind, str) else check_collection("gossip_bind", bind):
@@ -401,24 +390,24 @@ class BaseNode(Offering, Registering, Sends, Services):
         """The CURVE public key, in Z85, that peers need to connect to this node. It is empty for a node without
         encryption.
         """
-        return "" if self._protection is None else self._protection.public_key
+        return "" if self._node_runtime.protection is None else self._node_runtime.protection.public_key
 
     @replaceable
     def private(self) -> bool:
         """Whether other nodes can observe only the counters of this node, and no text, such as log lines."""
-        return self._private
+        return self._node_runtime.hides_texts
 
     @property
     def headers(self) -> Headers:
         """The headers of this node: short texts that peers can see. Change them with ``node.headers["load"] =
         "0.7"``.
         """
-        return Headers(require_own_process(self._host, "headers"), self._limits)
+        return Headers(require_own_process(self._host, "headers"), self._node_runtime.limits)
 
     @property
     def peers(self) -> Roster:
         """All peers that are present now. ``node.peers(role="gpu")`` returns those with this header."""
-        return self._last_messages.seen(require_own_process(self._host, "peers").roster)
+        return self._node_runtime.last_messages.seen(require_own_process(self._host, "peers").roster)
 
     @property
     def groups(self) -> frozenset[str]:
@@ -432,7 +421,9 @@ class BaseNode(Offering, Registering, Sends, Services):
 
     def peers_in(self, group: str) -> Roster:
         """Return the peers in a group. This node is not included."""
-        return self._last_messages.seen(require_own_process(self._host, "peers_in").roster.in_group(check_group(group)))
+        return self._node_runtime.last_messages.seen(
+            require_own_process(self._host, "peers_in").roster.in_group(check_group(group))
+        )
 
     def leader(self, group: str) -> PeerId | None:
         """Return the leader of a group, which may be this node. None if the group has no leader."""

@@ -6,17 +6,17 @@ from collections.abc import Iterator
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Final, Self, overload
 
-from zyre.calls.interface import Caller
 from zyre.core.host import Closed, Empty, Life, identify, stop_times, why_ended
 from zyre.errors import NodeNotStarted, NodeStopped, RecvTimeout
 from zyre.events import Event
 from zyre.identity import NOBODY, PeerId
 from zyre.node.base import BaseNode
 from zyre.node.bulk import Bulk
-from zyre.node.receipts import REFUSED, TAKEN, Receipt, Receipts, taken_by
+from zyre.node.calling import Caller
 from zyre.payload import Codec, Frame
 from zyre.roster import Peer
 from zyre.valid_names import check_group
+from zyre.waiting.receipts import REFUSED, TAKEN, Receipt, Receipts, taken_by
 
 if TYPE_CHECKING:
     from zyre.groups import Group
@@ -117,7 +117,7 @@ class Node(BaseNode, Bulk, Caller):
         self._finish_reading()
         if self._host.roster:
             self._handlers.warn_if_unused(self.name)
-        self._last_messages.stop_node(seconds, drain)
+        self._node_runtime.last_messages.stop_node(seconds, drain)
 
     def __enter__(self) -> Self:
         self._start()
@@ -275,7 +275,7 @@ class Node(BaseNode, Bulk, Caller):
             if send_batch is not None and send_batch.take(content):
                 return taken_by(send_batch.members)
             sent = self._sending.shout(group, content)
-            self._last_messages.count_receivers(group, sent)
+            self._node_runtime.last_messages.count_receivers(group, sent)
             return taken_by(sent)
         return self._assured_to_all(self._sending.post, group, content, self._mode(mode, group), ttl)
 
@@ -302,7 +302,7 @@ class Node(BaseNode, Bulk, Caller):
         """
         from zyre.node.peer_watch import wait_in_thread
 
-        self._last_messages.on_wait()
+        self._node_runtime.last_messages.on_wait()
         return wait_in_thread(self._host, peer, timeout)
 
     # -- events ----------------------------------------------------------------------------------------------------

@@ -11,8 +11,8 @@ from zyre.errors import PeerTimeout, RecvTimeout, WouldBlock
 from zyre.events import Enter
 from zyre.groups.waiting import Attention
 from zyre.identity import PeerId
-from zyre.node.waiting import SILENCE, explain_wait, take_in_task, take_in_thread
 from zyre.roster import Peer
+from zyre.waiting.waits import SILENCE, explain_wait, take_in_task, take_in_thread
 
 __all__ = ["wait_in_task", "wait_in_thread"]
 

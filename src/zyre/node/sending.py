@@ -15,9 +15,9 @@ from zyre.core.messaging.outcome import Outcome
 from zyre.errors import InvalidConfig, InvalidFrame, PlainPeer, StoreError, WouldBlock
 from zyre.fates import Fate
 from zyre.identity import NOBODY, PeerId
-from zyre.node.receipts import REFUSED, TAKEN, Receipt, Receipts, taken_by
 from zyre.payload import Codec, encode_frames, encode_objects
 from zyre.valid_names import check_group
+from zyre.waiting.receipts import REFUSED, TAKEN, Receipt, Receipts, taken_by
 
 if TYPE_CHECKING:
     from zyre.core.driver import Sink

@@ -3,30 +3,26 @@
 from __future__ import annotations
 
 import os
-import threading
 from collections.abc import Callable, Collection
-from typing import TYPE_CHECKING, Any, Literal, TypeVar, cast, overload
+from typing import TYPE_CHECKING, Literal, TypeVar, cast, overload
 
-from zyre.core.host import require_own_process
-from zyre.engine.security.secured_marks import Privacy, using_store
+from zyre.engine.security.secured_marks import using_store
 from zyre.errors import UsageError
 from zyre.identity import PeerId
-from zyre.node.last_messages import LastMessages
+from zyre.services.runtime import Runtime, ServiceNode, service_of
 from zyre.support.replaceable import replaceable
 from zyre.valid_names import check_group, check_text
 
 if TYPE_CHECKING:
     from zyre.clock import Clock
-    from zyre.config import NodeConfig
-    from zyre.core.host import Host
     from zyre.diagnosis import Diagnosis
     from zyre.documents.shared_doc import SharedDoc
     from zyre.eventlog.agreed.log import AgreedLog
     from zyre.eventlog.log import EventLog
+    from zyre.flight.service import RecordingService
     from zyre.guests.service import Guests
     from zyre.jobs import Jobs
     from zyre.node.base import BaseNode
-    from zyre.recording.service import RecordingService
     from zyre.remote_diagnosis.service import RemoteDiagnosis
     from zyre.share.node_files import NodeFiles
     from zyre.state import State
@@ -38,81 +34,64 @@ __all__ = ["Services"]
 T = TypeVar("T")
 
 
+def _vitals(node: ServiceNode) -> VitalsService:
+    from zyre.vitals.service import vitals_of
+
+    return vitals_of(node)
+
+
+def _recording(node: ServiceNode) -> RecordingService:
+    from zyre.flight.service import recording_of
+
+    return recording_of(node)
+
+
+def _remote_diagnosis(node: ServiceNode) -> RemoteDiagnosis:
+    from zyre.remote_diagnosis.service import diagnosis_of
+
+    return diagnosis_of(node)
+
+
+def _files(node: BaseNode) -> NodeFiles:
+    from zyre.share.node_files import NodeFiles
+
+    return service_of(node, "files", NodeFiles)
+
+
 class Services:
     """The services of a node, such as file transfer, shared state and a common clock."""
 
-    _host: Host
-    _privacy = Privacy.SIMULATED
+    _node_runtime: Runtime
 
-    def _attach_services(self, config: NodeConfig) -> None:
-        self._config = config
-        self._services: dict[object, Any] = {}
-        self._services_guard = threading.RLock()  # reentrant, because a new service may create another one
-        self._last_messages = LastMessages(self._host)
-        self._host.before_exit = self._last_messages.send
-        self._host.stop_with_services = self._last_messages.stop_node
-        self._prepare_on_demand(cast("BaseNode", self))
-
-    @staticmethod
-    def _prepare_on_demand(node: BaseNode) -> None:
+    def _prepare_on_demand(self) -> None:
         """Prepare the services that start when a peer first sends them a message, even if this node's program never
         uses them."""
         from zyre.services.on_demand import OnDemand
         from zyre.wire.services import DIAGNOSIS, FILES, RECORDING, VITALS
 
-        OnDemand(node, VITALS, lambda node: node._vitals)
-        OnDemand(node, RECORDING, lambda node: node._recording)
-        OnDemand(node, FILES, lambda node: node._open_files())
+        node = cast("BaseNode", self)
+        OnDemand(node, VITALS, _vitals)
+        OnDemand(node, RECORDING, _recording)
+        OnDemand(node, FILES, _files)
         if "services" in node._host.machine.extensions:
-            diagnosis = OnDemand(node, DIAGNOSIS, lambda node: node._remote_diagnosis)
+            diagnosis = OnDemand(node, DIAGNOSIS, _remote_diagnosis)
             node._host.answer_doctor(diagnosis.start_soon)
 
-    def _service(self, key: object, make: Callable[[BaseNode], T]) -> T:
-        """The service that is stored under ``key``. The first call creates it with ``make``."""
-        require_own_process(self._host, key if isinstance(key, str) else "service")
-        service = self._services.get(key)
-        if service is None:
-            with self._services_guard, self._host.opening_turn():
-                service = self._services.get(key)
-                if service is None:
-                    service = self._services[key] = make(cast("BaseNode", self))
-        return cast("T", service)
-
-    @property
-    def _recording(self) -> RecordingService:
-        from zyre.recording.service import RecordingService
-
-        return self._service("recording", RecordingService)
-
-    @property
-    def _vitals(self) -> VitalsService:
-        from zyre.vitals.service import VitalsService
-
-        return self._service("vitals", VitalsService)
-
-    @property
-    def _remote_diagnosis(self) -> RemoteDiagnosis:
-        """Examines the network together with other nodes."""
-        from zyre.remote_diagnosis.service import RemoteDiagnosis
-
-        return self._service("remote_diagnosis", RemoteDiagnosis)
+    def _service(self, key: str, make: Callable[[ServiceNode], T]) -> T:
+        return service_of(cast("BaseNode", self), key, make)
 
     def _diagnose_with(self, peer: object, seconds: float) -> Diagnosis:
         from zyre.remote_diagnosis.consultation import examine_cluster, examine_with
 
+        service = _remote_diagnosis(cast("BaseNode", self))
         if peer is None:
-            return examine_cluster(self._remote_diagnosis, seconds)
-        return examine_with(self._remote_diagnosis, str(getattr(peer, "uuid", peer)), seconds)
+            return examine_cluster(service, seconds)
+        return examine_with(service, str(getattr(peer, "uuid", peer)), seconds)
 
     @replaceable
     def files(self) -> NodeFiles:
         """Sends files and folders to peers and groups, receives files, and shares folders; see ``zyre.files``."""
-        return self._open_files()
-
-    def _open_files(self) -> NodeFiles:
-        from zyre.share.node_files import NodeFiles
-
-        return self._service("files", NodeFiles)
+        return _files(cast("BaseNode", self))
 
     @replaceable
     def guests(self) -> Guests:
@@ -140,19 +119,15 @@ class Services:
         from zyre.state.service import States
         from zyre.state.shared import State
 
-        node = cast("BaseNode", self)
-        with using_store(store, self._privacy):
-            return State(self._service("state", States).open(node._joinable(group), store))
+        with using_store(store, self._node_runtime.privacy):
+            return State(self._service("state", States).open(self._node_runtime.joinable(group), store))
 
     @replaceable
     def clock(self) -> Clock:
         """A clock that shows the same time on all nodes; see ``zyre.clock``."""
-        return self._open_clock()
+        from zyre.clock.service import clock_of
 
-    def _open_clock(self) -> Clock:
-        from zyre.clock import Clock
-
-        return self._service("clock", Clock)
+        return clock_of(cast("BaseNode", self))
 
     def timeline(self, name: str) -> Timeline:
         """Return a timeline, with which several nodes play a film or music in step; see ``zyre.timeline``.
@@ -242,7 +217,7 @@ class Services:
         from zyre.documents.service import Documents
 
         documents = self._service("documents", Documents)
-        with using_store(store, self._privacy):
+        with using_store(store, self._node_runtime.privacy):
             document = documents.open(name, initial, store)
         documents.wait_for(name, document)  # here, because each edit reads the text, and a transaction cannot wait
         return document

@@ -10,8 +10,9 @@ from zyre.engine import clock
 from zyre.errors import InvalidConfig
 from zyre.events import Enter, Event, Join, Shout, Whisper
 from zyre.large_content import frames_of
-from zyre.recording.records import header, iso_time, member
-from zyre.support.event_json import Record, content_record, event_record
+from zyre.recording.records import header, iso_time
+from zyre.services.runtime import runtime_of
+from zyre.support.event_json import Record, content_record, event_record, presence_record
 from zyre.support.patterns import matches
 
 if TYPE_CHECKING:
@@ -51,7 +52,7 @@ class Capture:
         now = self.now()
         yield header(now, self._node.uuid, self._node.name, groups=sorted(self._node.groups))
         for peer in self._node.peers:
-            yield member(peer, now)
+            yield presence_record(peer, now)
 
     def records(self, events: Iterable[Event]) -> Iterator[Record]:
         """The records of events that have just arrived."""
@@ -70,7 +71,7 @@ class Capture:
                 yield _message_record(event, now)  # type: ignore[arg-type]
             else:
                 yield event_record(event) | {"time": now}
-        dropped = self._node._host.event_queue.dropped  # type: ignore[attr-defined]  # only real nodes record
+        dropped = runtime_of(self._node).host.event_queue.dropped  # type: ignore[attr-defined]  # only real nodes record
         if dropped > self._dropped:
             yield {"type": "missing", "time": now, "messages": dropped - self._dropped, "reason": "recorder too slow"}
             self.lost += dropped - self._dropped

@@ -11,16 +11,19 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from zyre.clock.offset import RESOLUTION
+from zyre.clock.service import clock_of
 from zyre.engine import clock
 from zyre.engine.node_host import NodeHost
 from zyre.errors import InvalidConfig, RecvTimeout, UsageError
+from zyre.flight.collector import Source
+from zyre.flight.service import recording_of
+from zyre.flight.wire import LONGEST
 from zyre.identity import PeerId
-from zyre.recording.collector import Source
 from zyre.recording.mcap_file import require_mcap, write_mcap
 from zyre.recording.merged_histories import History, is_off, labels_of, merge
 from zyre.recording.records import checked_line, header, iso_time
-from zyre.recording.wire import LONGEST
 from zyre.recording.writing import LinesFile, free_path
+from zyre.services.runtime import runtime_of
 from zyre.support.deadline import require_seconds
 from zyre.support.event_json import Record
 
@@ -91,25 +94,25 @@ def collect(
     for name, value in (("last", last), ("following", following)):
         if not 0 <= value <= LONGEST:
             raise InvalidConfig(f"{name} is {value!r}; it must be a number of seconds, at most {LONGEST:g}")
-    if not isinstance(node._host, NodeHost):
+    if not isinstance(runtime_of(node).host, NodeHost):
         raise UsageError("collect needs a real node, because simulated ones have no flight recorder")
     target = free_path(path)
     if target.suffix.lower() == ".mcap":
         require_mcap()
     began = clock.now()
-    service = node._recording
+    service = recording_of(node)
     finish = service.own_history(last) if include_self else None
-    cluster = node._open_clock()
+    cluster = clock_of(node)
     present = {peer.uuid: (peer.name, peer.private) for peer in node.peers.nodes}
     with service.collecting(last, following, timeout) as collector:
         while not collector.is_over or clock.now() < began + following:
-            node._host.ask(lambda machine: None)  # raises NodeStopped
+            runtime_of(node).host.ask(lambda machine: None)  # raises NodeStopped
             time.sleep(_LOOK)
     with suppress(RecvTimeout):
         cluster.wait(_SETTLE)
     sources = dict(collector.sources)
     if finish is not None:
-        present[node.uuid] = node.name, node._private
+        present[node.uuid] = node.name, runtime_of(node).hides_texts
         sources[node.uuid] = _own_source(node.uuid, finish())
     labels = labels_of([(name, uuid) for uuid, (name, _) in present.items()])
     nodes = tuple(

@@ -10,14 +10,13 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from typing import Final, NamedTuple
 
-from zyre.recording.collector import Source
+from zyre.flight.collector import Source
+from zyre.flight.wire import OFF
 from zyre.recording.records import iso_time
 from zyre.support.event_json import Record
 
-__all__ = ["OFF", "History", "is_off", "labels_of", "merge"]
+__all__ = ["History", "is_off", "labels_of", "merge"]
 
-#: The type of the first record of a node whose flight recorder is turned off.
-OFF: Final = "off"
 
 #: A received history is unpacked in pieces of this many bytes, so that a little compressed data cannot fill the memory.
 _PIECE: Final = 1 << 20

@@ -19,7 +19,6 @@ import re
 from datetime import datetime
 from typing import Any, Final
 
-from zyre.roster import Peer
 from zyre.support.disk.checked_text import checksum_of
 from zyre.support.event_json import Record, json_line
 from zyre.support.system.dates import utc_time
@@ -33,7 +32,6 @@ __all__ = [
     "frames_of_record",
     "header",
     "iso_time",
-    "member",
     "moment_of",
     "unchecked_line",
 ]
@@ -70,20 +68,6 @@ def header(time: str, peer: str, name: str, **about: object) -> Record:
     """The first record of a file. ``peer`` and ``name`` are those of the node that records."""
     first = {"format": FORMAT, "version": VERSION, "type": "recording", "time": time}
     return {**first, "peer": str(peer), "name": name, **about}
-
-
-def member(peer: Peer, time: str) -> Record:
-    """The record of a peer that is present when a file begins."""
-    return {
-        "type": "enter",
-        "time": time,
-        "peer": str(peer.uuid),
-        "name": peer.name,
-        "address": peer.address,
-        "headers": dict(peer.headers),
-        "groups": sorted(peer.groups),
-        "present": True,
-    }
 
 
 def iso_time(seconds: float) -> str:

@@ -10,7 +10,7 @@ from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 import zyre
 from zyre.core.node import NodeMachine
@@ -33,13 +33,11 @@ from zyre.remote_diagnosis.report import EndReport, HostAddress
 from zyre.remote_diagnosis.views import MOST_LINKS, Link, View
 from zyre.roster import Peer
 from zyre.services.machine import Frames
+from zyre.services.runtime import ServiceNode, runtime_of, service_of
 from zyre.services.sending import EXTENSION, send_outbox
 from zyre.support.system.identifiers import boot_id
 
-if TYPE_CHECKING:
-    from zyre.node.base import BaseNode
-
-__all__ = ["RemoteDiagnosis"]
+__all__ = ["RemoteDiagnosis", "diagnosis_of"]
 
 #: Largest number of messages that wait to be processed. Beyond it, a new message replaces the oldest.
 _MOST_WAITING: Final = 256
@@ -53,15 +51,15 @@ _LONGEST_NAME: Final = 64
 class RemoteDiagnosis:
     """Examines network paths for a node: answers the questions of other nodes, and asks them."""
 
-    def __init__(self, node: BaseNode) -> None:
-        host = node._host
+    def __init__(self, node: ServiceNode) -> None:
+        host = runtime_of(node).host
         if not isinstance(host, NodeHost):
             raise UsageError("only a node on a real network can be examined; a simulated one has World.trace")
         self.host = host
         self._security = ""
         prove: Callable[[bytes], bytes] | None = None
-        if node._protection is not None:
-            prove = getattr(node._protection, "prove", None)
+        if runtime_of(node).protection is not None:
+            prove = getattr(runtime_of(node).protection, "prove", None)
             self._security = "certificate" if prove is None else "secret"
         self.prove = prove
         self.port = host.transport.beacon_port
@@ -242,3 +240,8 @@ def _nats_of_hidden_nodes(machine: NodeMachine) -> tuple[str, ...]:
 def _link(peer: Peer, refusal: str) -> Link:
     host = Endpoint.parse(peer.address).host[:_LONGEST_NAME]
     return Link(str(peer.uuid), name_tag(peer.name).hex(), host, str(peer.relay or ""), refusal)
+
+
+def diagnosis_of(node: ServiceNode) -> RemoteDiagnosis:
+    """Return the service for the diagnosis of a node. The first call starts it."""
+    return service_of(node, "remote_diagnosis", RemoteDiagnosis)

@@ -6,8 +6,8 @@ from collections.abc import Callable
 
 from zyre.core.host import Host, Waker
 from zyre.errors import RecvTimeout, WouldBlock
-from zyre.node.waiting import take_in_task, take_in_thread
 from zyre.support.signals import ShieldedLock
+from zyre.waiting.waits import take_in_task, take_in_thread
 
 __all__ = ["Bell", "BellWait"]
 

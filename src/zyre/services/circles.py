@@ -6,12 +6,9 @@ In an open cluster, every node sees the name of a group and can join it. So a na
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING
 
 from zyre.identity import PeerId
-
-if TYPE_CHECKING:
-    from zyre.node.base import BaseNode
+from zyre.services.runtime import ServiceNode, service_of
 
 __all__ = ["Circles", "circles_of"]
 
@@ -64,6 +61,6 @@ class Circles:
             listener(name, peer)
 
 
-def circles_of(node: BaseNode) -> Circles:
+def circles_of(node: ServiceNode) -> Circles:
     """Return the circles of a node."""
-    return node._service(Circles, lambda node: Circles())
+    return service_of(node, Circles, lambda node: Circles())

@@ -5,8 +5,8 @@ from __future__ import annotations
 from types import TracebackType
 from typing import Self
 
-from zyre.node.waiting import call_in_thread
 from zyre.support.closing import Closing
+from zyre.waiting.waits import call_in_thread
 
 __all__ = ["Closable"]
 

@@ -9,9 +9,9 @@ from typing import Any, Final, Generic, TypeVar
 
 from zyre.core.host import Host, Place, Waker
 from zyre.errors import NodeStopped, RecvTimeout, WouldBlock
-from zyre.node.waiting import checkpoint, take_in_task, take_in_thread
 from zyre.support.deadline import deadline_of
 from zyre.support.signals import ShieldedLock
+from zyre.waiting.waits import checkpoint, take_in_task, take_in_thread
 
 __all__ = ["Feed"]
 

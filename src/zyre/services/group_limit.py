@@ -7,12 +7,10 @@ million.
 from __future__ import annotations
 
 import logging
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from zyre.errors import UsageError
-
-if TYPE_CHECKING:
-    from zyre.node.base import BaseNode
+from zyre.services.runtime import ServiceNode, runtime_of
 
 __all__ = ["CLUSTER", "GroupLimit"]
 
@@ -26,11 +24,11 @@ class GroupLimit:
     """The size limit for the groups of one service. ``call`` names the service in messages, such as ``node.state``.
     Guests do not count, because they need no connections."""
 
-    def __init__(self, node: BaseNode, call: str) -> None:
-        self.most = node._limits.mesh
+    def __init__(self, node: ServiceNode, call: str) -> None:
+        self.most = runtime_of(node).limits.mesh
         self.exceeded: dict[str, int] = {}
         """The number of other members in each group that is too large. ``GroupMachine`` keeps it up to date."""
-        self._host, self._call = node._host, call
+        self._host, self._call = runtime_of(node).host, call
 
     def is_large_cluster(self) -> bool:
         """Whether the node has more peers than the limit. This includes peers that a service was not told of yet."""

@@ -9,16 +9,16 @@ from __future__ import annotations
 import logging
 import weakref
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, Final, Protocol
+from typing import Final, Generic, Protocol, TypeVar
 
 from zyre.errors import NodeStopped
 from zyre.identity import PeerId
+from zyre.services.runtime import ServiceNode, runtime_of
 from zyre.support.light.late_imports import delaying_forks
 
-if TYPE_CHECKING:
-    from zyre.node.base import BaseNode
-
 __all__ = ["OnDemand", "Responder"]
+
+N = TypeVar("N", bound=ServiceNode)
 
 #: Largest number of messages that wait while the code of a service is loaded. Further ones are dropped.
 _MOST_WAITING: Final = 1000
@@ -34,12 +34,12 @@ class Responder(Protocol):
         is held, so it must neither wait nor send."""
 
 
-class OnDemand:
+class OnDemand(Generic[N]):
     """Receives the messages for one service of a node, and starts the service with the first message. ``start`` creates
     the service, or returns it if it exists."""
 
-    def __init__(self, node: BaseNode, service: int, start: Callable[[BaseNode], Responder]) -> None:
-        self._host = node._host
+    def __init__(self, node: N, service: int, start: Callable[[N], Responder]) -> None:
+        self._host = runtime_of(node).host
         self._node = weakref.ref(node)  # weak, so that the node still stops when its program drops it
         self._start = start
         self._responder: Responder | None = None

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
-from typing import TYPE_CHECKING, Any, Final, Generic, TypeVar
+from typing import Any, Final, Generic, TypeVar
 
 from zyre.core.host import require_started
 from zyre.errors import NodeStopped, UsageError
@@ -12,11 +12,9 @@ from zyre.services.bell import Bell
 from zyre.services.custom_protocol import CustomServices, Exchange
 from zyre.services.group_limit import GroupLimit
 from zyre.services.runner import Runner
+from zyre.services.runtime import ServiceNode, runtime_of, service_of
 from zyre.services.service import Service
 from zyre.support.signals import ShieldedLock
-
-if TYPE_CHECKING:
-    from zyre.node.base import BaseNode
 
 __all__ = ["Running", "start"]
 
@@ -29,15 +27,15 @@ _USER: Final = "services"
 class _Services:
     """The services of a program on one node. All of them share one thread."""
 
-    def __init__(self, node: BaseNode) -> None:
-        self.host = require_started(node._host, "start")
+    def __init__(self, node: ServiceNode) -> None:
+        self.host = require_started(runtime_of(node).host, "start")
         self.guard = ShieldedLock()
         """Held while a service begins or ends, so that no thread leaves a group while another one needs it."""
         self.running: list[Running[Any]] = []
         self.machine = CustomServices(node.uuid, self.host.unadjusted_time)
         self.limit = self.machine.limit = GroupLimit(node, "zyre.services.start")
         self.runner = Runner(self.host, self.machine, self._after)
-        node._last_messages.add(self.runner.send_rest)
+        runtime_of(node).last_messages.add(self.runner.send_rest)
 
     @contextmanager
     def use(self) -> Iterator[None]:
@@ -132,7 +130,7 @@ class Running(Generic[S]):
             self._bell.ring()
 
 
-def start(node: BaseNode, service: S, group: str) -> Running[S]:
+def start(node: ServiceNode, service: S, group: str) -> Running[S]:
     """Join a group, and run a service on the node. The members of the group that run it, too, exchange its messages.
 
     Raises InvalidName, NodeNotStarted, NodeStopped, UsageError. In a group with more than ``Limits.mesh`` other nodes,
@@ -142,8 +140,8 @@ def start(node: BaseNode, service: S, group: str) -> Running[S]:
         raise UsageError(f"{service!r} is no service: pass an object of a subclass of zyre.services.Service")
     if service._exchange is not None:
         raise UsageError(f"this {type(service).__name__} was already started: create a new one for each node and group")
-    group = node._joinable(group)
-    services = node._service("services", _Services)
+    group = runtime_of(node).joinable(group)
+    services = service_of(node, "services", _Services)
     services.refuse_in_use("start")
     services.limit.require_now(group)
     with services.guard, services.runner.use() as machine:

@@ -16,7 +16,9 @@ from zyre.core.peers.recent_peers import RecentPeers
 from zyre.engine.security.secured_marks import FOLDER_MARK, using
 from zyre.errors import CallError, DecodeError, InvalidConfig, NodeStopped
 from zyre.files.names import forbids_characters
+from zyre.files.service import FileNode
 from zyre.files.wire import CHANGED, Message
+from zyre.services.runtime import runtime_of, service_of
 from zyre.share.access.credentials import Credentials
 from zyre.share.access.secured_parts import refuse_secured_parts
 from zyre.share.changed_files import SETTLE
@@ -43,7 +45,6 @@ from zyre.valid_names import check_group
 if TYPE_CHECKING:
     from zyre.files.play_server import PlayServer
     from zyre.identity import PeerId
-    from zyre.node.base import BaseNode
 
 __all__ = ["SharedFolder"]
 
@@ -91,7 +92,7 @@ class SharedFolder(Closing):
 
     def __init__(
         self,
-        node: BaseNode,
+        node: FileNode,
         folder: str | os.PathLike[str],
         name: str,
         *,
@@ -106,14 +107,14 @@ class SharedFolder(Closing):
         self.name = name
         self.path = _checked(folder)
         self._changes: queue.Queue[Change | None] = queue.Queue(_MOST_CHANGES)
-        self._shares = node._service("share", Shares)
+        self._shares = service_of(node, "share", Shares)
         if name in self._shares.folders:
             raise InvalidConfig(f"this node shares {self._shares.folders[name].path} as {name!r}: use another name")
-        refuse_secured_parts(self.path, node._privacy)
+        refuse_secured_parts(self.path, runtime_of(node).privacy)
         self._members = Members(node, name, self._on_join, self._on_end)
         self._claim = Claim(self.path)
         try:
-            with using(self.path, self.path / CONTROL / FOLDER_MARK, node._privacy):
+            with using(self.path, self.path / CONTROL / FOLDER_MARK, runtime_of(node).privacy):
                 self._keeper = self._make_keeper(node.name, direction, keep_deleted)
         except BaseException:
             self._claim.release()

@@ -3,13 +3,9 @@
 from __future__ import annotations
 
 import os
-from typing import TYPE_CHECKING
 
-from zyre.files.service import Files
+from zyre.files.service import FileNode, Files
 from zyre.share.folder import SharedFolder
-
-if TYPE_CHECKING:
-    from zyre.node.base import BaseNode
 
 __all__ = ["NodeFiles"]
 
@@ -18,7 +14,7 @@ class NodeFiles(Files):
     """Sends files to peers and groups, receives theirs, and shares folders. Its methods may be called from any
     thread."""
 
-    def __init__(self, node: BaseNode) -> None:
+    def __init__(self, node: FileNode) -> None:
         super().__init__(node)
         self._node = node
 

@@ -17,15 +17,16 @@ from zyre.errors import ZyreError
 from zyre.events import Join
 from zyre.files.link.compression import Expander
 from zyre.files.link.patience import Patience
+from zyre.files.service import FileNode
 from zyre.services.circles import circles_of
 from zyre.services.group_limit import GroupLimit
+from zyre.services.runtime import runtime_of
 from zyre.services.sending import send_to
 from zyre.share.wire import SERVICE, Question, encode_question
 from zyre.wire.services import MARK, SHARE
 
 if TYPE_CHECKING:
     from zyre.identity import PeerId
-    from zyre.node.base import BaseNode
     from zyre.roster import Peer
 
 __all__ = ["GROUP", "Members"]
@@ -43,7 +44,7 @@ class Members:
     """The interface to the other nodes that share a folder. All of them join one group. ``on_join`` is called with each
     new member, and ``on_end`` when the node stops."""
 
-    def __init__(self, node: BaseNode, name: str, on_join: Callable[[PeerId], object], on_end: Callable[[], object]):
+    def __init__(self, node: FileNode, name: str, on_join: Callable[[PeerId], object], on_end: Callable[[], object]):
         self._node = node
         self.name = name
         self.group = GROUP + name
@@ -68,20 +69,22 @@ class Members:
     @property
     def is_open_to_network(self) -> bool:
         """Whether other computers can become members without a key, although the program has not asked for that."""
-        locality = self._node._host.machine.locality
+        locality = runtime_of(self._node).host.machine.locality
         is_local = locality is not None and (locality.scope == "host" or is_loopback(locality.bound.host))
         return (
-            self._node._privacy is Privacy.OPEN_BY_DEFAULT and not is_local and not self._circles.is_decided(self.group)
+            runtime_of(self._node).privacy is Privacy.OPEN_BY_DEFAULT
+            and not is_local
+            and not self._circles.is_decided(self.group)
         )
 
     def open(self) -> None:
         """Join the group of the folder. Raises InvalidName."""
         self._node.join(self.group)
-        self._node._host.subscribe(self, lambda machine: None)
+        runtime_of(self._node).host.subscribe(self, lambda machine: None)
         self._circles.listeners.append(self._on_circle)
 
     def close(self) -> None:
-        self._node._host.unsubscribe(self)
+        runtime_of(self._node).host.unsubscribe(self)
         with suppress(ValueError):  # it was closed before
             self._circles.listeners.remove(self._on_circle)
         try:
@@ -106,7 +109,9 @@ class Members:
 
         def send(wish: str) -> tuple[bytes, ...]:
             rest = (reach, wish.encode()) if wish else (reach,) if reach else ()
-            ask = partial(requests.request, self._node._calls, peer, SERVICE, (encode_question(question), *rest))
+            ask = partial(
+                requests.request, runtime_of(self._node).calls, peer, SERVICE, (encode_question(question), *rest)
+            )
             if question.do == "news":  # it has its effect without a reply
                 return ask(timeout).content
             return self._patience.setdefault(peer, Patience()).request(ask, timeout, _STRETCH * timeout).content
@@ -115,7 +120,7 @@ class Members:
 
     def send(self, peer: PeerId, *frames: bytes) -> bool:
         """Send a notice. Returns False if the queue to the peer is full."""
-        return send_to(self._node._host, peer, (MARK + bytes([SHARE]), self.name.encode(), *frames))
+        return send_to(runtime_of(self._node).host, peer, (MARK + bytes([SHARE]), self.name.encode(), *frames))
 
     def tell(self, peers: Collection[PeerId]) -> None:
         """Let members ask for the changes of this node, by a request that all versions know."""
@@ -132,7 +137,9 @@ class Members:
     def _on_circle(self, group: str, peer: PeerId) -> None:
         if group == self.group and self._circles.admits(group, peer):
             self._on_join(peer)
-            self._node._host.spawn(partial(self._tell, peer))  # the peer may have asked before it was admitted
+            runtime_of(self._node).host.spawn(
+                partial(self._tell, peer)
+            )  # the peer may have asked before it was admitted
 
     # -- called by the node, under its lock -----------------------------------------------------------------------
 

@@ -9,13 +9,13 @@ from zyre.errors import DecodeError
 from zyre.files.link.compression import Compressor
 from zyre.services.machine import Frames, ServiceMachine
 from zyre.services.runner import Runner
+from zyre.services.runtime import ServiceNode, runtime_of
 from zyre.share.wire import SERVICE, decode_page, decode_question
 from zyre.wire.services import SHARE
 
 if TYPE_CHECKING:
     from zyre.calls.values import Request
     from zyre.identity import PeerId
-    from zyre.node.base import BaseNode
     from zyre.share.folder import SharedFolder
 
 __all__ = ["Shares"]
@@ -26,12 +26,12 @@ class Shares(ServiceMachine):
 
     service = SHARE
 
-    def __init__(self, node: BaseNode) -> None:
+    def __init__(self, node: ServiceNode) -> None:
         super().__init__()
         self.folders: dict[str, SharedFolder] = {}
         self._compressor = Compressor()
         node.service(SERVICE)(self._serve)
-        Runner(node._host, self)
+        Runner(runtime_of(node).host, self)
 
     def receive(self, peer: PeerId, frames: Frames, now: float) -> None:
         try:

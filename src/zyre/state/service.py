@@ -5,19 +5,18 @@ from __future__ import annotations
 import os
 from contextlib import suppress
 from hashlib import blake2b
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
+from zyre.clock.service import clock_of
 from zyre.core.host import require_started
 from zyre.errors import NodeStopped
 from zyre.identity import PeerId
 from zyre.services.meeting.handover import handover_of
 from zyre.services.runner import Runner
+from zyre.services.runtime import ServiceNode, runtime_of
 from zyre.state.content import Content
 from zyre.state.machine import StateMachine
 from zyre.support.signals import ShieldedLock
-
-if TYPE_CHECKING:
-    from zyre.node.base import BaseNode
 
 __all__ = ["States"]
 
@@ -28,9 +27,9 @@ _USER: Final = "state"
 class States:
     """All shared states of one node."""
 
-    def __init__(self, node: BaseNode) -> None:
-        host = require_started(node._host, "state")
-        clock = node.clock.now
+    def __init__(self, node: ServiceNode) -> None:
+        host = require_started(runtime_of(node).host, "state")
+        clock = clock_of(node).now
         seed = f"{node.uuid} {clock()!r}".encode()
         life = int.from_bytes(blake2b(seed, digest_size=8).digest())
         self._host = host
@@ -43,8 +42,8 @@ class States:
         machine.attach(node, "node.state")
         self._require_opening = machine.require_opening
         self._runner = Runner(host, machine, self._tell)
-        node._last_messages.add(self._runner.send_rest)
-        node._last_messages.add(self._warn_of_changed_copies)
+        runtime_of(node).last_messages.add(self._runner.send_rest)
+        runtime_of(node).last_messages.add(self._warn_of_changed_copies)
         self._handover = handover_of(node)
         self._handover.sources.append(lambda: [one for content in [*self._contents.values()] for one in content.writes])
         machine.circles.listeners.append(self._on_circle)

@@ -17,8 +17,8 @@ from zyre.core.timers import NEVER
 from zyre.engine.threads import ThreadParker
 from zyre.errors import NodeStopped, RecvTimeout
 from zyre.events import Event
-from zyre.node.handlers import call_handlers
-from zyre.node.waiting import Timekeeper
+from zyre.waiting.handlers import call_handlers
+from zyre.waiting.waits import Timekeeper
 
 __all__ = [
     "Ended",

@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import AsyncIterator, Callable, Iterable, Iterator
-from typing import TYPE_CHECKING, Any, Generic, TypeVar, overload
+from typing import Any, Generic, Protocol, TypeVar, overload
 
 from zyre.core.newest.wish import Wish
 from zyre.errors import InvalidConfig, UsageError
 from zyre.events import Event
-from zyre.node.handlers import matcher, require_kinds
-from zyre.node.waiting import TURN, Timekeeper, checkpoint, new_async_parker
+from zyre.services.runtime import ServiceNode, runtime_of
 from zyre.streams import newest
 from zyre.streams.pipeline import (
     Each,
@@ -17,6 +16,7 @@ from zyre.streams.pipeline import (
     Every,
     Limited,
     Merged,
+    NodeSource,
     NotYet,
     RealTime,
     Scan,
@@ -28,9 +28,8 @@ from zyre.streams.pipeline import (
 )
 from zyre.support.deadline import seconds_until
 from zyre.valid_names import check_group
-
-if TYPE_CHECKING:
-    from zyre.node import BaseNode
+from zyre.waiting.handlers import matcher, require_kinds
+from zyre.waiting.waits import TURN, Timekeeper, checkpoint, new_async_parker
 
 __all__ = ["AsyncStream", "Stream"]
 
@@ -41,6 +40,12 @@ B = TypeVar("B")
 S = TypeVar("S", bound="_Pipeline[Any]")
 
 
+class EventNode(ServiceNode, Protocol):
+    """A ``Node`` or an ``AsyncNode``, as a stream sees it."""
+
+    def source(self) -> NodeSource: ...
+
+
 class _Pipeline(Generic[T]):
     """The methods of Stream and AsyncStream. Each returns a new stream, without reading any event."""
 
@@ -48,7 +53,7 @@ class _Pipeline(Generic[T]):
         self,
         make_source: Callable[[Timekeeper], Source[Any]],
         makers: tuple[Callable[[], Step], ...] = (),
-        node: BaseNode | None = None,
+        node: EventNode | None = None,
         selected: Wish | None = None,
     ) -> None:
         self._make_source = make_source
@@ -73,12 +78,12 @@ class _Pipeline(Generic[T]):
         return self._begun
 
     @classmethod
-    def over(cls: type[S], node: BaseNode) -> S:
+    def over(cls: type[S], node: EventNode) -> S:
         """Create a stream of all events of a node."""
         return cls(lambda time: node.source(), node=node, selected=Wish())
 
     @classmethod
-    def every(cls: type[S], seconds: float, node: BaseNode | None = None) -> S:
+    def every(cls: type[S], seconds: float, node: EventNode | None = None) -> S:
         """Create a stream of the numbers 1, 2, 3, and so on, with one every ``seconds``. Merge it with the events of a
         node for periodic work.
 
@@ -152,7 +157,7 @@ class _Pipeline(Generic[T]):
             raise UsageError("newest() skips best-effort messages, but this stream has none: select Whisper or Shout")
         if wish.group:
             check_group(wish.group)
-        return self._then(newest.OnlyNewest(self._node._host, wish), wish)  # type: ignore[no-any-return]
+        return self._then(newest.OnlyNewest(runtime_of(self._node).host, wish), wish)  # type: ignore[no-any-return]
 
     def take(self: S, count: int) -> S:
         """End after ``count`` items, without requesting the next one."""

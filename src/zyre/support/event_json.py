@@ -27,6 +27,7 @@ __all__ = [
     "json_line",
     "json_object",
     "peer_record",
+    "presence_record",
     "relay_name",
     "read_json",
     "timestamp",
@@ -130,3 +131,17 @@ def json_object(data: str | bytes, what: str = "the message") -> Record:
     if not isinstance(record, dict):
         raise DecodeError(f"{what} is not a JSON object")
     return record
+
+
+def presence_record(peer: Peer, time: str) -> Record:
+    """The record of a peer that is present when a recording begins."""
+    return {
+        "type": "enter",
+        "time": time,
+        "peer": str(peer.uuid),
+        "name": peer.name,
+        "address": peer.address,
+        "headers": dict(peer.headers),
+        "groups": sorted(peer.groups),
+        "present": True,
+    }

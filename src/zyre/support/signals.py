@@ -57,9 +57,12 @@ _BETWEEN: Final = (
     "zyre.gossip",
     "zyre.groups.",
     "zyre.node.",
+    "zyre.services.last_messages",
+    "zyre.services.runtime",
     "zyre.sockets.async_io",
     "zyre.sockets.blocking_io",
     "zyre.streams.",
+    "zyre.waiting.",
 )
 #: Event loops with their own signal handlers. These handlers are not delayed, because they only set a flag. A delayed
 #: signal is reported repeatedly, and the loop would call the program's function each time.

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import math
 from contextlib import suppress
-from typing import TYPE_CHECKING, Final, Self
+from typing import Final, Self
 
 from zyre.clock import Clock
+from zyre.clock.service import clock_of
 from zyre.core.host import why_not
 from zyre.errors import InvalidConfig, RecvTimeout, UsageError
 from zyre.services.group_limit import CLUSTER
@@ -14,11 +15,9 @@ from zyre.services.meeting.answers import Answers
 from zyre.services.meeting.first_copy import FirstCopy
 from zyre.services.meeting.handover import Writes, handover_of
 from zyre.services.runner import Runner
+from zyre.services.runtime import ServiceNode, runtime_of
 from zyre.timeline.machine import TimelineMachine
 from zyre.timeline.plan import MOST_CUES, Cue, Plan
-
-if TYPE_CHECKING:
-    from zyre.node.base import BaseNode
 
 __all__ = ["Timeline", "Timelines"]
 
@@ -36,9 +35,9 @@ _JUMP_PAUSED: Final = 0.001
 class Timelines:
     """All timelines of one node."""
 
-    def __init__(self, node: BaseNode) -> None:
-        self.clock: Clock = node._open_clock()
-        host = self._host = node._host
+    def __init__(self, node: ServiceNode) -> None:
+        self.clock: Clock = clock_of(node)
+        host = self._host = runtime_of(node).host
         self._local = host.unadjusted_time
         self._machine = TimelineMachine(
             node.uuid, self.clock.now, lambda: self.clock.settled, lambda: self.clock.timescale
@@ -46,7 +45,7 @@ class Timelines:
         self._machine.attach(node, "node.timeline")
         self._machine.require_opening(CLUSTER)
         self._runner = Runner(host, self._machine)
-        node._last_messages.add(self._send_rest)
+        runtime_of(node).last_messages.add(self._send_rest)
         self.first_copy = FirstCopy(host, "a timeline", "node.timeline(name)", self._answers)
         self._is_player = False
         """Whether the program reads positions. Then its commands were not only meant for others."""

@@ -9,7 +9,7 @@ from __future__ import annotations
 import time
 from collections import deque
 from collections.abc import Callable, Iterable, Sequence
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from zyre.core.host import require_started
 from zyre.core.timers import NEVER
@@ -18,6 +18,7 @@ from zyre.errors import UsageError
 from zyre.identity import PeerId
 from zyre.roster import Roster
 from zyre.services.machine import Frames, ServiceMachine
+from zyre.services.runtime import ServiceNode, runtime_of, service_of
 from zyre.services.sending import EXTENSION, send_outbox
 from zyre.services.work_thread import WorkThread
 from zyre.support.closing import Closing
@@ -28,10 +29,7 @@ from zyre.vitals.values import Vitals
 from zyre.vitals.viewer import Viewer
 from zyre.vitals.wire import REPORT
 
-if TYPE_CHECKING:
-    from zyre.node.base import BaseNode
-
-__all__ = ["VitalsService", "Watch"]
+__all__ = ["VitalsService", "Watch", "vitals_of"]
 
 #: Seconds between two checks for new peers, while this node watches its peers.
 _LOOK: Final = 0.25
@@ -42,8 +40,8 @@ _MOST_WAITING: Final = 10_000
 class VitalsService:
     """Answers the questions of peers for the counters of this node, and collects those of peers for a ``Watch``."""
 
-    def __init__(self, node: BaseNode) -> None:
-        self._host = node._host
+    def __init__(self, node: ServiceNode) -> None:
+        self._host = runtime_of(node).host
         is_real = isinstance(self._host, NodeHost)
         self._clock = self._host.unadjusted_time
         self._system_time: Callable[[], float] = time.time if is_real else self._clock
@@ -51,7 +49,7 @@ class VitalsService:
         self._reporter = Reporter(self._measuring.measure, self._clock, self._system_time)
         self._viewer: Viewer | None = None
         self._roster: Roster | None = None
-        self._mesh = node._limits.mesh
+        self._mesh = runtime_of(node).limits.mesh
         self._able: set[PeerId] = set()
         """The peers in ``_roster`` that may be able to answer."""
         self._selection = Selection()
@@ -162,9 +160,9 @@ class Watch(Closing):
     A node can have one Watch at a time. Raises NodeNotStarted, UsageError.
     """
 
-    def __init__(self, node: BaseNode) -> None:
-        require_started(node._host, "zyre.vitals.Watch")
-        self._service = node._vitals
+    def __init__(self, node: ServiceNode) -> None:
+        require_started(runtime_of(node).host, "zyre.vitals.Watch")
+        self._service = vitals_of(node)
         self._viewer = self._service.begin_viewing()
 
     def vitals(self, peer: PeerId) -> Vitals | None:
@@ -194,3 +192,8 @@ class Watch(Closing):
     def close(self) -> None:
         """End the watch. All peers stop sending."""
         self._service.end_viewing()
+
+
+def vitals_of(node: ServiceNode) -> VitalsService:
+    """Return the service for the vital signs of a node. The first call starts it."""
+    return service_of(node, "vitals", VitalsService)

@@ -5,6 +5,7 @@ import pytest
 
 import zyre
 from zyre.engine.security.arguments_and_environment import SecretFile, _warn_of_quotes, secret_of_environment
+from zyre.services.runtime import runtime_of
 
 
 @pytest.mark.parametrize(
@@ -61,7 +62,7 @@ def test_a_mistake_in_a_changed_file_is_logged(tmp_path, monkeypatch, caplog):
     file = tmp_path / "secret"
     file.write_text("alpha\n")
     monkeypatch.setenv("ZYRE_SECRET_FILE", str(file))
-    protection = zyre.Node(interface="lo")._protection
+    protection = runtime_of(zyre.Node(interface="lo")).protection
     for number, text in enumerate(("beta\nalpha\n", "new secret:\nbeta\n", None, "# nothing\n", "beta\n")):
         file.unlink(missing_ok=True)
         if text is not None:

@@ -17,6 +17,7 @@ from zyre.engine.security.certificate_files import new_pair, save_certificate
 from zyre.engine.security.curve_protection import CertificateProtection
 from zyre.engine.security.zap_handler import shared_zap_handler
 from zyre.security.access_rules import Access
+from zyre.services.runtime import runtime_of
 
 pytestmark = [pytest.mark.lan, pytest.mark.veth]
 
@@ -192,7 +193,7 @@ def test_a_peer_that_impersonates_another_is_ignored(nodes):
 def test_without_a_zap_handler_all_peers_are_refused(nodes):
     """Without its handler libzmq would admit every peer."""
     one = nodes("one", port=0)
-    shared_zap_handler().dismiss(one._protection._domain)
+    shared_zap_handler().dismiss(runtime_of(one).protection._domain)
     shared_engine().call(lambda: None)
     keys = zmq.curve_keypair()
     with raw.RawPeer(0, keys=keys) as stranger:
@@ -258,7 +259,7 @@ def test_the_secret_appears_in_no_output(nodes, tmp_path):
     journal = (tmp_path / "journal").read_bytes()
     assert certificate.public_key.encode() in journal
     assert certificate.secret_key.encode() not in journal
-    shown = repr([one, certificate, one._protection, vars(one._protection)])
+    shown = repr([one, certificate, runtime_of(one).protection, vars(runtime_of(one).protection)])
     assert certificate.secret_key not in shown
 
 

@@ -24,6 +24,7 @@ from zyre.roster import Roster
 from zyre.security.beacon_seal import BeaconSeal
 from zyre.security.credential import credential_of, format_certificate
 from zyre.security.revocation import NONE_REVOKED
+from zyre.services.runtime import runtime_of
 from zyre.wire.zre import HEADER_SIZE
 
 pytestmark = [pytest.mark.lan, pytest.mark.veth]
@@ -162,7 +163,7 @@ def test_a_directory_that_is_damaged_later_is_logged_once(lab, monkeypatch, capl
     """Regression test: there was a warning every two seconds, also if only the program had changed its folder."""
     folder = lab.member("x")
     monkeypatch.chdir(folder.parent)
-    protection = zyre.Node(membership="x")._protection
+    protection = runtime_of(zyre.Node(membership="x")).protection
     monkeypatch.chdir("/")
     protection._look()
     assert caplog.records == []

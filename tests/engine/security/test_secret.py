@@ -29,6 +29,7 @@ from zyre.engine.security.secret import SealedBeacons, SecretProtection
 from zyre.engine.security.secret_text import new_secret
 from zyre.security.beacon_seal import BeaconSeal, SecretProof
 from zyre.security.secret import cluster_keys
+from zyre.services.runtime import runtime_of
 from zyre.sim.replay import Replay
 from zyre.support.system.socket_options import share_port
 from zyre.wire.discovery.beacon import Beacon, encode_beacon
@@ -286,8 +287,8 @@ def test_the_secret_appears_in_no_output(nodes, tmp_path):
     keys = cluster_keys(SECRET)
     member = pair_from(keys.member)
     journal = (tmp_path / "journal").read_bytes()
-    held = [one, one._protection, one._host.machine._profile]
-    shown = repr([*held, *(vars(one._protection).items())])
+    held = [one, runtime_of(one).protection, one._host.machine._profile]
+    shown = repr([*held, *(vars(runtime_of(one).protection).items())])
     for told in (SECRET, member.secret, keys.beacon.hex()):
         assert told.encode() not in journal
         assert told not in shown

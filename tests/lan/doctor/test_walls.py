@@ -201,7 +201,8 @@ def test_a_survey_from_behind_a_wall_gets_no_joined_hosts_and_nothing_of_a_node_
     for neighbour in (a, c, network["B"].node("interface='lo'", name="diary")):
         meet(b, neighbour)
     a.ask("from zyre.remote_diagnosis.survey import survey")
-    views = a.wait("len(views := survey(node._remote_diagnosis).views) == 4 and repr(views)")
+    a.ask("from zyre.remote_diagnosis.service import diagnosis_of")
+    views = a.wait("len(views := survey(diagnosis_of(node)).views) == 4 and repr(views)")
     assert "name='C'" in views
     assert "diary" not in views
     assert "10.2.0.77" not in views

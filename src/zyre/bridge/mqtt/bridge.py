@@ -26,7 +26,6 @@ from paho.mqtt.packettypes import PacketTypes
 from paho.mqtt.properties import Properties, VariableByteIntegers
 from paho.mqtt.subscribeoptions import SubscribeOptions
 
-import zyre
 from zyre.bridge.broker import FAREWELL, RETURN, BrokerBridge
 from zyre.bridge.broker_address import parse_address, refusal_of, tls_context
 from zyre.bridge.broker_outbox import Message
@@ -39,6 +38,8 @@ from zyre.bridge.wire import Shout
 from zyre.core.guests.limits import GROUPS, GROUPS_BYTES
 from zyre.errors import CallError, NodeStopped, UsageError
 from zyre.identity import PeerId
+from zyre.node import Node
+from zyre.services.runtime import runtime_of
 from zyre.valid_names import check_group
 
 __all__ = ["MqttBridge"]
@@ -115,7 +116,7 @@ class MqttBridge(BrokerBridge):
 
     def __init__(
         self,
-        node: zyre.Node,
+        node: Node,
         url: str,
         groups: Collection[str],
         *,
@@ -126,7 +127,7 @@ class MqttBridge(BrokerBridge):
     ) -> None:
         parts = parse_address(url, "mqtt", "mqtts")
         self._other_topics = {check_filter(name): check_group(group) for name, group in (subscribe or {}).items()}
-        self._topics = Topics(topic, node._host.machine.cluster)
+        self._topics = Topics(topic, runtime_of(node).host.machine.cluster)
         self._home_assistant = HomeAssistant(self._topics, self._say) if home_assistant else None
         self._host, self._port = parts.hostname or "", parts.port or (8883 if parts.scheme == "mqtts" else 1883)
         super().__init__(node, f"mqtt {self._host}", groups, self._other_topics.values())

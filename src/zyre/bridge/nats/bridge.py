@@ -12,7 +12,6 @@ from urllib.parse import unquote
 
 from nats.aio.msg import Msg
 
-import zyre
 from zyre.bridge.broker import SILENCE, BrokerBridge
 from zyre.bridge.broker_address import parse_address, tls_context
 from zyre.bridge.broker_outbox import Message
@@ -22,6 +21,8 @@ from zyre.bridge.nats.connection import Connection, Server
 from zyre.bridge.nats.subjects import Subjects, escape
 from zyre.errors import ZyreError
 from zyre.identity import PeerId
+from zyre.node import Node
+from zyre.services.runtime import runtime_of
 from zyre.wire.guests import ROUTE_HEADER
 
 __all__ = ["NatsBridge"]
@@ -49,7 +50,7 @@ class NatsBridge(BrokerBridge):
 
     def __init__(
         self,
-        node: zyre.Node,
+        node: Node,
         url: str,
         groups: Collection[str],
         *,
@@ -57,7 +58,7 @@ class NatsBridge(BrokerBridge):
         ca: str | os.PathLike[str] | None = None,
     ) -> None:
         parts = parse_address(url, "nats", "tls")
-        cluster = node._host.machine.cluster
+        cluster = runtime_of(node).host.machine.cluster
         self._topics = Subjects(subject or (f"zyre.{escape(cluster)}" if cluster else "zyre"))
         host, port = parts.hostname, parts.port or _PORT
         super().__init__(node, f"nats {host}", groups)

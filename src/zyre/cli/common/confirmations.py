@@ -9,6 +9,7 @@ from typing import Final, NamedTuple
 import zyre
 from zyre.cli.common.sending import FAREWELL_DELAY
 from zyre.cli.common.waiting import skip_events
+from zyre.services.runtime import runtime_of
 
 __all__ = ["Receivers", "links_of", "wait_for_confirmations"]
 
@@ -27,7 +28,7 @@ class Receivers(NamedTuple):
 
 def links_of(node: zyre.Node) -> dict[zyre.PeerId, int]:
     """Return the number of the present link to each connected peer."""
-    return node._host.ask(lambda machine: {record.peer: record.link for record in machine.directory.ready()})
+    return runtime_of(node).host.ask(lambda machine: {record.peer: record.link for record in machine.directory.ready()})
 
 
 def wait_for_confirmations(
@@ -37,7 +38,7 @@ def wait_for_confirmations(
     ``links`` is the result of ``links_of`` from before the first message."""
     peers = list(peers)
     able = [peer for peer in peers if "tally" in peer.extensions and not peer.uuid.via and peer.link != "on demand"]
-    with node._host.calling("sync") as driver:
+    with runtime_of(node).host.calling("sync") as driver:
         driver.ask_for_reports([peer.uuid for peer in able])
     skip_events(node, FAREWELL_DELAY)
     before, deadline = 0, 0.0

@@ -9,13 +9,14 @@ import zyre
 from zyre.cli.common.line_wrapping import fit
 from zyre.cli.common.terminal import styled, warn
 from zyre.engine.security.secured_marks import Privacy
+from zyre.services.runtime import runtime_of
 
 __all__ = ["is_private", "tell_open", "tell_privacy"]
 
 
 def is_private(node: zyre.Node) -> bool:
     """Whether a node admits only peers with a secret or a known key."""
-    return node._privacy is Privacy.SECURED
+    return runtime_of(node).privacy is Privacy.SECURED
 
 
 def tell_privacy(node: zyre.Node, as_json: bool, guests: str = "") -> zyre.Node:

@@ -12,6 +12,7 @@ from typing import TypeVar
 import zyre
 from zyre.cli.common.terminal import warn
 from zyre.groups.gathering import SETTLE, Gathering
+from zyre.services.runtime import runtime_of
 from zyre.support.signals import ShieldedLock
 
 __all__ = [
@@ -130,7 +131,7 @@ def wait_for_all_peers(node: zyre.Node, wait: Callable[[float], object]) -> None
 
 def _wait_for_far_peers(node: zyre.Node, wait: Callable[[float], object]) -> None:
     for _ in range(round(_LONGEST_GROWTH / _RELAY_STEP)):
-        if not node._host.ask(lambda machine: machine.circuits.expects_peers):
+        if not runtime_of(node).host.ask(lambda machine: machine.circuits.expects_peers):
             break
         wait(_RELAY_STEP)
 

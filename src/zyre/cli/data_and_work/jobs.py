@@ -32,6 +32,7 @@ from zyre.cli.common.waiting import let_others_answer
 from zyre.cli.data_and_work.job_results import ResultFiles
 from zyre.jobs import JobFailed, JobInfo, Jobs
 from zyre.jobs.values import STATES, parse_id
+from zyre.services.runtime import runtime_of
 from zyre.support.event_json import content_record, timestamp
 from zyre.support.folders.left_out import LeftOut, reason_of
 from zyre.support.system.command_lines import quote
@@ -209,10 +210,10 @@ class _Waiting:
     ) -> None:
         self._node, self._queue, self._output, self._files = node, queue, output, files
         self._changes = queue.changes()
-        self._deadline = None if seconds is None else node._host.now() + seconds
+        self._deadline = None if seconds is None else runtime_of(node).host.now() + seconds
         self.open = {info.id for state in ("waiting", "retrying", "running") for info in queue.list(state)}
         self._failed = 0
-        self._missed_at: float | None = node._host.now() + _NO_WORKER
+        self._missed_at: float | None = runtime_of(node).host.now() + _NO_WORKER
         """Time at which a lack of workers is reported; None after that."""
 
     def put(self, frames: tuple[bytes | str, ...], priority: int, tries: int) -> None:
@@ -256,7 +257,7 @@ class _Waiting:
 
     def _next(self) -> None:
         """Wait a moment for a change, and print a job that has ended. Raises NoResult after the time of ``--for``."""
-        if self._deadline is not None and self._node._host.now() > self._deadline:
+        if self._deadline is not None and runtime_of(self._node).host.now() > self._deadline:
             what = "1 job has" if len(self.open) == 1 else f"{len(self.open):,} jobs have"
             group = self._queue.group
             raise NoResult(
@@ -293,7 +294,7 @@ class _Waiting:
 
     def _report_no_worker(self) -> None:
         """Warn once on standard error, also in a script, if there is no worker."""
-        if self._missed_at is None or self._node._host.now() < self._missed_at:
+        if self._missed_at is None or runtime_of(self._node).host.now() < self._missed_at:
             return
         self._missed_at = None
         group = self._queue.group

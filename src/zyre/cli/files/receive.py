@@ -26,6 +26,7 @@ from zyre.cli.common.waiting import deadline_after
 from zyre.engine.security.secured_marks import FOLDER_MARK, using
 from zyre.files.incoming import Incoming
 from zyre.files.values import Offer, Progress
+from zyre.services.runtime import runtime_of
 from zyre.support.closing import Closing
 from zyre.support.deadline import wait_in_pieces
 
@@ -67,7 +68,9 @@ def receive(
     reports = _Reports(output, deadline, as_json=as_json)
     with reports, tell_privacy(settings.node("receive", groups), as_json) as node, refusals_reported(node):
         path = Path(folder).expanduser().absolute()
-        with using(path, path / FOLDER_MARK, node._privacy) if yes else nullcontext():  # a question protects, too
+        with (
+            using(path, path / FOLDER_MARK, runtime_of(node).privacy) if yes else nullcontext()
+        ):  # a question protects, too
             inbox = node.files.receive(folder, "always" if yes else _ask)
         output.hint(f"{node.name} receives files into {inbox.folder}; Ctrl-C ends it")
         while reports.received < (count or float("inf")):

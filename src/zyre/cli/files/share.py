@@ -23,6 +23,7 @@ from zyre.cli.common.refused_nodes import refusals_reported
 from zyre.cli.common.terminal import confirm, say
 from zyre.cli.common.waiting import deadline_after
 from zyre.cli.files.paths import reports_itself
+from zyre.services.runtime import runtime_of
 from zyre.share.access.acquaintances import Acquaintances, Answers, Ask
 from zyre.share.folder import SharedFolder
 from zyre.share.own_node import GROUP
@@ -118,7 +119,7 @@ def share(
 def _keep_strangers_out(node: zyre.Node, folder: str, name: str, ask: Ask | None, ask_again: bool) -> None:
     """In an open cluster without a name, let only accepted computers into a folder, if it is one that asks."""
     path = Path(folder).expanduser().absolute()
-    if is_private(node) or node._host.machine.cluster or not (folder and path.is_dir()):
+    if is_private(node) or runtime_of(node).host.machine.cluster or not (folder and path.is_dir()):
         return  # for a wrong folder, ``SharedFolder`` has the message
     answers = Answers(path)
     if ask_again:

@@ -30,6 +30,7 @@ from zyre.engine.security.member_certificates import MemberProtection
 from zyre.engine.security.private_computer import LIFETIME, PrivateComputer
 from zyre.security.credential import NAME
 from zyre.security.invitation_codes import read_code
+from zyre.services.runtime import runtime_of
 from zyre.support.environment import from_environment
 from zyre.support.plain_text import safe_join
 from zyre.support.system.server_loop import run_server
@@ -203,7 +204,7 @@ def _meet(computer: PrivateComputer, interface: str | None, port: int) -> set[st
     """Return the names of the computers with a running node. They exchange the list of removed ones with this one."""
     with zyre.Node("private", membership=computer.directory, interface=interface, port=port) as node:
         let_others_answer(node, settle=_LOOK)
-        protection = node._protection
+        protection = runtime_of(node).protection
         assert isinstance(protection, MemberProtection)
         records = [protection.member_records.of(protection.key_of(peer)) for peer in node.peers.nodes]
     return {record.name for record in records if record and record.name} - {

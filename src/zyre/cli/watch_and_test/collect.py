@@ -11,9 +11,9 @@ from zyre.cli.common.options import NodeSettings, node_options, timeout_option
 from zyre.cli.common.output import Output, make_output
 from zyre.cli.common.refused_nodes import refusals_explained
 from zyre.cli.common.waiting import let_others_answer, wait_for
+from zyre.flight.wire import LONGEST
 from zyre.recording import Collected
 from zyre.recording import collect as collect_all
-from zyre.recording.wire import LONGEST
 
 __all__ = ["collect"]
 

@@ -22,6 +22,7 @@ from zyre.errors import InvalidConfig, StoreError
 from zyre.identity import PeerId
 from zyre.security.access_rules import groups_of
 from zyre.services.running import start
+from zyre.services.runtime import runtime_of
 from zyre.support.disk.textfiles import user_path
 from zyre.support.environment import from_environment
 from zyre.support.patterns import matches
@@ -49,7 +50,7 @@ def open_keyring(node: BaseNode, *, is_host: bool = True) -> Keyring | None:
 
     Raises InvalidConfig, StoreError.
     """
-    protection = node._protection
+    protection = runtime_of(node).protection
     if protection is None:
         if from_environment(DEVICE_SECRET_VARIABLE):
             raise InvalidConfig(
@@ -63,7 +64,7 @@ def open_keyring(node: BaseNode, *, is_host: bool = True) -> Keyring | None:
             f"this member may not join the group {GROUP}, in which hosts learn of revoked devices: add it with "
             "'zyre invite --renew --groups ...'"
         )
-    keyring = Keyring(node, Roots(protection, node._host.machine.cluster), is_host=is_host)
+    keyring = Keyring(node, Roots(protection, runtime_of(node).host.machine.cluster), is_host=is_host)
     if is_host:
         keyring.wait_for_hosts(_CATCH_UP)
     return keyring
@@ -116,7 +117,7 @@ class Keyring:
 
     def require_news(self) -> None:
         """Raise KeyRefused while a present host has not sent its revocations, for example after this one was away."""
-        now = self._node._host.unadjusted_time()
+        now = runtime_of(self._node).host.unadjusted_time()
         with self._running.use() as exchange:
             self._mute_since = {peer.uuid: self._mute_since.get(peer.uuid, now) for peer in self._mute(exchange)}
             if any(now < since + _MUTE for since in self._mute_since.values()):

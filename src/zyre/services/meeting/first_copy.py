@@ -8,12 +8,12 @@ from typing import Final, Self
 
 from zyre.core.host import DISCOVERY, Host
 from zyre.errors import NodeStopped
-from zyre.node.waiting import new_async_parker
 from zyre.services.closing import Closable
 from zyre.services.machine import ANSWER_TIME
 from zyre.services.meeting.answers import Answers
 from zyre.services.meeting.search import HELD_UP, Search, check_pause
 from zyre.support.haste import handling, is_in_haste
+from zyre.waiting.waits import new_async_parker
 
 __all__ = ["FirstCopy", "SharedData"]
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable, Iterable, Sequence
 from math import inf
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from zyre.core.host import Host
 from zyre.errors import NodeStopped
@@ -13,9 +13,7 @@ from zyre.identity import PeerId
 from zyre.services.machine import ANSWER_TIME
 from zyre.services.meeting.answers import Answers
 from zyre.services.meeting.search import HELD_UP, Search, check_pause
-
-if TYPE_CHECKING:
-    from zyre.node.base import BaseNode
+from zyre.services.runtime import ServiceNode, runtime_of, service_of
 
 __all__ = ["Handover", "Writes", "handover_of"]
 
@@ -137,12 +135,12 @@ class _Wait:
         return [peer for peer in peers if peer not in doubted]
 
 
-def handover_of(node: BaseNode) -> Handover:
+def handover_of(node: ServiceNode) -> Handover:
     """The handover of a node. The first call creates it."""
-    return node._service(Handover, _new_handover)
+    return service_of(node, Handover, _new_handover)
 
 
-def _new_handover(node: BaseNode) -> Handover:
-    handover = Handover(node._host)
-    node._last_messages.hand_over = handover.finish
+def _new_handover(node: ServiceNode) -> Handover:
+    handover = Handover(runtime_of(node).host)
+    runtime_of(node).last_messages.hand_over = handover.finish
     return handover

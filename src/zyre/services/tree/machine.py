@@ -11,11 +11,11 @@ from zyre.services.circles import circles_of
 from zyre.services.group_limit import CLUSTER, GroupLimit
 from zyre.services.group_machine import GroupMachine, GroupProtocol
 from zyre.services.machine import Frames
+from zyre.services.runtime import ServiceNode
 from zyre.services.tree.routes import Copy
 from zyre.services.tree.uses import Uses, key_of, uses_of
 
 if TYPE_CHECKING:
-    from zyre.node.base import BaseNode
     from zyre.services.tree.tree import Tree
 
 __all__ = ["BRANCH", "SharedMachine"]
@@ -39,7 +39,7 @@ class SharedMachine(GroupMachine[C]):
         self._homes: dict[str, str] = {}
         """The group of each open object."""
 
-    def attach(self, node: BaseNode, call: str) -> None:
+    def attach(self, node: ServiceNode, call: str) -> None:
         """Use the settings of a node, before the first peer enters. ``call`` names the service in errors."""
         self.circles, self._uses = circles_of(node), uses_of(node)
         self.limit = GroupLimit(node, call) if self._uses is None else None

@@ -14,13 +14,13 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from zyre.errors import NodeStopped, UsageError
 from zyre.identity import PeerId
+from zyre.services.runtime import ServiceNode, runtime_of, service_of
 from zyre.services.sending import send_to
 from zyre.wire.roster import USES_HEADER, decode_member
 from zyre.wire.services import KNOCK, MARK
 
 if TYPE_CHECKING:
     from zyre.core.overlay.entry import Entry
-    from zyre.node.base import BaseNode
 
 __all__ = ["Use", "Uses", "key_of", "uses_of"]
 
@@ -72,9 +72,9 @@ _parse_long: Final = lru_cache(maxsize=4)(_parse)
 class Uses:
     """The open objects of one node and its peers. Reading needs no lock: each access to the node is one lookup."""
 
-    def __init__(self, node: BaseNode) -> None:
-        self._host, self._node = node._host, node._host.machine
-        self.own, self.mesh = node.uuid, node._limits.mesh
+    def __init__(self, node: ServiceNode) -> None:
+        self._host, self._node = runtime_of(node).host, runtime_of(node).host.machine
+        self.own, self.mesh = node.uuid, runtime_of(node).limits.mesh
         self.few = min(_FEW, self.mesh)
         self._own: dict[str, str] = {}
 
@@ -140,6 +140,6 @@ class Uses:
             driver.set_header(USES_HEADER, " ".join(list(self._own.values())[:_MOST]))
 
 
-def uses_of(node: BaseNode) -> Uses | None:
+def uses_of(node: ServiceNode) -> Uses | None:
     """Return the uses of a node, or None if its settings rule out trees."""
-    return node._service(Uses, Uses) if node._host.machine.extensions >= _EXTENSIONS else None
+    return service_of(node, Uses, Uses) if runtime_of(node).host.machine.extensions >= _EXTENSIONS else None

@@ -20,6 +20,7 @@ from zyre.errors import CallError, NodeStopped
 from zyre.events import Exit, Join, Leave
 from zyre.files.link.patience import Patience
 from zyre.services.circles import circles_of
+from zyre.services.runtime import ServiceNode, runtime_of
 from zyre.share.access.credentials import MOST_TICKETS, digest_of_ticket, proof_of
 from zyre.share.own_node import GROUP
 from zyre.share.wire import SERVICE, Question, encode_question
@@ -28,7 +29,6 @@ from zyre.support.folders.marks import CONTROL
 
 if TYPE_CHECKING:
     from zyre.identity import PeerId
-    from zyre.node.base import BaseNode
     from zyre.roster import Peer
 
 __all__ = ["Acquaintances", "Answer", "Answers", "Ask"]
@@ -91,7 +91,7 @@ class Acquaintances:
     """Guards the folder ``name`` of a started node, from before it is shared until the node stops. ``ask`` is called in
     a thread. Without it, only accepted computers come in."""
 
-    def __init__(self, node: BaseNode, name: str, answers: Answers, ask: Ask | None = None) -> None:
+    def __init__(self, node: ServiceNode, name: str, answers: Answers, ask: Ask | None = None) -> None:
         self._node, self._name, self._group, self._answers, self._ask = node, name, GROUP + name, answers, ask
         self._circles = circles_of(node)
         self._patience = Patience()
@@ -101,7 +101,7 @@ class Acquaintances:
         self._strangers: queue.SimpleQueue[_Visit | None] = queue.SimpleQueue()
         """These wait in a queue of their own, so that an open question does not delay known computers."""
         self._circles.limit(self._group)
-        node._host.subscribe(self, lambda machine: None)
+        runtime_of(node).host.subscribe(self, lambda machine: None)
         for peer in node.peers.in_group(self._group):
             self._begin(peer.uuid)
         for waiting, step in ((self._arrived, self._recognise), (self._strangers, self._meet)):
@@ -144,7 +144,7 @@ class Acquaintances:
                     waiting.put(visit)
 
     def _request(self, visit: _Visit, question: Question) -> tuple[bytes, ...]:
-        ask = partial(requests.request, self._node._calls, visit.peer, SERVICE, (encode_question(question),))
+        ask = partial(requests.request, runtime_of(self._node).calls, visit.peer, SERVICE, (encode_question(question),))
         return self._patience.request(ask, _TIMEOUT, _LONGEST_TIMEOUT).content
 
     def _answer_for(self, visit: _Visit) -> Answer | None:
@@ -194,7 +194,7 @@ class Acquaintances:
             _log.warning("answers hold only for this run, because they cannot be stored: %s", error.strerror)
 
     def _admit(self, visit: _Visit) -> None:
-        with self._node._host.calling("share"):
+        with runtime_of(self._node).host.calling("share"):
             if self._visits.get(visit.peer) is visit:
                 self._admitted.add(visit.peer)
                 self._circles.limit(self._group, frozenset(self._admitted))

@@ -19,6 +19,7 @@ from typing import Final, NamedTuple, TypeAlias
 from zyre.identity import PeerId
 from zyre.node.base import BaseNode
 from zyre.services.circles import Circles, circles_of
+from zyre.services.runtime import runtime_of
 from zyre.web.access.invitation import Invitation, stretched
 
 __all__ = ["PAGE", "STRANGER", "TIED", "Contents", "Standing", "Ties", "digest_of", "has_every_group", "ties_of"]
@@ -134,12 +135,12 @@ def _proof(secret: bytes, challenge: str) -> str:
 
 def has_every_group(node: BaseNode, peer: PeerId) -> bool:
     """Whether a peer is connected, and no certificate limits its groups."""
-    record = node._host.ask(lambda machine: machine.directory.by_id.get(peer))
+    record = runtime_of(node).host.ask(lambda machine: machine.directory.by_id.get(peer))
     return record is not None and record.permitted is None
 
 
 def ties_of(node: BaseNode, is_named: bool = False, link: Invitation | None = None) -> Ties:
     """Return the ties of a new site on a running node; see ``Ties``."""
-    with node._host.calling("zyre.web") as driver:
+    with runtime_of(node).host.calling("zyre.web") as driver:
         cluster = driver.machine.cluster
     return Ties(circles_of(node), bool(cluster or node.public_key), is_named, link)

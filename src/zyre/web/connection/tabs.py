@@ -13,6 +13,7 @@ from zyre.events import Event, Shout, Whisper
 from zyre.guests import Guest
 from zyre.guests.peer_calls import is_request
 from zyre.node.base import BaseNode
+from zyre.services.runtime import runtime_of
 from zyre.web.access.link_validity import Grant
 from zyre.web.access.received_links import Right
 from zyre.web.connection.barriers import PageBarriers
@@ -256,4 +257,4 @@ class Visitor:
         if person != self._published:
             self._published = person
             with self._runner.use() as machine:
-                machine.people.put(self.uuid, person, self._node._host.unadjusted_time())
+                machine.people.put(self.uuid, person, runtime_of(self._node).host.unadjusted_time())

@@ -11,6 +11,7 @@ from zyre.endpoint import Endpoint
 from zyre.engine.network.interfaces import has_carrier, list_interfaces, selected, selection_words, selects_loopback
 from zyre.errors import NetworkError
 from zyre.node.base import BaseNode
+from zyre.services.runtime import runtime_of
 
 __all__ = ["SiteAddresses"]
 
@@ -24,7 +25,7 @@ class SiteAddresses:
 
     def __init__(self, node: BaseNode, address: str | None = None, given: Sequence[str] = ()) -> None:
         self._given, self._fixed, self._is_default = tuple(given), _fixed_host(node), address is None
-        self._selection = selection_words(node._real_host("zyre.web.serve()").transport.selection)
+        self._selection = selection_words(runtime_of(node).real_host("zyre.web.serve()").transport.selection)
         is_confined = is_loopback(self._fixed) or (not self._fixed and selects_loopback(self._selection))
         self.bound = address if address is not None else _LOOPBACK if is_confined else _EVERYWHERE[0]
         self.is_confined = is_confined or is_loopback(self.bound)
@@ -87,7 +88,7 @@ class SiteAddresses:
 
 def _fixed_host(node: BaseNode) -> str:
     """The host that the node's settings prescribe. Empty if the node follows the network."""
-    config = node._real_host("zyre.web.serve()").config
+    config = runtime_of(node).real_host("zyre.web.serve()").config
     if config.scope == "host":
         return _LOOPBACK
     if (text := config.advertise or config.endpoint) is None:

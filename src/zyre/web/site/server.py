@@ -18,8 +18,10 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from urllib.parse import quote
 from weakref import WeakValueDictionary
 
+from zyre.clock.service import clock_of
 from zyre.errors import InvalidConfig, NodeNotStarted
 from zyre.node.base import BaseNode
+from zyre.services.runtime import runtime_of
 from zyre.support.closing import Closing
 from zyre.support.disk.textfiles import user_path
 from zyre.support.installation import how_to_install
@@ -328,7 +330,7 @@ def _naming(name: str | None, store: str | os.PathLike[str] | None) -> Naming | 
 def _check_node(node: BaseNode) -> None:
     if not node.endpoint:
         raise NodeNotStarted("zyre.web.serve")
-    node._real_host("zyre.web.serve()")
+    runtime_of(node).real_host("zyre.web.serve()")
 
 
 def serve(
@@ -441,7 +443,7 @@ def start_site(
     """Start the server of an application. Nodes with a site of the same ``name`` take over from each other, as far as
     the ``ties`` permit. Raises InvalidConfig, AddressInUse, NetworkError."""
     node, (port, address, names, tls, tls_key, household, naming, _) = application.gateway.node, listening
-    node._open_clock()  # it needs two seconds to settle, which the first page would otherwise wait
+    clock_of(node)  # it needs two seconds to settle, which the first page would otherwise wait
     addresses = application.addresses = SiteAddresses(node, address, names)
     application.guard.addresses = addresses.all_hosts
     application.guard.is_waiting = addresses.is_waiting and not addresses.is_confined

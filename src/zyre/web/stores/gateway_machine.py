@@ -25,6 +25,7 @@ from zyre.services.circles import circles_of
 from zyre.services.machine import ANSWER_TIME, Frames
 from zyre.services.meeting.search import HELD_UP
 from zyre.services.runner import Runner
+from zyre.services.runtime import runtime_of, service_of
 from zyre.web.access.other_gateways import Directory
 from zyre.web.stores.lineage import Claim, Lineage
 from zyre.web.stores.people import People
@@ -166,8 +167,10 @@ class GatewayMachine(Directory):
 
 def runner_of(node: BaseNode) -> Runner[GatewayMachine]:
     """Return the state machine of a node, which all its sites share. The first call starts it."""
-    host = node._host
-    return node._service(GatewayMachine, lambda node: Runner(host, GatewayMachine(node.uuid, host.unadjusted_time())))
+    host = runtime_of(node).host
+    return service_of(
+        node, GatewayMachine, lambda node: Runner(host, GatewayMachine(node.uuid, host.unadjusted_time()))
+    )
 
 
 def begin_lineage(node: BaseNode, lineage: Lineage) -> None:
@@ -177,7 +180,7 @@ def begin_lineage(node: BaseNode, lineage: Lineage) -> None:
     with runner_of(node).use() as machine:
         machine.begin_lineage(lineage)
     if lineage.claim.has_data:
-        _meet_sites(node, node._host.unadjusted_time() + _LONGEST_MEETING)
+        _meet_sites(node, runtime_of(node).host.unadjusted_time() + _LONGEST_MEETING)
 
 
 def note_opening(node: BaseNode, name: str, has_data: bool = False) -> None:
@@ -191,7 +194,7 @@ def note_opening(node: BaseNode, name: str, has_data: bool = False) -> None:
 
 
 def _meet_sites(node: BaseNode, deadline: float) -> None:
-    host = node._host
+    host = runtime_of(node).host
     if (now := host.unadjusted_time()) < deadline:
         Gathering(node, "", deadline - now, settle=host.started_at + ANSWER_TIME - now).wait()
     while host.unadjusted_time() < deadline:

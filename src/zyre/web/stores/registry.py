@@ -10,6 +10,7 @@ from typing import Any, Final
 from zyre.errors import UsageError
 from zyre.eventlog.reader_positions import file_name
 from zyre.node.base import BaseNode
+from zyre.services.runtime import service_of
 from zyre.valid_names import check_group
 from zyre.web.access.invitation import Invitation
 from zyre.web.access.link_validity import Access, Grant, NotAdmitted
@@ -124,7 +125,7 @@ class Stores:
         if kind == "log":
             from zyre.eventlog.service import EventLogs  # most sites have no event logs
 
-            return self._node._service("eventlog", EventLogs).folder_unless_open(group)
+            return service_of(self._node, "eventlog", EventLogs).folder_unless_open(group)
         return self._path(group) if kind == "state" else None
 
     def _visible_files(self, folder: SharedFolder, grant: Grant) -> list[dict[str, Any]]:

@@ -13,6 +13,7 @@ from zyre.arrays.large_integers import warn_of_value
 from zyre.errors import DecodeError, InvalidConfig
 from zyre.node.base import BaseNode
 from zyre.services.machine import ANSWER_TIME
+from zyre.services.runtime import runtime_of
 from zyre.state import State
 from zyre.state.guest_access import Entry, GuestAccess, Mark
 from zyre.state.guest_writes import DELETED, GuestBatch, Outcome, Room
@@ -142,7 +143,7 @@ class StateStore(Store):
         """Make the writes with a condition, if it is this node's turn, and if it has those of the earlier turns."""
         now = time.monotonic()
         with self._runner.use() as machine:
-            marks = machine.turns.begin(self._group, self._node._host.unadjusted_time(), self.wake)
+            marks = machine.turns.begin(self._group, runtime_of(self._node).host.unadjusted_time(), self.wake)
             if marks is None:
                 return
             if not all(access.has(Mark(*mark)) for mark in marks):

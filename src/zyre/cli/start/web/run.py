@@ -20,6 +20,7 @@ from zyre.cli.start.web.obstacles import ObstacleReport
 from zyre.cli.start.web.options import SiteSettings
 from zyre.cli.start.web.screen import Code, Screen, side_by_side
 from zyre.engine.security.secured_marks import FOLDER_MARK, using
+from zyre.services.runtime import runtime_of
 from zyre.support.plain_text import safe_join
 from zyre.web.access.link_history import LinkHistory, links_in_use
 from zyre.web.access.new_links import new_invitation, new_key
@@ -195,7 +196,9 @@ def run_folder(
         ties.report = screen.notice
         is_secured = bool(node.public_key)
         owner = Owner(node.uuid, b"".join(ties.secrets), lambda peer: is_secured and has_every_group(node, peer))
-        lineage = Lineage(kept.claim, kept.lineage, ties.circles, lambda: node._host.roster, screen.notice, owner)
+        lineage = Lineage(
+            kept.claim, kept.lineage, ties.circles, lambda: runtime_of(node).host.roster, screen.notice, owner
+        )
         begin_lineage(node, lineage)
         more = {"files": files, "store": kept.data, "develop": develop}
         title = next(iter(app_groups(path)), path.stem)  # the folder of most apps is "dist"
@@ -251,7 +254,7 @@ def run_pages(
         history = stack.enter_context(_links(settings, kept, (key, host_key), is_lasting or name == "photos"))
         wifi = stack.enter_context(settings.network(*interfaces))
         node = settings.node(name, (), str(data / "node.db") if own else None)
-        with using(data, data / FOLDER_MARK, node._privacy):
+        with using(data, data / FOLDER_MARK, runtime_of(node).privacy):
             stack.enter_context(node)
         is_encrypted = settings.encrypt or settings.tls is not None
         ties = ties_of(node, is_named, None if settings.key is None else new_invitation(key=key))

@@ -7,6 +7,7 @@ from typing import Any
 
 from zyre.identity import PeerId
 from zyre.node import Node
+from zyre.services.runtime import runtime_of
 from zyre.web.pages.map.summary import MOST_NODES, MapNode, summarize
 from zyre.web.pages.map.traffic import COUNTER, Traffic
 from zyre.web.site.page import Caller, Page
@@ -50,5 +51,5 @@ def start(page: Page, groups: tuple[str, ...] = ()) -> None:
 def _relayed_links(node: Node) -> list[tuple[PeerId, PeerId, PeerId]]:
     """The relayed links of a node, and those that it forwards: one end, the relay, and the other end."""
     own = [(node.uuid, peer.relay, peer.uuid) for peer in node.peers if peer.relay is not None]
-    forwarded = node._host.ask(lambda machine: machine.circuits.relayed_pairs())
+    forwarded = runtime_of(node).host.ask(lambda machine: machine.circuits.relayed_pairs())
     return own + [(one, node.uuid, other) for one, other in forwarded]

@@ -123,7 +123,7 @@ class Receipt:
         return self.stored
 
     async def _wait_async(self, done: Callable[[], bool]) -> None:
-        from zyre.node.waiting import new_async_parker  # only programs with an event loop need it
+        from zyre.waiting.waits import new_async_parker  # only programs with an event loop need it
 
         while not done():
             parker = new_async_parker()

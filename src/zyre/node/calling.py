@@ -2,18 +2,17 @@
 
 from __future__ import annotations
 
-import threading
 from collections.abc import Callable, Coroutine
 from functools import wraps
 from types import EllipsisType
 from typing import TYPE_CHECKING, Any, Generic, Literal, TypeVar, overload
 
 from zyre.calls.readable import readable
-from zyre.config import NodeConfig
 from zyre.core.host import Host, Life, identify, why_not
 from zyre.errors import InvalidPeer, InvalidType, RequestTimeout, UsageError, require_function
 from zyre.identity import PeerId
 from zyre.payload import Codec, encode_content
+from zyre.services.runtime import Runtime
 from zyre.statistics import Statistics
 from zyre.support.deadline import require_seconds
 from zyre.support.light.dataclasses import replace
@@ -23,10 +22,8 @@ from zyre.valid_names import check_group, check_service
 if TYPE_CHECKING:
     from zyre.calls.async_requests import AsyncAnswers
     from zyre.calls.async_services import Runner
-    from zyre.calls.dispatcher import Calls
     from zyre.calls.requests import Answers
     from zyre.calls.values import Reply
-    from zyre.node.last_messages import LastMessages
 
 __all__ = ["AsyncCaller", "Caller", "Offering"]
 
@@ -62,34 +59,12 @@ class Offering:
     """Lets a node offer services to its peers. Node and AsyncNode inherit from it."""
 
     _host: Host
-    _last_messages: LastMessages
-    _runner: Runner | None = None
+    _node_runtime: Runtime
     #: Whether services may be coroutine functions.
     _has_loop = False
 
     def _note(self, step: Callable[[Offering], object]) -> None:
         """Remember a call that a forked process must repeat; see ``zyre.node.forks``."""
-
-    def _attach_calls(self, config: NodeConfig) -> None:
-        self._calls_config = config
-        self._calls_guard = threading.Lock()
-        self._made_calls: Calls | None = None
-
-    @property
-    def _calls(self) -> Calls:
-        """The requests and services of this node, created on first use. Until then, requests of peers are ordinary
-        events."""
-        calls = self._made_calls
-        if calls is None:
-            from zyre.calls.dispatcher import Calls  # imported here because most programs need no services
-
-            with self._calls_guard:
-                calls = self._made_calls
-                if calls is None:
-                    calls = Calls(self._host, self._calls_config.limits, self._runner)
-                    self._last_messages.add(calls.finish)
-                    self._made_calls = calls
-        return calls
 
     def _require_running(self, method: str) -> None:
         if self._host.life is not Life.RUNNING:
@@ -98,7 +73,7 @@ class Offering:
 
     def _request_timeout(self, timeout: float | None) -> float:
         if timeout is None:
-            return self._calls_config.timing.request
+            return self._node_runtime.config.timing.request
         require_seconds(timeout)
         return timeout
 
@@ -134,14 +109,15 @@ class Offering:
             in_loop = inspect.iscoroutinefunction(function) or inspect.iscoroutinefunction(type(function).__call__)
             if in_loop and not self._has_loop:
                 raise UsageError(f"{function!r} is a coroutine function: use zyre.AsyncNode to run it")
-            self._calls.offer(name, function, codec=codec, at_once=at_once, in_loop=in_loop)
+            self._node_runtime.calls.offer(name, function, codec=codec, at_once=at_once, in_loop=in_loop)
             self._note(lambda node: node.service(name, codec=codec, at_once=at_once)(function))
             return function
 
         return register
 
     def _count_calls(self, counted: Statistics) -> Statistics:
-        return counted if self._made_calls is None else replace(counted, calls=self._made_calls.statistics())
+        calls = self._node_runtime.made_calls
+        return counted if calls is None else replace(counted, calls=calls.statistics())
 
 
 class _Requesting(Offering, Generic[Replying]):
@@ -235,10 +211,10 @@ class Caller(_Requesting["Reply"]):
 
         new_parker = in_thread(self._host)
         if target is not None:
-            return run(ask_peer(self._calls, target, service, content, seconds, new_parker, retry=retry))
+            return run(ask_peer(self._node_runtime.calls, target, service, content, seconds, new_parker, retry=retry))
         from zyre.calls.one_member import ask_any
 
-        return run(ask_any(self._calls, group, service, content, seconds, new_parker))
+        return run(ask_any(self._node_runtime.calls, group, service, content, seconds, new_parker))
 
     def ask(
         self,
@@ -260,7 +236,12 @@ class Caller(_Requesting["Reply"]):
         self._require_running("ask")
         content = readable(self._host, frames, encode_content(frames, codec), None, check_group(group))
         return Answers(
-            self._calls, check_group(group), check_service(service), content, quorum, self._request_timeout(timeout)
+            self._node_runtime.calls,
+            check_group(group),
+            check_service(service),
+            content,
+            quorum,
+            self._request_timeout(timeout),
         )
 
 
@@ -271,15 +252,16 @@ class AsyncCaller(_Requesting[Coroutine[Any, Any, "Reply"]]):
 
     def _serve_in(self, runner: Runner) -> None:
         """Run services that are coroutine functions in the event loop of ``runner`` from now on."""
-        self._runner = runner
-        if self._made_calls is not None:
-            self._made_calls.runner = runner
-            runner.launch(self._made_calls)
+        self._node_runtime.runner = runner
+        if (calls := self._node_runtime.made_calls) is not None:
+            calls.runner = runner
+            runner.launch(calls)
 
     def _follow_loop(self) -> None:
         """Run services in the event loop of the caller if the earlier one has ended: the program may call
         ``asyncio.run`` several times."""
-        if self._made_calls is not None and self._runner is not None and self._runner.has_ended():
+        runtime = self._node_runtime
+        if runtime.made_calls is not None and runtime.runner is not None and runtime.runner.has_ended():
             from zyre.calls.async_services import new_runner
 
             self._serve_in(new_runner())
@@ -293,7 +275,7 @@ class AsyncCaller(_Requesting[Coroutine[Any, Any, "Reply"]]):
     async def _request(self, retry: bool, *arguments: Any) -> Reply:
         from zyre.calls.one_member import ask_any
         from zyre.calls.requests import ask_peer
-        from zyre.node.waiting import checkpoint, identify_in_task, new_async_parker
+        from zyre.waiting.waits import checkpoint, identify_in_task, new_async_parker
 
         self._follow_loop()
         try:
@@ -305,8 +287,10 @@ class AsyncCaller(_Requesting[Coroutine[Any, Any, "Reply"]]):
         target, group, service, content, seconds = question
         try:
             if target is None:
-                return await ask_any(self._calls, group, service, content, seconds, new_async_parker)
-            return await ask_peer(self._calls, target, service, content, seconds, new_async_parker, retry=retry)
+                return await ask_any(self._node_runtime.calls, group, service, content, seconds, new_async_parker)
+            return await ask_peer(
+                self._node_runtime.calls, target, service, content, seconds, new_async_parker, retry=retry
+            )
         except RequestTimeout:
             await checkpoint()  # with a timeout near 0, the task may not have waited at all
             raise
@@ -327,4 +311,6 @@ class AsyncCaller(_Requesting[Coroutine[Any, Any, "Reply"]]):
         self._require_running("ask")
         content = readable(self._host, frames, encode_content(frames, codec), None, check_group(group))
         seconds = self._request_timeout(timeout)
-        return AsyncAnswers(self._calls, check_group(group), check_service(service), content, quorum, seconds)
+        return AsyncAnswers(
+            self._node_runtime.calls, check_group(group), check_service(service), content, quorum, seconds
+        )

@@ -7,8 +7,8 @@ from typing import ClassVar, Final
 
 from zyre.core.timers import NEVER
 from zyre.errors import DecodeError
+from zyre.flight.wire import CODEC, Ask, Part
 from zyre.identity import PeerId
-from zyre.recording.wire import CODEC, Ask, Part
 from zyre.services.machine import Frames, ServiceMachine
 from zyre.wire.services import RECORDING
 

@@ -12,9 +12,8 @@ from zyre.engine.receiving.recent_warnings import LogLine
 from zyre.events import Enter, Exit, Join, Leave, Shout, Updated, Whisper
 from zyre.identity import PeerId
 from zyre.large_content import frames_of
-from zyre.recording.records import member
 from zyre.statistics import Statistics
-from zyre.support.event_json import Record, event_record
+from zyre.support.event_json import Record, event_record, presence_record
 
 __all__ = ["Shown", "counters_record", "records_of"]
 
@@ -68,7 +67,7 @@ class _State:
 
     def __init__(self, segment: Segment) -> None:
         self._own = {"groups": sorted(segment.groups), "headers": dict(segment.headers)}
-        self._peers = {peer.uuid: member(peer, "") for peer in segment.peers}
+        self._peers = {peer.uuid: presence_record(peer, "") for peer in segment.peers}
 
     def apply(self, items: Iterable[Any]) -> None:
         for event in items:

@@ -15,8 +15,10 @@ from typing import Annotated, Final, NamedTuple
 
 from zyre.wire.codec import Codec, Finite, Number4, Number8, number
 
-__all__ = ["CODEC", "LONGEST", "Ask", "Part"]
+__all__ = ["OFF", "CODEC", "LONGEST", "Ask", "Part"]
 
+#: The type of the first record of a node that has turned off its flight recorder.
+OFF: Final = "off"
 #: Longest period in seconds, before or after a question, for which a node can be asked for its records.
 LONGEST: Final = 600.0
 

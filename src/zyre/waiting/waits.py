@@ -126,7 +126,7 @@ class _TrioParker:
 
 @cache
 def _asyncio_parker() -> type[AsyncParker]:
-    from zyre.node.asyncio_parker import AsyncioParker  # imports asyncio, which trio programs do not need
+    from zyre.waiting.asyncio_parker import AsyncioParker  # imports asyncio, which trio programs do not need
 
     return AsyncioParker
 

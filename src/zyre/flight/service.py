@@ -22,21 +22,21 @@ from zyre.engine.node_host import NodeHost
 from zyre.engine.receiving import recent_warnings
 from zyre.engine.receiving.flight_recorder import Segment
 from zyre.engine.security.secured_marks import Privacy
+from zyre.flight.collector import Collector
+from zyre.flight.excerpts import Shown, counters_record, records_of
+from zyre.flight.reporter import Reporter
+from zyre.flight.wire import OFF
 from zyre.identity import PeerId
-from zyre.recording.collector import Collector
-from zyre.recording.excerpts import Shown, counters_record, records_of
-from zyre.recording.merged_histories import OFF
-from zyre.recording.reporter import Reporter
 from zyre.services.machine import Frames, ServiceMachine
+from zyre.services.runtime import ServiceNode, runtime_of, service_of
 from zyre.services.sending import EXTENSION, send_outbox
 from zyre.services.work_thread import WorkThread
 from zyre.support.event_json import Record, json_line
 
 if TYPE_CHECKING:
     from zyre.core.node import NodeMachine
-    from zyre.node.base import BaseNode
 
-__all__ = ["RecordingService"]
+__all__ = ["RecordingService", "recording_of"]
 
 #: Longest wait of the service's thread in seconds. The thread then checks whether the node has stopped, and which peers
 #: are gone.
@@ -49,10 +49,10 @@ _WITHHELD: Final = "(only full members of a secured cluster get this text; see '
 class RecordingService:
     """Gives peers the history in this node's flight recorder, and collects the histories of peers."""
 
-    def __init__(self, node: BaseNode) -> None:
-        self._host = node._host
-        self._is_private = node._private
-        self._has_members = node._privacy is Privacy.SECURED
+    def __init__(self, node: ServiceNode) -> None:
+        self._host = runtime_of(node).host
+        self._is_private = runtime_of(node).hides_texts
+        self._has_members = runtime_of(node).privacy is Privacy.SECURED
         """Whether only members of a secured cluster can connect to this node."""
         self._machines: list[ServiceMachine] = [Reporter(self._begin)]
         self._thread = WorkThread(self._host, self._advance, clock.now)
@@ -161,3 +161,8 @@ def _after(segments: Iterable[Segment], time: float) -> Iterator[Segment]:
 def _pack(records: Iterable[Record]) -> bytes:
     packer = zlib.compressobj(level=1)
     return b"".join([*(packer.compress(json_line(record)) for record in records), packer.flush()])
+
+
+def recording_of(node: ServiceNode) -> RecordingService:
+    """Return the service for the flight recorder of a node. The first call starts it."""
+    return service_of(node, "recording", RecordingService)

@@ -1,0 +1,136 @@
+"""The interface on which services stand. A node knows its services, but no service imports the node.
+
+A service gets a ``ServiceNode``, which is a small part of a node's public interface. ``runtime_of`` returns the parts
+that programs do not see, and ``service_of`` another service of the same node.
+"""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable, Mapping
+from typing import TYPE_CHECKING, Any, Protocol, TypeVar, cast
+
+from zyre.config import PRIVATE, NodeConfig, require_room
+from zyre.core.host import Host, require_own_process
+from zyre.engine.security.secured_marks import Privacy
+from zyre.errors import UsageError
+from zyre.services.last_messages import LastMessages
+from zyre.valid_names import check_group
+
+if TYPE_CHECKING:
+    from zyre.calls.async_services import Runner
+    from zyre.calls.dispatcher import Calls
+    from zyre.engine.node_host import NodeHost
+    from zyre.engine.security.curve_protection import Protection
+    from zyre.identity import PeerId
+    from zyre.payload import Codec
+    from zyre.roster import Roster
+    from zyre.statistics import Statistics
+
+__all__ = ["Runtime", "ServiceNode", "runtime_of", "service_of"]
+
+T = TypeVar("T")
+N = TypeVar("N", bound="ServiceNode")
+F = TypeVar("F", bound=Callable[..., object])
+
+
+class Runtime:
+    """The inner parts of one node that its services may use. It has no reference to the node, which stops when its
+    program drops it."""
+
+    def __init__(self, host: Host, config: NodeConfig, protection: Protection | None, *, is_async: bool) -> None:
+        self.host = host
+        self.config = config
+        self.limits = config.limits
+        self.protection = protection
+        """The node's keys and access rules; None without encryption."""
+        self.privacy = Privacy.SIMULATED
+        """Whether the node is secured, and why not."""
+        self.hides_texts = PRIVATE in host.machine.extensions
+        """Whether peers may observe only counters, as with ``Node(private=True)``."""
+        self.is_async = is_async
+        """Whether the program calls from an event loop, which must not wait."""
+        self.last_messages = LastMessages(host)
+        self.services: dict[object, Any] = {}
+        self.made_calls: Calls | None = None
+        """The value of ``calls``, or None before its first use."""
+        self.runner: Runner | None = None
+        """The event loop for requests that a coroutine function answers."""
+        self._calls_guard = threading.Lock()
+        self._services_guard = threading.RLock()  # reentrant, because a new service may create another one
+        host.before_exit = self.last_messages.send
+        host.stop_with_services = self.last_messages.stop_node
+
+    @property
+    def calls(self) -> Calls:
+        """The node's requests and replies, created on first use. Until then, requests of peers are ordinary events."""
+        calls = self.made_calls
+        if calls is None:
+            from zyre.calls.dispatcher import Calls  # imported here because most programs make no requests
+
+            with self._calls_guard:
+                calls = self.made_calls
+                if calls is None:
+                    calls = Calls(self.host, self.limits, self.runner)
+                    self.last_messages.add(calls.finish)
+                    self.made_calls = calls
+        return calls
+
+    def real_host(self, what: str) -> NodeHost:
+        """The host of a node that is not simulated. Raises UsageError for a simulated one, because ``what`` would open
+        a port that its peers cannot reach."""
+        from zyre.engine.node_host import NodeHost  # takes no time: every real node has already loaded it
+
+        if not isinstance(self.host, NodeHost):
+            raise UsageError(f"{what} needs real sockets, but this node runs in the simulator")
+        require_own_process(self.host, what)
+        return self.host
+
+    def joinable(self, group: str) -> str:
+        """Return the name of a group that the node can join. Raises InvalidName, and InvalidConfig for one too many."""
+        machine = self.host.machine
+        require_room({*machine.own_groups, check_group(group)}, machine.headers, self.limits)
+        return group
+
+
+class ServiceNode(Protocol):
+    """A ``Node`` or an ``AsyncNode``, as its services see it. Those classes explain the members."""
+
+    _node_runtime: Runtime
+
+    @property
+    def uuid(self) -> PeerId: ...
+    @property
+    def name(self) -> str: ...
+    @property
+    def endpoint(self) -> str: ...
+    @property
+    def headers(self) -> Mapping[str, str]: ...
+    @property
+    def groups(self) -> frozenset[str]: ...
+    @property
+    def peers(self) -> Roster: ...
+    def join(self, group: str, *, newest: bool | None = None) -> None: ...
+    def leave(self, group: str) -> None: ...
+    def statistics(self) -> Statistics: ...
+    def service(
+        self, name: str, *, codec: str | Codec | None = None, at_once: int | None = None
+    ) -> Callable[[F], F]: ...
+
+
+def runtime_of(node: ServiceNode) -> Runtime:
+    """Return the runtime of a node. Before its start, a node gets a new one in each forked process."""
+    return node._node_runtime
+
+
+def service_of(node: N, key: object, make: Callable[[N], T]) -> T:
+    """Return the service that a node keeps under ``key``. The first call creates it with ``make``."""
+    runtime = node._node_runtime
+    require_own_process(runtime.host, key if isinstance(key, str) else "service")
+    service = runtime.services.get(key)
+    if service is None:
+        with runtime._services_guard, runtime.host.opening_turn():
+            service = runtime.services.get(key)
+            if service is None:
+                service = runtime.services[key] = make(node)
+    return cast("T", service)

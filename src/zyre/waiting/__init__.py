@@ -1,0 +1,1 @@
+"""How threads and tasks wait, and get their events and receipts. The node and its services share this code."""
