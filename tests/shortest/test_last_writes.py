@@ -147,6 +147,29 @@ def test_each_end_of_a_program_hands_over(end, port):
         assert log.read().get(PATIENCE).text == "23"
 
 
+KILLED = """
+import signal, sys, zyre
+node = zyre.Node(port=0, interface="lo", store="node")
+node.start()
+state, log, document = node.state("G", store="state"), node.eventlog("G"), node.document("G", store="document")
+if "a" in state:
+    print(state["a"], log.read(since="beginning").get().text, document["text"])
+else:
+    state["a"] = 1
+    log.append("2")
+    document["text"] += "3"
+    signal.raise_signal(signal.SIGTERM)
+"""
+
+
+@pytest.mark.slow
+def test_stores_have_the_writes_just_before_an_unhandled_sigterm(tmp_path):
+    pytest.importorskip("pycrdt")
+    command = [sys.executable, "-c", KILLED]
+    assert subprocess.run(command, cwd=tmp_path, timeout=PATIENCE).returncode != 0
+    assert subprocess.check_output(command, cwd=tmp_path, timeout=PATIENCE).split() == [b"1", b"2", b"3"]
+
+
 POOL = """
 import multiprocessing, sys, zyre
 def begin():

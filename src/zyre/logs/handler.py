@@ -208,7 +208,7 @@ def store_of(node: ServiceNode) -> LineStore:
         kept = _stores.setdefault(node, store)
         if kept is not store:  # another thread was faster
             return kept
-        if node.private or host.life.over:
+        if runtime_of(node).hides_texts or host.life.over:
             store.close()
         else:
             host.spawn(lambda: _serve(node, store))
