@@ -60,7 +60,7 @@ def check(monkeypatch, caplog):
 
         with meeting("alice", "bob", groups=["ALL"], **options) as (alice, bob):
             host = (alice if side == "alice" else bob)._host
-            parts = host, host.sending, host._direct, host._direct._meeting
+            parts = host, host.sending, host._intake, host._direct, host._direct._meeting
             failures = fail(monkeypatch.setattr, step, error, within=parts, times=times)
             until(lambda: burst(alice, bob) or failures, "the failure")
             for _ in range(3):

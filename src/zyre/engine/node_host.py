@@ -1,7 +1,7 @@
-"""Runs one node on real sockets: connects its protocol code with the sockets and the event queue.
+"""Runs one node on real sockets: builds its parts, starts and stops them, and passes the program's calls to them.
 
     send:     Sending.whisper -> [lock] Driver.whisper -> protocol -> Dealers.send
-    receive:  _take_in -> [lock] Driver.on_messages -> protocol -> EventQueue.put
+    receive:  Intake -> [lock] Driver.on_messages -> protocol -> EventQueue.put
 
 The thread that sends a message runs the calls in the first line. The thread that waits for events runs the calls in the
 second line; if no thread waits, the engine's background thread does. The node's lock is needed to call the protocol
@@ -18,10 +18,10 @@ from contextlib import AbstractContextManager
 from functools import partial
 from typing import TYPE_CHECKING, TypeVar
 
-from zyre.config import SAME_UUID, peer_ports
+from zyre.config import SAME_UUID
 from zyre.core.circuits.effects import AddressRulesSet, PathWorks
 from zyre.core.driver import Driver
-from zyre.core.effects import FewDescriptors, LinkWritable, LocalityChanged, NameResolved, PeerRefused, Report
+from zyre.core.effects import FewDescriptors, LinkWritable, LocalityChanged, PeerRefused, Report
 from zyre.core.host import AT_ONCE, Host, Interceptor, Life, Parker, Place, stop_times, why_not
 from zyre.core.newest.slots import Slots
 from zyre.core.node import NodeMachine
@@ -32,37 +32,31 @@ from zyre.endpoint import Endpoint
 from zyre.engine import clock
 from zyre.engine.background_thread import EngineAlarm, shared_engine
 from zyre.engine.circuits.node_circuits import NodeCircuits
-from zyre.engine.context import is_served
-from zyre.engine.direct.connection import Connection
-from zyre.engine.direct.handshakes import Parties
-from zyre.engine.direct.links import DirectLinks, OtherEnd
-from zyre.engine.direct.states import CLOSED, NOTHING
+from zyre.engine.direct.links import DirectLinks, other_end_of
 from zyre.engine.discovery.beacon_reader import BeaconReception
 from zyre.engine.discovery.beacon_sockets import Datagram
 from zyre.engine.earlier_nodes import warn_of_namesake
 from zyre.engine.exit_and_fork import register, unregister
-from zyre.engine.fallback import optional
 from zyre.engine.gossip.endpoint_publisher import NodeGossip
-from zyre.engine.network.changes import NetworkChanges, shared_news
-from zyre.engine.network.dns_lookup import AddressChoice, look_up_beside
+from zyre.engine.network.dns_lookup import AddressChoice
 from zyre.engine.network.interfaces import Selection
 from zyre.engine.optional_parts import new_driver, new_keeping
-from zyre.engine.receiving.backpressure import Backpressure, one_of_each
+from zyre.engine.receiving.backpressure import Backpressure
 from zyre.engine.receiving.catching_up import CatchingUp
 from zyre.engine.receiving.event_queue import EventQueue
 from zyre.engine.receiving.flight_recorder import new_flight_recorder
 from zyre.engine.receiving.inbox_reader import InboxReader
+from zyre.engine.receiving.intake import Intake
 from zyre.engine.receiving.loop_reader import AsyncParker
 from zyre.engine.receiving.subscribers import Subscribers
 from zyre.engine.sending.overtime import Overtime, acknowledged_bytes
 from zyre.engine.sending.sending import Calling, Sending
 from zyre.engine.sending.waiting_senders import FullLinks
 from zyre.engine.threads import ThreadParker, spawn
-from zyre.engine.transport.black_holes import BlackHoles, Places
+from zyre.engine.transport.connector import Connector
 from zyre.engine.transport.descriptor_budget import explained
+from zyre.engine.transport.network_watch import NetworkWatch
 from zyre.engine.transport.probing import Prober
-from zyre.engine.transport.sender_info import need_screening, screen
-from zyre.engine.transport.tcp_options import inode_of
 from zyre.engine.transport.transport import ZmqTransport
 from zyre.events import Event
 from zyre.identity import PeerId
@@ -96,8 +90,6 @@ _LOOK = 0.01
 #: Longest wait of ``stop`` for the two test connections to a peer that may have ended, in units of ``Timing.verify``.
 _CRASH_CHECK = 5
 
-#: Seconds between two checks whether something listens at an inproc endpoint.
-_LISTENER_PAUSE = 0.05
 
 #: From this number of nodes in a process on, only the background thread reads for those of a large cluster. Their own
 #: threads would compete for Python's lock at each system call, which triples the cost of a message.
@@ -120,10 +112,10 @@ class NodeHost(Host):
     sending: Sending
     event_queue: EventQueue
     event_reader: InboxReader
+    _intake: Intake
     is_dropped = False
     """Whether the program has no reference to the node any more, so that it is about to stop."""
     _has_sent_last = False
-    _inbox = -1
     _stopper = 0
     """Number of the thread that stops the node, or 0."""
     _dropped_until = 0.0
@@ -143,25 +135,21 @@ class NodeHost(Host):
     ) -> None:
         config = self.config = profile.config
         self.endpoint, self.protection = "", protection
-        self._signatures = None if protection is None else protection.signatures
-        self.machine = NodeMachine(profile, self._signatures)
+        self.machine = NodeMachine(profile, None if protection is None else protection.signatures)
         self._limits, self._crash_check = config.limits, _CRASH_CHECK * config.timing.verify
         self._lock, self._ending = threading.Lock(), threading.Lock()
         self._engine = shared_engine()
-        self._backpressure = Backpressure(
-            config, self.attend, self._read_on, self._read, self._tell, self.machine.limits_bytes
-        )
+        self._backpressure = self._new_backpressure()
         self.doubted_at = {}
         self.event_queue = self._backpressure.event_queue
         self._full_links = FullLinks(self._lock, self._relieve, self._engine, lambda: self.event_reader.give_back())
         self._prober = Prober(self._tell, self._engine)
-        self._changes: NetworkChanges | None = None
         self.transport = self._new_transport(profile, interface, protection)
         if protection is not None:
             protection.attach(self._report_soon, lambda: self.roster.nodes, self._waiting_peers)
         self.circuits = NodeCircuits(self.transport, self._lock, report=self._report_soon, nudge=self._nudge_soon)
         self._direct = self._new_direct_links(profile)
-        self._black_holes, self._overtime = self._new_black_holes(), Overtime(self._acknowledged_bytes)
+        self._overtime = Overtime(self._acknowledged_bytes)
         self._kept_identity = kept_identity
         self.seed_addresses = join
         """The addresses at which this node was told to find others (``join=``)."""
@@ -184,18 +172,20 @@ class NodeHost(Host):
             direct_links=self._direct,
             read=lambda seconds: self.event_reader.read_for_sender(seconds),
         )
-        self.event_reader = self._new_reader()
-        self._subscribers = Subscribers(self._lock, self._driver, self.event_reader, self.event_queue)
+        choice = AddressChoice(config.timing.handshake / 2)
+        self._connector = Connector(self._lock, self._driver, self.transport, self.sending, choice, self._report)
         self._beacon_reception = BeaconReception(
-            *(self._driver, self._lock, config.limits.batch, self._guarded, self._learn_routes),
+            *(self._driver, self._lock, config.limits.batch, self._guarded, self._connector.learn_routes),
             samples=self.machine.overlay.samples_beacons,
         )
+        self._intake = self._new_intake()
+        self.event_reader = self._intake.reader
+        self._network_watch = self._new_network_watch()
+        self._subscribers = Subscribers(self._lock, self._driver, self.event_reader, self.event_queue)
         self._requested: set[Endpoint] = set()
         self._seeds = self._new_seeds() if join else None
         self.gossip = NodeGossip(profile, protection, self.on_gossip, self.transport.endpoint_toward)
         self._known_peers = None if known_peers is None else known_peers(self)
-        self._address_choice = AddressChoice(config.timing.handshake / 2)
-        self._watched: tuple[int, ...] = ()
         self._closing, self._dropping = EngineAlarm(self._close), EngineAlarm(self._stop_when_sent)
         """Two timers: one closes the sockets later, if a thread is still reading them; one stops a dropped node."""
         self._alarms = [self._alarm, self._closing, self._dropping, *self._alarms_of_parts()]
@@ -212,15 +202,27 @@ class NodeHost(Host):
 
         return Seeds(self.seed_addresses, self, lambda: self.transport.beacons, self._requested)
 
-    def _new_reader(self) -> InboxReader:
-        return InboxReader(
-            *(self.event_queue, self._take_in, self._has_unread, self._limits.batch),
-            before_wait=self.sending.flush_batches,
+    def _new_backpressure(self) -> Backpressure:
+        read_on, read = lambda: self._intake.read_on(), lambda: self._intake.read()  # the intake is built later
+        return Backpressure(self.config, self.attend, read_on, read, self._tell, self.machine.limits_bytes)
+
+    def _new_intake(self) -> Intake:
+        return Intake(
+            *(self._lock, self._driver, self.transport, self.sending, self._backpressure, self._limits),
             direct_links=self._direct,
+            protection=self.protection,
+            learn_route=self._connector.learn_route,
+            after_hello=self._beacon_reception.adjust_buffers,
+            on_defect=self._break,
         )
 
-    def _new_black_holes(self) -> BlackHoles:
-        return BlackHoles(self.transport.trials, self._far_places, peer_ports(self.machine.port), self._direct_inodes)
+    def _new_network_watch(self) -> NetworkWatch:
+        return NetworkWatch(
+            *(self._lock, self.machine, self.transport, self.sending, self.event_reader, self._limits.batch),
+            direct_links=self._direct,
+            tell=self._tell,
+            guard=self._guarded,
+        )
 
     @property
     def scope(self) -> str:
@@ -241,31 +243,22 @@ class NodeHost(Host):
             on_probe=self._prober.begin,
             on_route=self._report_soon,
             on_tried=self._report_soon,
-            on_absent=self._find,
+            on_absent=lambda link, endpoint: self._connector.find(link, endpoint),
             on_refused=lambda code, address: self._report_soon(PeerRefused(code, address)),
             on_scarce=lambda: self._report_soon(FewDescriptors()),
-            is_told=lambda: self._changes is not None and self._changes.running,
+            is_told=lambda: self._network_watch.hears_changes,
         )
 
     def _new_direct_links(self, profile: NodeProfile) -> DirectLinks | None:
         """Create the object for direct connections to peers. Returns None if the node does not use any."""
         if "direct" not in profile.extensions:
             return None
-        transport, directory = self.transport, self.machine.directory
-
-        def other_end(link: int) -> OtherEnd | None:
-            record = directory.at_link(link)
-            if record is None or record.direct is None:
-                return None
-            parties = Parties(profile.identity.octets, record.peer.octets, record.direct.attempt)
-            shares_memory = "memory" in record.extensions
-            return OtherEnd(record.name, directory.frame_of(record), parties, shares_memory, record.direct.announced)
-
+        transport = self.transport
         direct = DirectLinks(
             *(profile.config, profile.cluster.port, transport.dealers, self._lock),
             report=lambda report: self._driver.on_report(report),
             is_secured=self.protection is not None,
-            other_end=other_end,
+            other_end=partial(other_end_of, self.machine),
             is_near=transport.is_own_address,
             hosts=transport.listening_hosts,
             door=lambda: self.circuits.door,
@@ -356,32 +349,12 @@ class NodeHost(Host):
     def _watch(self) -> None:
         if self.life is not Life.RUNNING:
             return
-        self._inbox = self.transport.inbox_descriptor
-        if self._direct is not None:
-            self._inbox = self._direct.open(self._inbox, self._on_inbox)
-        self.event_reader.open(self._engine, self._inbox, self._on_inbox)
-        connections = self.transport.connections
-        if connections is not None:
-            self._engine.watch(connections.fileno(), partial(self._guarded, self._on_connections))
-            self._watched = (connections.fileno(),)
+        self._intake.open(self._engine)
         if self.transport.beacons is not None:
             lost, directory = self.machine.lost_peers.hosts, self.machine.directory
             self.transport.beacons.follow_peers(lost, directory.has_plain_peer_at, directory.has_peer_at)
         self._beacon_reception.open(self._engine, self.transport.beacons)
-        self.transport.trials.open(self._engine)
-        self._changes = shared_news(self._engine)
-        self._changes.add(self._look_around)
-
-    def _look_around(self) -> None:
-        """Use the present network interfaces of this computer. Called in the engine's background thread after they have
-        changed.
-        """
-        try:
-            with self._lock:
-                if self.life is Life.RUNNING:
-                    self.transport.look_around()
-        except Exception as defect:
-            self._break(defect)
+        self._network_watch.open(self._engine)
 
     def stop(self, timeout: float, drain: float = 0.0, *, is_exit: bool = False) -> None:
         """Say goodbye to all peers, close everything, and wake all waiting threads. Returns within ``timeout`` seconds.
@@ -402,7 +375,7 @@ class NodeHost(Host):
         if seconds <= 0 or self.transport.connections is None:
             return
         deadline = time.monotonic() + min(seconds, self._crash_check)
-        self._engine.call(lambda: self.life is Life.RUNNING and self._on_connections(), seconds)
+        self._engine.call(lambda: self.life is Life.RUNNING and self._network_watch.report_lost(), seconds)
         while self.life is Life.RUNNING and time.monotonic() < deadline and self.ask(_has_doubts):
             time.sleep(_LOOK)
 
@@ -480,11 +453,8 @@ class NodeHost(Host):
         if self._direct is not None:
             self._direct.unwatch()
         self._prober.close()
-        self.transport.trials.close()
         self._beacon_reception.close()
-        shared_news(self._engine).remove(self._look_around)
-        for descriptor in self._watched:
-            self._engine.unwatch(descriptor)
+        self._network_watch.close(self._engine)
 
     def _close(self) -> None:
         """Close the sockets, in the engine's background thread. The work is completed even if ``stop`` no longer waits
@@ -623,12 +593,9 @@ class NodeHost(Host):
         queue = self.event_queue
         if queue.newest is None:
             queue.newest = Slots(self.machine.newest_receiver, self._limits.mailbox_bytes, clock.now)
-            read_on = partial(self._call_soon, self._read_on)
-            queue.catch_up = CatchingUp(self.event_reader, queue.newest, self._take_in_more, read_on)
+            read_on = partial(self._call_soon, self._intake.read_on)
+            queue.catch_up = CatchingUp(self.event_reader, queue.newest, self._intake.take_in_more, read_on)
         return queue.newest
-
-    def _take_in_more(self) -> bool:
-        return self.life is Life.RUNNING and not self.event_queue.pressed and self._take_in(self._limits.batch) > 0
 
     def _on_first_live(self) -> None:
         self._subscribers.review()
@@ -641,76 +608,21 @@ class NodeHost(Host):
         return Calling(self.sending, method)
 
     def connect(self, endpoint: Endpoint, peer: PeerId | None) -> None:
-        """Connect to the node at ``endpoint``, and connect again whenever the connection is lost.
-
-        If the endpoint has a host name, the protocol code also gets the addresses of the host. With these addresses, it
-        recognizes the peer if the peer connects first.
-        """
+        """Connect to the node at ``endpoint``, and connect again whenever the connection is lost."""
         self._requested.add(endpoint)
-        self._connect(endpoint, peer)
+        self._connector.connect(endpoint, peer)
 
     def connect_seed(self, endpoint: Endpoint) -> None:
         """Connect to an endpoint that a name in ``join=`` has, until ``stop_connecting`` is called."""
-        self._connect(endpoint, None)
-
-    def _connect(self, endpoint: Endpoint, peer: PeerId | None) -> None:
-        with self.calling("connect") as driver:
-            if self.life is Life.RUNNING:
-                self._learn_route(endpoint.host)
-            driver.connect(endpoint, peer)
-        if endpoint.is_tcp:
-            look_up_beside(endpoint.host, lambda host, addresses: self._report(NameResolved(host, addresses)))
+        self._connector.connect(endpoint, None)
 
     def _report(self, report: Report) -> None:
         """Pass a report to the protocol code, unless the node has stopped."""
         with self._lock:
             if not self.life.over:
                 if isinstance(report, PathWorks):
-                    self._learn_route(report.host)
+                    self._connector.learn_route(report.host)
                 self._driver.on_report(report)
-
-    def _learn_route(self, host: str) -> None:
-        """Inform the protocol code at which address the peer at ``host`` can reach this computer. The caller holds the
-        lock, and calls this before the node greets the peer.
-        """
-        if (route := self.transport.find_route(host)) is not None:
-            self._driver.on_report(route)
-
-    def _learn_routes(self, datagrams: list[Datagram]) -> None:
-        for host in {source[0] for _, source in datagrams}:
-            self._learn_route(host)
-
-    def _find(self, link: int, endpoint: Endpoint) -> None:
-        """Look up the host name of a peer, or wait until something listens at its inproc endpoint. Then connect."""
-        if endpoint.is_tcp:
-            look_up_beside(endpoint.host, partial(self._on_address, link))
-        else:
-            spawn(partial(self._await_listener, link, endpoint))
-
-    def _await_listener(self, link: int, endpoint: Endpoint) -> None:
-        while self.transport.dealers.is_waiting(link):
-            if is_served(endpoint.text):
-                with self._lock:
-                    if self.life is Life.RUNNING and self.transport.connect_link(link, endpoint.host):
-                        self._full_links.on_less(link)
-                return
-            time.sleep(_LISTENER_PAUSE)
-
-    def _on_address(self, link: int, host: str, addresses: tuple[str, ...]) -> None:
-        """Connect to a peer after its host name was looked up. The thread that has looked it up calls this.
-
-        First, the protocol code learns the addresses of the host, which may have changed, and at which address the peer
-        can reach this computer. After that, the protocol code may connect to the peer in another way.
-        """
-        with self._lock:
-            if self.life is not Life.RUNNING:
-                return
-            self._driver.on_report(NameResolved(host, addresses))
-            address = self._address_choice.next(self.transport.dealers.endpoints.get(link, host), addresses)
-            if (route := self.transport.find_route(host, address)) is not None:
-                self._driver.on_report(route)
-            if self.transport.connect_link(link, address):
-                self._full_links.on_less(link)
 
     def _report_soon(self, report: Report) -> None:
         """Pass a report to the protocol code, in the engine's background thread. Any thread may call this, with or
@@ -728,16 +640,10 @@ class NodeHost(Host):
         with self._lock:
             if self.life is Life.RUNNING:
                 self.circuits.follow_addresses()
-        self._nudge()
+        self._intake.nudge()
 
     def _nudge_soon(self) -> None:
-        self._engine.call_soon(self._nudge)
-
-    def _nudge(self) -> None:
-        """Let the thread that reads the inbox do what only it may do with that socket."""
-        if self._direct is not None:
-            self._direct.inbox_is_ready = True
-        self.event_reader.nudge()
+        self._engine.call_soon(self._intake.nudge)
 
     def answer_doctor(self, load: Callable[[], object]) -> None:
         def call(*asked: object) -> bytes:
@@ -811,108 +717,6 @@ class NodeHost(Host):
         self.event_queue.close(defect)
         self._engine.call_soon(partial(self.stop, 0.0))
 
-    def _on_inbox(self) -> bool:
-        """Read the inbox, unless another thread does or reading is paused. Returns whether there is more to read."""
-        return not self._backpressure.paused and self._read()
-
-    def _read(self) -> bool:
-        if self.life is not Life.RUNNING or not self.event_reader.reading.acquire(False):
-            return False
-        try:
-            return self._take_in(self._limits.batch) > 0 and self._has_unread()
-        finally:
-            self.event_reader.reading.release()
-
-    def _has_unread(self) -> bool:
-        """Whether the latest call of ``_take_in`` has left messages in libzmq."""
-        return not self.transport.drained and (self._direct is None or self._direct.inbox_is_ready)
-
-    def _take_in(self, limit: int) -> int:
-        """Read messages and pass them to the protocol code. The engine's background thread calls this, or a thread that
-        waits for events.
-        """
-        try:
-            direct, taken = self._direct, 0
-            if direct is not None:
-                if direct.is_muted is not self._backpressure.paused:
-                    with self._lock:
-                        direct.mute(muted=self._backpressure.paused)
-                for connection in direct.take_ready():
-                    taken += self._take_in_from(direct, connection)
-                if not direct.inbox_is_ready:
-                    return taken
-            taken += self._take_in_from_inbox(limit)
-            if direct is not None:
-                direct.inbox_is_ready = not self.transport.drained
-            return taken
-        except Exception as defect:
-            self._break(defect)
-            return 0
-
-    def _take_in_from(self, direct: DirectLinks, connection: Connection) -> int:
-        """Read a direct connection once, and pass its messages to the protocol code. Returns the number of messages."""
-        messages = connection.reader.read(self.event_reader.may_wait)
-        count = len(messages)
-        senders = None
-        if self.protection is not None and need_screening(messages):
-            senders = screen(messages, self.protection, direct.host_of(connection.link))
-        if self._signatures is not None:
-            self._signatures.screen(messages)
-        with self._lock:
-            if connection.life is CLOSED:  # the peer sends these messages again, over ZeroMQ
-                return 0
-            connection.received += count
-            if senders:
-                for sender in senders:
-                    self._driver.on_hello_from(sender)
-            if messages:
-                self._pass_on(messages)
-            if connection.reader.duty is not NOTHING:
-                direct.settle(connection)
-        if self.event_queue.pressed or self.event_queue.full:
-            self._backpressure.look(messages)
-        return count
-
-    def _pass_on(self, messages: list[list[bytes]]) -> None:
-        """Pass messages to the protocol code, with the lock held. If the calling thread or task will return the next
-        event to the program, a single message skips the event queue."""
-        if self.event_reader.wants_event and len(messages) == 1:
-            event = self._driver.on_whisper(messages[0])
-            if event is not None:
-                self.event_queue.hand_over(event)
-                return
-        self._driver.on_messages(messages)
-
-    def _take_in_from_inbox(self, limit: int) -> int:
-        if self._backpressure.paused:
-            messages = one_of_each(self.transport.receive, limit, self._limits.batch_octets)
-        else:
-            messages = self.transport.receive(limit)
-        if messages:
-            if self._signatures is not None:
-                self._signatures.screen(messages)
-            senders = self.transport.senders
-            with self._lock:
-                has_hello = bool(senders)
-                while senders:
-                    sender = senders.pop(0)
-                    self._learn_route(sender.address)
-                    self._driver.on_hello_from(sender)
-                self._pass_on(messages)
-                if has_hello:
-                    self._beacon_reception.adjust_buffers()
-            self._backpressure.look(messages)
-        return len(messages)
-
-    def _on_connections(self) -> bool:
-        assert self.transport.connections is not None
-        lost, more = self.transport.connections.take_lost(self._limits.batch)
-        if lost:
-            self.event_reader.end_lease()
-        for report in lost:
-            self._tell(report)
-        return more
-
     def _tell(self, report: Report) -> None:
         try:
             self._report(report)
@@ -930,29 +734,8 @@ class NodeHost(Host):
             if self.life is Life.RUNNING:
                 self._driver.on_alarm()
         self.event_reader.is_crowded = self._engine.users >= _CROWD and self.machine.overlay.density.is_sparse
-        if self._black_holes.is_due:
-            with optional("the check for dropped packets"):
-                self._black_holes.look()
+        self._network_watch.look_if_due()
         return False
-
-    def _far_places(self) -> Places:
-        """The endpoints of the peers on other computers. Links know the addresses of host names."""
-        with self._lock:
-            resolved = self.transport.dealers.endpoints
-            named = [
-                (resolved.get(one.link, one.address) if one.circuit is None else one.address, one.name)
-                for one in self.machine.directory
-            ]
-        places = {Endpoint.parse(address): name for address, name in named}
-        return {at: name for at, name in places.items() if at.is_tcp and not self.transport.is_own_address(at.host)}
-
-    def _direct_inodes(self) -> set[int]:
-        connections = () if self._direct is None else tuple(self._direct.connections.values())
-        return {inode_of(connection.fileno()) for connection in connections}
-
-    def _read_on(self) -> None:
-        if self.life is Life.RUNNING:
-            self._engine.poke(self._inbox)
 
     def _relieve(self, link: int) -> bool:
         """Check the send queue of a peer, which was full. If it has room again, inform the protocol code. Returns

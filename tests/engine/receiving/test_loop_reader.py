@@ -26,7 +26,7 @@ def readers_of(node):
     """Record the threads that read the node's inbox from now on."""
     inbox_reader, readers = node._host.event_reader, []
     take_in = inbox_reader._take_in
-    node._host._take_in = inbox_reader._take_in = lambda limit: (
+    node._host._intake._take_in = inbox_reader._take_in = lambda limit: (
         readers.append(threading.current_thread()),
         take_in(limit),
     )[1]

@@ -28,6 +28,7 @@ from zyre.core.effects import (
     LinkWritable,
     Report,
 )
+from zyre.core.node import NodeMachine
 from zyre.core.peers.outqueue import share_of_link
 from zyre.core.timers import NEVER
 from zyre.endpoint import Endpoint
@@ -56,7 +57,7 @@ if TYPE_CHECKING:
     from zyre.engine.direct.encrypted_connection import EncryptedConnection
     from zyre.engine.memory.shared_memory import SharedMemory
 
-__all__ = ["DirectLinks", "OtherEnd"]
+__all__ = ["DirectLinks", "OtherEnd", "other_end_of"]
 
 #: Largest number of ready connections that one call of ``poll`` returns. The next call returns the others.
 _MOST_AT_ONCE: Final = 64
@@ -103,6 +104,16 @@ def _load_encryption() -> tuple[type[EncryptedConnection], ...]:
     from zyre.engine.direct.encrypted_connection import EncryptedConnection
 
     return (EncryptedConnection,)
+
+
+def other_end_of(machine: NodeMachine, link: int) -> OtherEnd | None:
+    """Describe the peer at a link. Returns None if neither node wants a direct connection."""
+    record = machine.directory.at_link(link)
+    if record is None or record.direct is None:
+        return None
+    parties = Parties(machine.identity.octets, record.peer.octets, record.direct.attempt)
+    shares_memory = "memory" in record.extensions
+    return OtherEnd(record.name, machine.directory.frame_of(record), parties, shares_memory, record.direct.announced)
 
 
 class DirectLinks:

@@ -1,0 +1,114 @@
+"""Watches a node's network for lost connections, changed interfaces, and ways that drop large packets."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable
+from functools import partial
+from typing import TYPE_CHECKING
+
+from zyre.config import peer_ports
+from zyre.core.effects import Report
+from zyre.core.host import Life
+from zyre.core.node import NodeMachine
+from zyre.endpoint import Endpoint
+from zyre.engine.background_thread import Engine
+from zyre.engine.direct.links import DirectLinks
+from zyre.engine.fallback import optional
+from zyre.engine.network.changes import NetworkChanges, shared_news
+from zyre.engine.receiving.inbox_reader import InboxReader
+from zyre.engine.sending.sending import Sending
+from zyre.engine.transport.black_holes import BlackHoles, Places
+from zyre.engine.transport.tcp_options import inode_of
+from zyre.engine.transport.transport import ZmqTransport
+
+if TYPE_CHECKING:
+    pass
+
+__all__ = ["NetworkWatch"]
+
+
+class NetworkWatch:
+    """Runs in the engine's background thread. ``tell`` passes a report to the protocol code, and ``guard`` calls a
+    function and stops the node if it raises."""
+
+    def __init__(
+        self,
+        lock: threading.Lock,
+        machine: NodeMachine,
+        transport: ZmqTransport,
+        sending: Sending,
+        reader: InboxReader,
+        batch: int,
+        *,
+        direct_links: DirectLinks | None,
+        tell: Callable[[Report], None],
+        guard: Callable[[Callable[[], object]], bool],
+    ) -> None:
+        self._lock, self._machine, self._sending = lock, machine, sending
+        self._transport, self._direct, self._reader, self._batch = transport, direct_links, reader, batch
+        self._tell, self._guard = tell, guard
+        self._black_holes = BlackHoles(
+            transport.trials, self._far_places, peer_ports(machine.port), self._direct_inodes
+        )
+        self._changes: NetworkChanges | None = None
+        self._watched: int | None = None
+
+    @property
+    def hears_changes(self) -> bool:
+        """Whether the system reports changes of interfaces. Any thread may ask."""
+        return self._changes is not None and self._changes.running
+
+    def open(self, engine: Engine) -> None:
+        if (connections := self._transport.connections) is not None:
+            engine.watch(connections.fileno(), partial(self._guard, self.report_lost))
+            self._watched = connections.fileno()
+        self._transport.trials.open(engine)
+        self._changes = shared_news(engine)
+        self._changes.add(self._on_change)
+
+    def close(self, engine: Engine) -> None:
+        self._transport.trials.close()
+        shared_news(engine).remove(self._on_change)
+        if self._watched is not None:
+            engine.unwatch(self._watched)
+
+    def look_if_due(self) -> None:
+        """Check for dropped packets. The node's timer calls this, so the check needs no wake-up of its own."""
+        if self._black_holes.is_due:
+            with optional("the check for dropped packets"):
+                self._black_holes.look()
+
+    def _on_change(self) -> None:
+        self._guard(self._look_around)
+
+    def _look_around(self) -> None:
+        """Use the present network interfaces of this computer, after they have changed."""
+        with self._lock:
+            if self._sending.life is Life.RUNNING:
+                self._transport.look_around()
+
+    def report_lost(self) -> bool:
+        """Tell the protocol code about lost connections. Returns whether there are more."""
+        assert self._transport.connections is not None
+        lost, more = self._transport.connections.take_lost(self._batch)
+        if lost:
+            self._reader.end_lease()
+        for report in lost:
+            self._tell(report)
+        return more
+
+    def _far_places(self) -> Places:
+        """The endpoints of the peers on other computers. Links know the addresses of host names."""
+        with self._lock:
+            resolved = self._transport.dealers.endpoints
+            named = [
+                (resolved.get(one.link, one.address) if one.circuit is None else one.address, one.name)
+                for one in self._machine.directory
+            ]
+        places = {Endpoint.parse(address): name for address, name in named}
+        return {at: name for at, name in places.items() if at.is_tcp and not self._transport.is_own_address(at.host)}
+
+    def _direct_inodes(self) -> set[int]:
+        connections = () if self._direct is None else tuple(self._direct.connections.values())
+        return {inode_of(connection.fileno()) for connection in connections}
