@@ -11,7 +11,6 @@ import ssl
 import threading
 import time
 from collections.abc import Iterable
-from concurrent.futures import CancelledError
 from contextlib import suppress
 from functools import partial
 from typing import Final
@@ -31,14 +30,14 @@ from zyre.bridge.own_node import OwnNode
 from zyre.bridge.pairing import CodeInvitation, pair
 from zyre.bridge.relay import Crossed, Link, Relay, SiteStatus
 from zyre.bridge.route import Selection
-from zyre.bridge.tls import run
 from zyre.bridge.wire import BYE, NO_SESSION, Hello, decode, encode
 from zyre.config import require_port
 from zyre.core.host import Life
 from zyre.engine.receiving.loop_reader import READING
 from zyre.errors import DecodeError, InvalidConfig, NodeNotStarted, NodeStopped, StoreError, ZyreError
 from zyre.node.base import BaseNode
-from zyre.support.background import Background
+from zyre.support.closing import Closing
+from zyre.support.system.loop_thread import LoopThread
 from zyre.valid_names import check_collection, check_group
 
 __all__ = ["PORT", "Crossed", "SiteStatus", "Trunk", "trunk"]
@@ -66,7 +65,7 @@ _LAST_MESSAGES: Final = 0.5
 _MOST_UNKNOWN: Final = 32
 
 
-class Trunk(Background):
+class Trunk(Closing):
     """Connects the local network of a node with other sites, until ``close`` or the end of the node; see the function
     ``trunk``."""
 
@@ -82,7 +81,6 @@ class Trunk(Background):
         joins: bool,
         prefix: str,
     ) -> None:
-        super().__init__("zyre bridge")
         self._keys = BridgeKeys(keys)
         if not any(groups):
             raise InvalidConfig("a bridge needs the groups that may cross, such as groups=['lab-*']")
@@ -101,7 +99,10 @@ class Trunk(Background):
         self.is_refused = False
         """Whether the code was wrong. This trunk does not try it again, because the code becomes invalid after three
         wrong tries."""
-        self._loop: asyncio.AbstractEventLoop | None = None
+        self._thread = LoopThread("zyre bridge", self._main, watches_sockets=True)
+        if self._listener is not None:
+            self._thread.own(self._listener)
+        self._is_closed = False
         self._bell = asyncio.Event()
         self._is_called = False
         """Whether the bridge's thread has been woken for new events of the node, but has not processed them yet."""
@@ -110,7 +111,7 @@ class Trunk(Background):
         self._relay = Relay(self._own_node, node.name, groups, new_session, prefix=prefix, joins=joins)
         self._connections: dict[Link, Connection] = {}
         node._last_messages.add(self._finish)
-        self._start()
+        self._thread.start(at_exit=self.close)
 
     # -- for the program -----------------------------------------------------------------------------------------
 
@@ -141,39 +142,31 @@ class Trunk(Background):
 
     def close(self) -> None:
         """Say goodbye to the other sites, and end the thread. A second call does nothing."""
-        super().close()
+        self._is_closed = True
+        self._wake()
+        self._thread.stop()
         if not self._own_node.is_ended:
             self._own_node.attend()  # the bridge's event loop may have read the node's messages until now
 
     def _finish(self, timeout: float) -> None:
         """Before the node stops, wait up to ``timeout`` seconds until the other sites have its last messages."""
-        if self._loop is not None and self._thread.is_alive():
-            with suppress(TimeoutError, CancelledError, RuntimeError):  # ``close`` is running, and sends the messages
-                asyncio.run_coroutine_threadsafe(self._send_rest(), self._loop).result(timeout)
+        self._thread.wait_for(self._send_rest, timeout)
 
     def _wake(self) -> None:
         """Let the bridge's thread process the events that the node has for it. Called from any thread."""
-        if (loop := self._loop) is not None and not self._is_called:
+        if self._thread.takes_calls and not self._is_called:
             self._is_called = True
             thread = threading.get_ident()
             if thread != self._thread.ident:
-                with suppress(RuntimeError):  # the event loop has ended
-                    loop.call_soon_threadsafe(self._look)
+                self._thread.call(self._look)
             elif thread in READING:  # call it right after this read, not in the next pass of the event loop
                 READING[thread].append(self._look)
             else:
-                loop.call_soon(self._look)
+                self._thread.loop.call_soon(self._look)
 
     # -- in the thread -------------------------------------------------------------------------------------------
 
-    def _run(self) -> None:
-        run(self._main())
-
-    def _before_close(self) -> None:
-        self._wake()
-
     async def _main(self) -> None:
-        self._loop = asyncio.get_running_loop()
         connecting = asyncio.create_task(self._connect() if self._listener is None else self._listen())
         try:
             await self._work()
@@ -187,8 +180,6 @@ class Trunk(Background):
             await asyncio.gather(connecting, return_exceptions=True)
             with suppress(NodeStopped):
                 self._own_node.close()
-            if self._listener is not None:
-                self._listener.close()
             self._node._last_messages.remove(self._finish)
             await asyncio.sleep(0)  # lets asyncio release the sockets of closed connections
 

@@ -21,8 +21,7 @@ from zyre.engine.network.taken_ports import refuse_overlap
 from zyre.errors import InvalidConfig, NetworkError, NodeStopped
 from zyre.node.base import BaseNode
 from zyre.services.closing import Closable
-from zyre.support.background import Background
-from zyre.support.system.server_loop import run_server
+from zyre.support.system.loop_thread import LoopThread
 from zyre.valid_names import check_collection, check_group
 
 __all__ = ["DeviceHost", "serve"]
@@ -46,7 +45,7 @@ def serve(node: BaseNode, groups: Iterable[str] | None = None, *, tcp_port: int 
     return DeviceHost(node, served, tcp_port)
 
 
-class DeviceHost(Background, Closable):
+class DeviceHost(Closable):
     """A running host; see ``serve``. Devices connect to ``tcp_port``, and need a key if it ``is_secured``."""
 
     def __init__(self, node: BaseNode, groups: frozenset[str] | None, tcp_port: int | None) -> None:
@@ -60,17 +59,22 @@ class DeviceHost(Background, Closable):
             except OSError as error:
                 ports = f"UDP port {PORT} and TCP port {tcp_port or PORT}"
                 raise NetworkError(f"devices need {ports}: {error.strerror}") from error
-            super().__init__("zyre devices")
-            self._resources = resources.pop_all()
+            self._thread = LoopThread("zyre devices", self._main, on_end=resources.pop_all().close)
         self._node, self._admission = node, Admission(node, keyring, groups)
         self.tcp_port: int = self._tcp.getsockname()[1]
         self.is_secured = keyring is not None
         self._tcp.setblocking(False)
-        self._start()
+        self._thread.own(self._tcp)
+        self._thread.own(self._udp)
+        self._thread.start(at_exit=self.close)
 
-    def _run(self) -> None:
-        with self._resources, suppress(NodeStopped):
-            run_server(self._serve())
+    def close(self) -> None:
+        """Stop the host. Called automatically when the program exits. A second call does nothing."""
+        self._thread.stop()
+
+    async def _main(self) -> None:
+        with suppress(NodeStopped):
+            await self._serve()
 
     async def _serve(self) -> None:
         node, admission, problems = self._node, self._admission, Problems()
@@ -81,7 +85,7 @@ class DeviceHost(Background, Closable):
             asyncio.create_task(answer_questions(self._udp, self.tcp_port, node, admission, problems)),
         )
         try:
-            while not self._is_closed and not node._host.life.over:
+            while not self._thread.stopping.is_set() and not node._host.life.over:
                 gateway.look_after(time.monotonic())
                 await asyncio.sleep(_TICK)
         finally:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import atexit
 import ipaddress
 import os
 import threading
@@ -15,8 +14,7 @@ from zyre.errors import InvalidConfig, NetworkError, NodeNotStarted, UsageError
 from zyre.metrics.port import LOOPBACK, SharedPort
 from zyre.node.base import BaseNode
 from zyre.support.closing import Closing
-from zyre.support.inherited import close_inherited
-from zyre.support.system.server_loop import run_server
+from zyre.support.system.loop_thread import LoopThread
 
 __all__ = ["PORT", "Metrics", "serve"]
 
@@ -34,12 +32,9 @@ _running: Final[dict[int, Metrics]] = {}
 
 
 def _after_fork() -> None:
-    """Close the connections that a forked process has inherited. Otherwise the port would stay in use after the end of
-    the parent, and no other process could take over."""
+    """Let a forked process serve metrics of its own. A thread of the parent may have held the guard."""
     global _guard
     _guard = threading.Lock()
-    for port in _running:
-        close_inherited([f"tcp://*:{port}"], [f"tcp://127.0.0.1:{port}"])
     _running.clear()
 
 
@@ -60,9 +55,7 @@ class Metrics(Closing):
         self._shared = SharedPort(port, hosts, self._present)
         self._ready = threading.Event()
         self._error: Exception | None = None
-        self._loop: asyncio.AbstractEventLoop | None = None
-        self._stopping = asyncio.Event()
-        self._thread = threading.Thread(target=self._work, name="zyre metrics", daemon=True)
+        self._thread = LoopThread("zyre metrics", self._main)
 
     @property
     def port(self) -> int:
@@ -83,17 +76,7 @@ class Metrics(Closing):
         with _guard:
             if _running.get(self.port) is self:
                 del _running[self.port]
-        atexit.unregister(self.close)
-        self._stop()
-
-    def _stop(self) -> None:
-        if self._loop is not None:
-            try:
-                self._loop.call_soon_threadsafe(self._stopping.set)
-            except RuntimeError:  # the thread has ended
-                pass
-        if self._thread.is_alive() and threading.current_thread() is not self._thread:
-            self._thread.join(_PATIENCE)
+        self._thread.stop(_PATIENCE)
 
     def __repr__(self) -> str:
         return f"<Metrics {self.url}>"
@@ -109,14 +92,13 @@ class Metrics(Closing):
 
     def _start(self) -> None:
         """Start the thread. Raises the error of its first attempt to use the port."""
-        self._thread.start()
+        self._thread.start(at_exit=self.close)
         if not self._ready.wait(_PATIENCE):
-            self._stop()
+            self._thread.stop(_PATIENCE)
             raise NetworkError(f"port {self.port} is used by a process that does not answer: choose another port")
         if self._error is not None:
-            self._thread.join(_PATIENCE)
+            self._thread.stop(_PATIENCE)
             raise self._error
-        atexit.register(self.close)
 
     def _present(self) -> Iterable[BaseNode]:
         with self._lock:
@@ -132,11 +114,7 @@ class Metrics(Closing):
 
     # -- the thread --------------------------------------------------------------------------------------------------
 
-    def _work(self) -> None:
-        run_server(self._main())
-
     async def _main(self) -> None:
-        self._loop = asyncio.get_running_loop()
         sharing = asyncio.create_task(self._shared.run(self._ready.set))
         watching = asyncio.create_task(self._watch())
         await asyncio.wait((sharing, watching), return_when=asyncio.FIRST_COMPLETED)
@@ -153,7 +131,7 @@ class Metrics(Closing):
             self._shared.announce()
             try:
                 async with asyncio.timeout(_LOOK):
-                    await self._stopping.wait()
+                    await self._thread.stopping.wait()
                 return
             except TimeoutError:
                 pass

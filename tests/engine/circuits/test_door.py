@@ -129,8 +129,9 @@ def test_a_job_that_arrives_with_the_end_of_the_loop_is_cancelled():
     loop, tasks = SocketLoop(), []
 
     def stop_and_call():
-        asyncio.get_running_loop().stop()
-        loop.call(lambda: tasks.append(loop.spawn(asyncio.Event().wait)))
+        (main,) = asyncio.all_tasks()
+        main.add_done_callback(lambda _: loop.call(lambda: tasks.append(loop.spawn(asyncio.Event().wait))))
+        loop.stop()
 
     loop.call(stop_and_call)
     loop.thread.join(PATIENCE)

@@ -6,7 +6,6 @@ import asyncio
 import logging
 import re
 import ssl
-import threading
 from collections.abc import Callable, Collection
 from contextlib import suppress
 from typing import Any, Final, NamedTuple
@@ -18,6 +17,7 @@ from zyre.bridge.broker import FAREWELL, RETURN
 from zyre.bridge.broker_address import refusal_of
 from zyre.bridge.broker_outbox import BrokerOutbox, Message
 from zyre.bridge.nats.subjects import is_subject
+from zyre.support.system.loop_thread import LoopThread
 
 __all__ = ["Connection", "Server"]
 
@@ -94,27 +94,24 @@ class Connection:
         self._on_message = on_message
         self._on_change = on_change
         self._error: Exception | None = None
-        self._loop: asyncio.AbstractEventLoop | None = None
-        self._end = asyncio.Event()
         self._wake = asyncio.Event()
         self._is_idle = False
         """Whether the task that sends messages is waiting, and must be woken for the next message."""
         self._written = 0
         """Number of messages written to the current connection that the server has not confirmed."""
         self._has_written = asyncio.Event()
-        self._thread = threading.Thread(target=self._run, name="zyre-bridge-nats", daemon=True)
+        self._thread = LoopThread("zyre-bridge-nats", self._keep_connected)
+        self._end = self._thread.stopping
 
     def start(self) -> None:
-        self._loop = asyncio.new_event_loop()
         self._thread.start()
 
     def stop(self) -> None:
         """Send the waiting messages if that is possible within three seconds, and disconnect."""
-        if self._loop is not None and not self._loop.is_closed():
+        if self._thread.takes_calls:
             self._open(self.outbox.connection)
             self.outbox.flush(FAREWELL)
-            self._loop.call_soon_threadsafe(self._end.set)
-            self._thread.join()
+            self._thread.stop()
 
     def _fault_of(self, message: Message) -> str:
         texts = "".join((*message.fields, *message.fields.values()))
@@ -133,19 +130,11 @@ class Connection:
         self._wake_sender()
 
     def _wake_sender(self) -> None:
-        if self._is_idle and self._loop is not None:
+        if self._is_idle:
             self._is_idle = False
-            with suppress(RuntimeError):  # the connection has just been stopped
-                self._loop.call_soon_threadsafe(self._wake.set)
+            self._thread.call(self._wake.set)
 
     # -- in the thread of the connection ---------------------------------------------------------------------------
-
-    def _run(self) -> None:
-        assert self._loop is not None
-        try:
-            self._loop.run_until_complete(self._keep_connected())
-        finally:
-            self._loop.close()
 
     async def _keep_connected(self) -> None:
         delay = _FIRST_RETRY

@@ -133,9 +133,6 @@ class Door:
     def wait_closed(self, timeout: float) -> None:
         self._loop.thread.join(timeout)
 
-    def abandon(self) -> None:
-        self._loop.abandon()
-
 
 async def _cancel(tasks: Tasks, delay: float = 0.0) -> None:
     await asyncio.sleep(delay)

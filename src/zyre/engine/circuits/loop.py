@@ -7,8 +7,6 @@ from __future__ import annotations
 
 import asyncio
 import socket
-import threading
-import weakref
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager
 from typing import Final, TypeAlias
@@ -17,6 +15,7 @@ from zyre.engine.direct.streams import keep_alive
 from zyre.engine.fallback import log_failure, optional
 from zyre.engine.network.dns_lookup import socket_address
 from zyre.engine.transport.descriptor_budget import budget
+from zyre.support.system.loop_thread import LoopThread
 from zyre.support.system.socket_options import tune
 
 __all__ = ["OPENING", "SocketLoop", "Tasks"]
@@ -31,44 +30,27 @@ Tasks: TypeAlias = "dict[asyncio.Task[None], None]"
 
 
 class SocketLoop:
-    """An event loop in a thread of its own. Other threads use only ``call``, ``adopt``, ``stop`` and ``abandon``."""
+    """An event loop in a thread of its own. Other threads use only ``call``, ``adopt`` and ``stop``."""
 
     def __init__(self) -> None:
-        self._loop = asyncio.SelectorEventLoop()
-        self._sockets: weakref.WeakSet[socket.socket] = weakref.WeakSet()
         self._tasks: Tasks = {}
-        self._takes_calls, self._lock = True, threading.RLock()
-        self.thread = threading.Thread(target=self._run, name="zyre-circuits", daemon=True)
+        self.thread = LoopThread("zyre-circuits", self._main, watches_sockets=True)
         self.thread.start()
+        self._loop = self.thread.loop
 
-    def _run(self) -> None:
-        with asyncio.Runner(loop_factory=lambda: self._loop):  # cancels all tasks at the end
-            self._loop.run_forever()
-            with self._lock:
-                self._takes_calls = False
-            # One more turn runs the last calls. A task that they began during the cancelling would never end.
-            self._loop.stop()
-            self._loop.run_forever()
-        self.abandon()
+    async def _main(self) -> None:
+        await self.thread.stopping.wait()
 
     def call(self, function: Callable[..., object], *arguments: object) -> bool:
         """Run a function in the loop. Returns False if the loop has ended."""
-        with self._lock:
-            if self._takes_calls:
-                self._loop.call_soon_threadsafe(function, *arguments)
-            return self._takes_calls
+        return self.thread.call(function, *arguments)
 
     def stop(self) -> None:
-        self.call(self._loop.stop)
-
-    def abandon(self) -> None:
-        """Close all sockets. In a forked process, this has no effect on those of the parent."""
-        for one in list(self._sockets):
-            one.close()
+        self.thread.stop(0.0)
 
     def adopt(self, one: socket.socket) -> socket.socket:
         one.setblocking(False)
-        self._sockets.add(one)
+        self.thread.own(one)
         return one
 
     def spawn(

@@ -129,6 +129,4 @@ class NodeCircuits:
             self.door.wait_closed(timeout)
 
     def abandon(self) -> None:
-        if self.door is not None:
-            self.door.abandon()
-            self.door = None
+        self.door = None  # its ``LoopThread`` gives up the sockets

@@ -18,7 +18,7 @@ from weakref import WeakSet
 
 from zyre.support.system.socket_options import tune
 
-__all__ = ["run_server", "stop_accepting"]
+__all__ = ["new_windows_loop", "run_server", "stop_accepting"]
 
 _Result = TypeVar("_Result")
 
@@ -32,7 +32,7 @@ _stopped: WeakSet[socket.socket] = WeakSet()
 
 def run_server(main: Coroutine[Any, Any, _Result]) -> _Result:
     """Like ``asyncio.run``."""
-    with asyncio.Runner(loop_factory=_new_loop) as runner:
+    with asyncio.Runner(loop_factory=new_windows_loop) as runner:
         return runner.run(main)
 
 
@@ -69,7 +69,8 @@ async def _next_client(accept: Callable[[], Awaitable[tuple[socket.socket, Any]]
             return connection, address
 
 
-_new_loop: Callable[[], asyncio.AbstractEventLoop] | None = None
+new_windows_loop: Callable[[], asyncio.AbstractEventLoop] | None = None
+"""None on other systems."""
 
 if sys.platform == "win32" and os.name == "nt":  # pragma: no cover  (tests/systems/wine)
 
@@ -98,4 +99,4 @@ if sys.platform == "win32" and os.name == "nt":  # pragma: no cover  (tests/syst
             if not (_is_reset(context.get("exception")) and "accept_coro" in repr(context.get("future"))):
                 super().call_exception_handler(context)
 
-    _new_loop = _Loop
+    new_windows_loop = _Loop

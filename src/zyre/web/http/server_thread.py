@@ -14,7 +14,8 @@ from starlette.types import ASGIApp
 
 from zyre.errors import NetworkError
 from zyre.support.log_shield import escape_record
-from zyre.support.system.server_loop import run_server, stop_accepting
+from zyre.support.system.loop_thread import LoopThread
+from zyre.support.system.server_loop import stop_accepting
 from zyre.web.http.direct_socket import DirectSocket
 from zyre.web.http.idle_connections import BACKLOG, PageConnection, report_loop_error
 from zyre.web.http.interrupted_requests import CutAtEnd
@@ -77,7 +78,8 @@ class ServerThread(uvicorn.Server):
         self._is_ready = threading.Event()
         self._begin, self._farewell, self._tick = begin, farewell, tick
         self._certificate = None if tls is None else CertificateWatch(*tls)
-        self._thread = threading.Thread(target=lambda: run_server(self.serve([listener])), name=_THREAD, daemon=True)
+        self._thread = LoopThread(_THREAD, lambda: self.serve([listener]))
+        self._thread.own(listener)
         self._thread.start()
         if not self._is_ready.wait(_PATIENCE):
             raise NetworkError("the web server did not start")
@@ -115,8 +117,7 @@ class ServerThread(uvicorn.Server):
     def stop(self) -> None:
         """Stop the server, and wait for its end."""
         self.should_exit = True
-        if threading.current_thread() is not self._thread:
-            self._thread.join(_PATIENCE)
+        self._thread.stop(_PATIENCE)
 
 
 def _is_for_program(record: logging.LogRecord) -> bool:

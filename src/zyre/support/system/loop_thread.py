@@ -1,0 +1,155 @@
+"""A thread with an event loop of asyncio. All parts that need one use this class, and so follow the same rules.
+
+**Stopping.** The loop lives as long as its main coroutine, which ``stop`` asks to return. Then further calls are
+refused, the accepted ones run, all other tasks are cancelled, and the loop's sockets are closed. ``stop`` waits for
+that with a timeout, unless the loop itself calls it. The thread never keeps the process alive.
+
+**Forking.** The loop stays with the parent. In the child it counts as ended, and none of its code runs. The child gives
+up its copies of the loop's sockets, which would keep the parent's ports and connections open.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import atexit
+import os
+import selectors
+import socket
+import stat
+import threading
+from collections.abc import Callable, Coroutine
+from concurrent.futures import CancelledError, Future
+from contextlib import suppress
+from typing import Any, Final, TypeAlias
+from weakref import WeakSet
+
+from zyre.support.forks import abandon_in_child
+from zyre.support.system.server_loop import new_windows_loop
+
+__all__ = ["LoopThread"]
+
+#: Default timeout of ``stop`` in seconds. The loop may be saying goodbye over a slow network.
+_STOP_TIMEOUT: Final = 5.0
+
+_Job: TypeAlias = Callable[[], Coroutine[Any, Any, object]]
+
+
+class LoopThread(threading.Thread):
+    """Runs the coroutine ``main``, and calls ``on_end`` when no task is left. Any thread may call the methods.
+
+    A part that uses ``add_reader`` must set ``watches_sockets``. On Windows, that limits the loop to 512 sockets.
+    """
+
+    loop: asyncio.AbstractEventLoop
+    """For the code in this thread. Other threads use ``call``."""
+
+    def __init__(
+        self, name: str, main: _Job, *, watches_sockets: bool = False, on_end: Callable[[], object] = lambda: None
+    ) -> None:
+        super().__init__(target=self._live, args=(main, on_end), name=name, daemon=True)
+        self.stopping = asyncio.Event()
+        """Set when ``main`` should return."""
+        self.takes_calls = False
+        self._calls_lock = threading.RLock()  # a signal handler may call ``stop`` in the middle of ``call``
+        self._watches_sockets = watches_sockets
+        self._has_loop: Future[None] = Future()
+        self._selector: selectors.BaseSelector | None = None
+        self._sockets: WeakSet[socket.socket] = WeakSet()
+        self._at_exit: Callable[[], object] | None = None
+
+    def start(self, at_exit: Callable[[], object] | None = None) -> None:
+        """Start the loop. ``at_exit`` is called if the program ends before ``stop``. Raises OSError."""
+        abandon_in_child(self)
+        super().start()
+        self._has_loop.result()
+        if at_exit is not None:
+            self._at_exit = atexit.register(at_exit)
+
+    def own(self, one: socket.socket) -> None:
+        """Close a socket at the end of the loop, and in a forked child, even if the loop does not watch it then."""
+        self._sockets.add(one)
+
+    def call(self, function: Callable[..., object], *arguments: object) -> bool:
+        """Let the loop call a function. Returns False if the loop has not started, or has ended."""
+        with self._calls_lock:
+            if self.takes_calls:
+                self.loop.call_soon_threadsafe(function, *arguments)
+            return self.takes_calls
+
+    def wait_for(self, job: _Job, timeout: float) -> None:
+        """Run a coroutine in the loop, and wait up to ``timeout`` seconds for its end or for that of the loop."""
+        with self._calls_lock:
+            if not self.takes_calls:
+                return
+            done = asyncio.run_coroutine_threadsafe(job(), self.loop)
+        if threading.current_thread() is not self:
+            with suppress(TimeoutError, CancelledError):
+                done.result(timeout)
+
+    def stop(self, timeout: float = _STOP_TIMEOUT) -> None:
+        """Set ``stopping``, and wait up to ``timeout`` seconds for the end of the thread."""
+        self._forget_exit()
+        self.call(self.stopping.set)
+        if self.is_alive() and threading.current_thread() is not self:
+            self.join(timeout)
+
+    def abandon(self) -> None:
+        """Give up the loop in a forked child. It must not be closed, because the parent shares its selector."""
+        self.takes_calls = False
+        self._calls_lock = threading.RLock()  # a thread of the parent may have held it
+        self._forget_exit()
+        selector, self._selector = self._selector, None  # in a grandchild, the numbers may belong to other files
+        if selector is not None and (watched := selector.get_map()):
+            for key in watched.values():
+                _disconnect(key.fd)
+        self._close_sockets()
+
+    def _forget_exit(self) -> None:
+        at_exit, self._at_exit = self._at_exit, None
+        if at_exit is not None:
+            atexit.unregister(at_exit)
+
+    def _close_sockets(self) -> None:
+        for one in list(self._sockets):
+            with suppress(OSError):  # in a child, a node may have closed the descriptor already
+                one.close()
+
+    # -- in the thread ---------------------------------------------------------------------------------------------
+
+    def _live(self, main: _Job, on_end: Callable[[], object]) -> None:
+        try:
+            # Not in ``start``: on Windows, a loop that the main thread creates takes over the wake-up for signals.
+            self.loop = self._new_loop()
+        except BaseException as error:
+            self._has_loop.set_exception(error)
+        else:
+            self.takes_calls = True
+            self._has_loop.set_result(None)
+            self._run_loop(main)
+        finally:
+            self._close_sockets()
+            on_end()
+
+    def _new_loop(self) -> asyncio.AbstractEventLoop:
+        if new_windows_loop is not None and not self._watches_sockets:
+            return new_windows_loop()
+        self._selector = selectors.DefaultSelector()
+        return asyncio.SelectorEventLoop(self._selector)
+
+    def _run_loop(self, main: _Job) -> None:
+        with asyncio.Runner(loop_factory=lambda: self.loop) as runner:  # cancels all tasks at the end
+            try:
+                runner.run(main())
+            finally:
+                with self._calls_lock:
+                    self.takes_calls = False
+                # Run the last calls now. A task that they began during the cancelling would never end.
+                runner.run(asyncio.sleep(0))
+
+
+def _disconnect(descriptor: int) -> None:
+    """Replace a socket by an unconnected one. Its number must stay taken, because its object may still close it."""
+    with suppress(OSError):
+        if stat.S_ISSOCK(os.fstat(descriptor).st_mode):
+            with socket.socket(socket.AF_UNIX) as unconnected:
+                os.dup2(unconnected.fileno(), descriptor, inheritable=False)
