@@ -39,17 +39,19 @@ def inbox(b, tmp_path):
 def clock(monkeypatch):
     """The time of file transfers, which stands still until the test changes ``now``."""
     clock = SimpleNamespace(now=1000.0, monotonic=lambda: clock.now, strftime=time.strftime)
-    for module in "data_connection incoming landing other_receivers outgoing partial swarm values window".split():  # noqa: SIM905
+    for module in "data_connection landing other_receivers outgoing partial swarm values window".split():  # noqa: SIM905
         monkeypatch.setattr(f"zyre.files.{module}.time", clock)
     monkeypatch.setattr("zyre.files.link.patience.time", clock)
+    monkeypatch.setattr("zyre.files.receiving.sender.time", clock)
     return clock
 
 
 @pytest.fixture
 def site(clock, tmp_path, monkeypatch):
     """Three offline nodes, which accept all offers into folders with their names, and send one request at a time."""
-    for name, value in (("MOST_AT_ONCE", 1), ("_SWARM_AT_ONCE", 1), ("_DISK_RETRY", 0)):
-        monkeypatch.setattr(f"zyre.files.incoming.{name}", value)
+    for name in ("MOST_AT_ONCE", "_SWARM_AT_ONCE"):
+        monkeypatch.setattr(f"zyre.files.incoming.{name}", 1)
+    monkeypatch.setattr("zyre.files.receiving.sender._DISK_RETRY", 0)
     monkeypatch.setattr("zyre.files.landing.sync_disk", lambda folder: None)
     connected = {}
     nodes = [OfflineNode(name, connected) for name in "abc"]

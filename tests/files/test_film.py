@@ -10,8 +10,8 @@ import zyre
 from tests.files.conftest import write
 from tests.support.nodes import until
 from tests.support.patience import PATIENCE
-from zyre.files.incoming import Incoming
 from zyre.files.pieces import PIECE
+from zyre.files.receiving.sender import Sender
 
 pytestmark = pytest.mark.lan
 
@@ -32,18 +32,18 @@ def test_a_film_can_be_chosen_after_its_transfer(a, inbox, tmp_path):
 
 
 def test_a_late_answer_to_a_player_does_not_begin_the_transfer_again(a, b, note, tmp_path, monkeypatch):
-    exchange, asked = Incoming._exchange, threading.Event()
+    exchange, asked = Sender._exchange, threading.Event()
 
-    def slow(incoming, message, *rest):
+    def slow(sender, message, *rest):
         if threading.current_thread() is not threading.main_thread():
             assert asked.wait(PATIENCE)
-            return exchange(incoming, message, *rest)
-        reply = exchange(incoming, message, *rest)
+            return exchange(sender, message, *rest)
+        reply = exchange(sender, message, *rest)
         asked.set()
         assert incoming.wait(PATIENCE)
         return reply
 
-    monkeypatch.setattr(Incoming, "_exchange", slow)
+    monkeypatch.setattr(Sender, "_exchange", slow)
     b.files.receive(tmp_path / "in")
     a.files.send("b", note)
     until(lambda: b.files.offers)

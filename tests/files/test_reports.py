@@ -13,7 +13,6 @@ from tests.support.disk import needs_links, needs_pipes
 from tests.support.nodes import meeting, until
 from tests.support.patience import PATIENCE
 from tests.systems.left_out import ON_WINDOWS
-from zyre.files import incoming
 from zyre.files.partial import PartialFile
 from zyre.files.source import Source
 
@@ -24,7 +23,7 @@ def test_a_full_disk_pauses_both_ends_until_there_is_room(a, b, tmp_path, monkey
     (tmp_path / "film").write_bytes(os.urandom(3 * MIB))
     free = [2 * MIB]
     monkeypatch.setattr(shutil, "disk_usage", lambda path: Mock(total=100 * MIB, free=free[0]))
-    monkeypatch.setattr(incoming, "_DISK_RETRY", 0.05)
+    monkeypatch.setattr("zyre.files.receiving.sender._DISK_RETRY", 0.05)
     inbox = b.files.receive(tmp_path / "in", accept="always", keep_free=MIB)
     transfer = a.files.send("b", tmp_path / "film")
     receiving = inbox.next(PATIENCE)
@@ -64,7 +63,7 @@ def test_a_file_that_does_not_fit_leaves_room_for_the_one_before(a, b, tmp_path,
 def test_a_file_that_cannot_be_read_needs_no_room(a, inbox, tmp_path, monkeypatch):
     """The next file waited without end for the room of a file that the sender could not read."""
     before_reading(monkeypatch, "damaged", Mock(side_effect=OSError(errno.EIO, "damaged")))
-    monkeypatch.setattr(incoming, "_DISK_RETRY", 0.05)
+    monkeypatch.setattr("zyre.files.receiving.sender._DISK_RETRY", 0.05)
     monkeypatch.setattr(shutil, "disk_usage", lambda path: Mock(total=20 * MIB, free=6 * MIB))
     write(tmp_path, damaged=os.urandom(3 * MIB), whole=os.urandom(3 * MIB))
     transfer = send(a, "b", tmp_path / "damaged", tmp_path / "whole")

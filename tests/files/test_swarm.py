@@ -186,7 +186,7 @@ def test_receivers_finish_small_files_from_each_other(folder, tmp_path, monkeypa
             inboxes.append(node.files.receive(tmp_path / node.name, accept="always"))
         sender.files.send("LAB", folder)
         # Until the sender has told the receivers of each other, they cannot finish without it.
-        until(lambda: len(asked) == 2 and all(node.files._incoming[0]._neighbors._others for node in nodes))
+        until(lambda: len(asked) == 2 and all(node.files._incoming[0]._sharing._neighbors._others for node in nodes))
         sender.stop()
         for inbox in inboxes:
             incoming = inbox.next(PATIENCE)

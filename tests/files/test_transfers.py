@@ -402,7 +402,7 @@ def test_a_disk_that_is_full_at_the_end_does_not_lose_the_file(a, inbox, tmp_pat
         return complete(self)
 
     monkeypatch.setattr(PartialFile, "complete", complete_later)
-    monkeypatch.setattr("zyre.files.incoming._DISK_RETRY", 0.05)
+    monkeypatch.setattr("zyre.files.receiving.sender._DISK_RETRY", 0.05)
     deliver(a, "b", tmp_path / "film")
     assert content(tmp_path / "in") == {"film": (tmp_path / "film").read_bytes()}
 
@@ -412,7 +412,7 @@ def test_a_file_that_another_program_receives_into_the_folder_arrives_once(a, b,
     """The second program reported an error. Now it waits, and continues the file if the first one ends early."""
     folder, film = tmp_path / "in", tmp_path / "film"
     film.write_bytes(os.urandom(2 * PIECE))
-    monkeypatch.setattr("zyre.files.incoming._DISK_RETRY", 0.05)
+    monkeypatch.setattr("zyre.files.receiving.sender._DISK_RETRY", 0.05)
     b.files.receive(folder, accept="always")
     other = PartialFile(folder / "film", Source([film]).listing()[0])
     other.write(0, film.read_bytes()[:PIECE])

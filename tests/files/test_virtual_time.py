@@ -15,6 +15,7 @@ from zyre.files.checksums import checksum, digest
 from zyre.files.incoming import Incoming
 from zyre.files.partial import PartialFile
 from zyre.files.pieces import PIECE
+from zyre.files.receiving.status import Status
 from zyre.files.source import Source
 from zyre.files.wire import ENDED, Message, decode_news
 
@@ -156,7 +157,7 @@ def test_each_peer_may_have_16_waiting_offers_and_cancel_only_its_own(site, monk
     a.request(b.uuid, Message("end", "a1"))
     c.request(b.uuid, Message("end", "a0"))
     assert len(b.files.offers) == 15
-    assert not incoming._cancelled.is_set()
+    assert not incoming._status.cancelled.is_set()
 
 
 @pytest.mark.parametrize("way", ["done", "cancelled"])
@@ -182,7 +183,7 @@ def test_a_transfer_ends_if_its_sender_was_restarted_with_the_same_identity(site
 
 
 def test_a_receiver_asks_a_silent_sender_for_an_hour_with_growing_timeouts(a, b, clock, note, monkeypatch):
-    monkeypatch.setattr(Incoming, "_pause", pause := Mock())
+    monkeypatch.setattr(Status, "pause", pause := Mock())
     timeouts = fail(b, error := RequestTimeout("files", "a", 30), "list", clock=clock)
     offer(a, "b", note)
     assert receive(b).progress[3:] == ("gone", str(error))
@@ -236,7 +237,7 @@ def test_a_wrong_reply_ends_the_transfer(a, b, trip, name, kind, reply, end):
 
 @pytest.mark.parametrize("target", ["b", "LAB"])
 def test_a_repeated_transfer_sends_only_the_missing_files(a, b, trip, tmp_path, monkeypatch, target):
-    for module in ("incoming", "outgoing"):
+    for module in ("receiving.sender", "outgoing"):
         monkeypatch.setattr(f"zyre.files.{module}.PAGE", 2)
     (trip / "link").symlink_to("notes")
     copy = write(tmp_path / "b" / "trip")
@@ -246,7 +247,12 @@ def test_a_repeated_transfer_sends_only_the_missing_files(a, b, trip, tmp_path, 
     for sent in (size, 0, 5):
         transfer = offer(a, target, trip, links=True)
         incoming = receive(b)
-        assert (incoming.progress.state, incoming._have, incoming.received, transfer.sent) == ("done", size, sent, sent)
+        assert (incoming.progress.state, incoming._status.have, incoming.received, transfer.sent) == (
+            "done",
+            size,
+            sent,
+            sent,
+        )
         assert content(copy) == content(trip) | links
         if not sent:
             (copy / "notes").unlink()
@@ -285,8 +291,8 @@ def test_a_player_gets_the_end_of_a_film_before_its_beginning(a, b, trip, monkey
     film, ends = incoming.play(), []
     assert incoming.play("empty").size == 0
     assert film.read(2 * PIECE + 2) == FILM[-5:]
-    fetch = incoming._fetch
-    incoming._fetch = lambda job: (job.file and ends.append(film.read((2 - job.piece) * PIECE))) or fetch(job)
+    fetch = incoming._fetcher.do
+    incoming._fetcher.do = lambda job: (job.file and ends.append(film.read((2 - job.piece) * PIECE))) or fetch(job)
     b.work()
     assert (ends, incoming.progress.state) == ([FILM[-7:], FILM[PIECE:-7]], "done")
     assert transfer.sent == len(FILM) + len(b"notes") + 7 + PIECE
@@ -301,7 +307,7 @@ def test_the_second_receiver_gets_all_from_the_first_unless_that_is_wrong(
     site, clock, trip, tmp_path, monkeypatch, is_honest, has_sender
 ):
     a, b, c = site
-    monkeypatch.setattr(Incoming, "_pause", lambda *_: setattr(clock, "now", clock.now + 3601))
+    monkeypatch.setattr(Status, "pause", lambda *_: setattr(clock, "now", clock.now + 3601))
     transfer = offer(a, "LAB", trip)
     receive(b)
     if not is_honest:  # the forged digest fits the forged data, but not the sender's digest
@@ -342,7 +348,7 @@ def test_pieces_of_an_earlier_transfer_are_compared_and_passed_on(site, trip, tm
 @pytest.mark.parametrize(("pieces", "end"), [((0, 2), ""), ((0,), "has the last 1 of 3 pieces of film")])
 def test_receivers_finish_from_each_other_when_the_sender_leaves(site, clock, trip, tmp_path, monkeypatch, pieces, end):
     a, b, c = site
-    monkeypatch.setattr(Incoming, "_pause", lambda *_: setattr(clock, "now", clock.now + 3601))
+    monkeypatch.setattr(Status, "pause", lambda *_: setattr(clock, "now", clock.now + 3601))
     offer(a, "LAB", trip / "film")
     for node, kept in ((b, pieces), (c, [1])):
         keep(tmp_path / node.name, trip / "film", kept)

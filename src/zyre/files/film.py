@@ -40,7 +40,7 @@ class Film(Closing):
 
     def __init__(self, incoming: Incoming, name: str) -> None:
         try:
-            entries = list(incoming._entries())
+            entries = list(incoming._sender.entries())
         except Exception:  # the transfer has ended, perhaps before the user could choose a film
             entries = _received(incoming)
         files = [(number, entry) for number, entry in enumerate(entries) if entry.size >= 0]
@@ -77,7 +77,7 @@ class Film(Closing):
     def _read(self, number: int) -> bytes:
         incoming, entry = self._incoming, self._entry
         if self._file is None:
-            self._file = next((file for file in list(incoming._open) if file.entry == entry), None)
+            self._file = next((file for file in list(incoming._target.open) if file.entry == entry), None)
         if self._file is not None:
             if number not in self._file.pieces:
                 incoming.fetch_piece(self._number, self._file, number)
@@ -89,7 +89,7 @@ class Film(Closing):
                     file.seek(number * PIECE)
                     return file.read(length)
         message = Message("read", incoming.offer.transfer, first=self._number, offset=number * PIECE, length=length)
-        checksum, data = incoming._ask_sender(message)
+        checksum, data = incoming._sender.ask(message)
         data = with_zeros(data, length)
         if not is_intact(data, checksum):
             raise ValueError("a piece arrived damaged")

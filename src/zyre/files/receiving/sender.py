@@ -1,0 +1,143 @@
+"""The requests of a receiver to the sender, which are repeated while the sender cannot be reached."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Iterable, Iterator
+from dataclasses import replace
+from functools import partial
+from typing import Final
+
+from zyre.errors import CallError, NoSuchService, PeerGone, RequestTimeout, ServiceBusy, ServiceError
+from zyre.files.data_connection import DataConnections
+from zyre.files.own_node import OwnNode
+from zyre.files.pieces import PIECE
+from zyre.files.receiving.status import Status
+from zyre.files.values import Ended, Offer
+from zyre.files.window import Window
+from zyre.files.wire import CHANGED, ENDED, PAGE, Entry, Message, decode_entries
+
+__all__ = ["Changed", "Sender", "Skipped"]
+
+#: Seconds to wait for a reply, before the request is sent again. Slow links get more.
+_TIMEOUT: Final = 30.0
+#: If the sender cannot be reached for this time in seconds, the transfer fails.
+_PATIENCE: Final = 3600.0
+#: Seconds between two attempts to write while the disk is full, or while another program writes the same file.
+_DISK_RETRY: Final = 2.0
+
+
+class Skipped(Exception):
+    """Raised if a file cannot arrive, for example because the disk of the sender is damaged. The other files are still
+    fetched."""
+
+
+class Changed(Skipped):
+    """Raised if a file has changed at the sender since the list of files was made."""
+
+
+class Sender:
+    """The sender of an offer, as its receiver sees it. All methods raise Ended if the transfer cannot go on."""
+
+    def __init__(self, own_node: OwnNode, offer: Offer, status: Status, connections: DataConnections) -> None:
+        self._own_node, self._offer, self._status, self._connections = own_node, offer, status, connections
+        self._heard = time.monotonic()
+        """Time of the last reply of the sender, or of the first attempt to reach it since then."""
+        can_split = not offer.is_shared and not own_node.is_near(offer.peer)
+        self._window = Window(time.monotonic(), own_node.has_messages, can_split=can_split)
+        self._window.distance.pieces = offer.size // PIECE
+
+    def entries(self) -> Iterator[Entry]:
+        """Yield the sender's list of files, which is requested page by page."""
+        first = 0
+        while True:
+            page = decode_entries(self.ask(Message("list", self._offer.transfer, first=first, proof=1))[0])
+            yield from page
+            first += len(page)
+            if len(page) < PAGE:
+                return
+
+    def checksums(self, do: str, first: int, length: int, offset: int = 0) -> bytes:
+        """Return the sender's checksums for a part of a file or for a pack; nothing if it cannot read them, or if it is
+        gone while other receivers may have the content."""
+        try:
+            instead = None if self._status.is_alone else str
+            reply = self.ask(
+                Message(do, self._offer.transfer, first=first, offset=offset, length=length, proof=1), instead
+            )
+        except Changed:
+            raise
+        except Skipped:  # the request for the content has the same result, and reports it
+            return b""
+        return reply[0] if reply else b""
+
+    def read(self, number: int, offset: int, length: int) -> bytes:
+        """Fetch a part of the file with this number in the sender's list, and compare its checksum."""
+
+        def fetch(offset: int, length: int) -> tuple[bytes, ...]:
+            return self.ask(Message("read", self._offer.transfer, first=number, offset=offset, length=length))
+
+        return self._window.read(fetch, offset, length)
+
+    def pause_and_tell(self, why: str) -> None:
+        """Tell the sender why the transfer waits, and wait for two seconds."""
+        message = Message("paused", self._offer.transfer, why=why, have=self._status.have, look=self._status.look)
+        try:
+            reply = self._own_node.request(self._offer.peer, message, _TIMEOUT)
+        except CallError as error:  # the next call tells the sender
+            reply = ()
+            if time.monotonic() - self._heard > _PATIENCE:
+                raise Ended("gone", str(error)) from None
+        else:
+            self._heard = time.monotonic()
+        if reply and reply[0] == ENDED:
+            raise Ended("gone", f"{self._offer.name} no longer sends these files: {_text(reply[1:])}")
+        self._status.pause(why, _DISK_RETRY)
+
+    def ask(self, question: Message, instead: Callable[[], str] | None = None, whole: int = 0) -> tuple[bytes, ...]:
+        """Send a request to the sender and return its reply. While the sender cannot be reached, the request is
+        repeated. ``whole`` is the size of a requested pack.
+
+        After each failed attempt, the function ``instead`` is called, which can get the data from another receiver. If
+        it succeeds, it returns an empty text, and this method returns an empty reply. Otherwise it returns the reason,
+        which is shown to the user.
+        """
+        message = replace(question, have=self._status.have, look=self._status.look)
+        began, delay, attempt = time.monotonic(), 0.1, 0
+        self._heard = began
+        while True:
+            self._status.raise_if_cancelled()
+            try:
+                reply = self._exchange(message, attempt, whole)
+            except (PeerGone, RequestTimeout, ServiceBusy) as error:
+                attempt = min(attempt + 1, 4) if isinstance(error, RequestTimeout) else 0
+                why = f"{self._offer.name} cannot be reached" if instead is None else instead()
+                if not why:
+                    return ()
+                if time.monotonic() - began > _PATIENCE:
+                    raise Ended("gone", str(error) if instead is None else why) from None
+                self._status.pause(why, delay)
+                delay = min(2 * delay, 2.0)
+            except NoSuchService:
+                raise Ended("gone", f"{self._offer.name} no longer sends these files: it was restarted") from None
+            except ServiceError as error:
+                raise Skipped(f"{self._offer.name} cannot read the files: {error.text}") from None
+            else:
+                if reply[0] == ENDED:
+                    raise Ended("gone", f"{self._offer.name} no longer sends these files: {_text(reply[1:])}")
+                if reply[0] == CHANGED:
+                    raise Changed
+                self._status.resume()
+                return reply
+
+    def _exchange(self, message: Message, attempt: int, whole: int) -> tuple[bytes, ...]:
+        """Send a request to the sender. If too many requests already wait for their replies, wait first. ``attempt`` is
+        the number of failed attempts."""
+        exchange = partial(self._connections.exchange, self._offer.peer, message)
+        if not self._status.is_alone:  # the sender limits the number of pieces that it sends to all receivers together
+            return exchange(self._connections.patience.timeout(_TIMEOUT * 2**attempt))
+        return self._window.limit(partial(exchange, distance=self._window.distance), attempt, whole)
+
+
+def _text(frames: Iterable[bytes]) -> str:
+    return b"".join(frames).decode(errors="replace")

@@ -1,0 +1,172 @@
+"""Exchanges pieces with the other receivers of the same files, also after the sender has left."""
+
+from __future__ import annotations
+
+import threading
+from functools import partial
+from typing import Final
+
+from zyre.errors import DecodeError
+from zyre.files.checksums import digest, is_intact, with_zeros
+from zyre.files.data_connection import DataConnections
+from zyre.files.other_receivers import Neighbors
+from zyre.files.own_node import OwnNode
+from zyre.files.packs import InPieces
+from zyre.files.pieces import PIECE
+from zyre.files.receiving.sender import Sender
+from zyre.files.receiving.status import Status
+from zyre.files.receiving.target import Target
+from zyre.files.values import Offer
+from zyre.files.wire import Message, decode_share
+from zyre.identity import PeerId
+
+__all__ = ["Sharing"]
+
+#: Seconds until this receiver asks again for the last missing pieces, while the sender is still sending them to other
+#: receivers. Later, it can get them from those receivers.
+_SWARM_WAIT: Final = 0.05
+
+
+class Sharing:
+    """The part of one receiver in a swarm. ``number`` is always the number of a file in the sender's list."""
+
+    def __init__(
+        self,
+        own_node: OwnNode,
+        offer: Offer,
+        status: Status,
+        sender: Sender,
+        target: Target,
+        connections: DataConnections,
+    ) -> None:
+        self._offer, self._status, self._sender, self._target = offer, status, sender, target
+        self._guard = threading.Lock()
+        self._files: dict[tuple[int, int], InPieces] = {}
+        """Files of which other receivers can request pieces from this node. The key has the number of the sender's list
+        of files, which is made again when a file has changed, and the number of the file in this list."""
+        self._news: dict[int, list[int]] = {}
+        """For each file, by its number, the ranges of pieces that have arrived but were not reported to the sender
+        yet."""
+        self._neighbors = Neighbors(own_node, offer.transfer, connections)
+        self._waits = threading.Lock()
+        """While the sender has no piece for this receiver, the threads wait before they ask again. This lock lets only
+        one of them wait and ask at a time."""
+
+    def add(self, number: int, file: InPieces) -> None:
+        """Let other receivers request the pieces of a file."""
+        self._files[self._status.look, number] = file
+        self._news[number] = [end for ends in file.pieces.ranges() for end in ends]
+
+    def note(self, number: int, piece: int) -> None:
+        """Put a piece that is here now into the next report."""
+        with self._guard:
+            self._news[number] += [piece, piece + 1]
+
+    def digest_of(self, number: int, file: InPieces, piece: int) -> bytes | None:
+        """The sender's digest of a piece, if it is known."""
+        return self._neighbors.digests(self._status.look, number, file).get(piece)
+
+    def fetch_any(self, number: int, file: InPieces) -> None:
+        """Fetch any missing piece of a file. The sender chooses which one, and whether it comes from the sender itself
+        or from another receiver. If the sender is gone, fetch any piece that another receiver has."""
+        while True:
+            self._ask_news(number, file)
+            reply = self.report(number, file)
+            if not reply:  # the sender has left
+                return
+            share = decode_share(reply[0])
+            if not share.is_wait and share.piece not in file.pieces:
+                break
+            if share.is_wait:
+                with self._waits:
+                    self._status.cancelled.wait(_SWARM_WAIT)
+            self._status.raise_if_cancelled()
+        if share.piece < 0:
+            return
+        checksum = reply[1]
+        self._neighbors.digests(self._status.look, number, file).add(share.piece, checksum)
+        data = None if len(reply) > 2 else self._neighbors.fetch(self._status.look, number, share, checksum)
+        if data is None:
+            data = self._take_from_sender(number, file, share.piece, reply)
+            if not data:
+                return
+        self._keep_shared(number, file, share.piece, data)
+        if file.is_whole:  # this was the last request for the file, so the last pieces must be reported now
+            self.report(number, file)
+
+    def _take_from_sender(self, number: int, file: InPieces, piece: int, reply: tuple[bytes, ...]) -> bytes:
+        """Return the piece that the sender's reply contains. If the reply has no data, because it named another
+        receiver that did not send the piece, request the piece from the sender. If the sender is gone, fetch any piece
+        from another receiver, write it to the disk, and return no data."""
+        length = file.pieces.length(piece)
+        _, checksum, *data = reply
+        if not data:
+            rescue = partial(self._fetch_from_others, number, file)
+            reply = self._sender.ask(
+                Message("read", self._offer.transfer, first=number, offset=piece * PIECE, length=length), rescue
+            )
+            if not reply:
+                return b""
+            checksum, *data = reply
+        whole = with_zeros(data[0], length)
+        if not is_intact(whole, checksum):
+            raise DecodeError(f"{file.entry.name} arrived damaged")
+        return whole
+
+    def _keep_shared(self, number: int, file: InPieces, piece: int, data: bytes) -> None:
+        self._target.keep(file, piece, data)
+        self.note(number, piece)
+
+    def report(self, number: int, file: InPieces) -> tuple[bytes, ...]:
+        """Tell the sender which pieces have arrived, and return its reply, which tells what to fetch next. If the
+        sender is gone, fetch a piece from another receiver, and return an empty result."""
+        with self._guard:
+            news, self._news[number] = self._news[number], []
+        reply: tuple[bytes, ...] = ()
+        try:
+            rescue = partial(self._fetch_from_others, number, file)
+            reply = self._sender.ask(Message("piece", self._offer.transfer, first=number, got=tuple(news)), rescue)
+        finally:
+            if not reply:
+                with self._guard:
+                    self._news[number] += news
+        return reply
+
+    def _ask_news(self, number: int, file: InPieces) -> None:
+        """Ask the sender for the list of other receivers and for the digests of its pieces, but only if the last
+        request was half a second ago. With them, the transfer can continue if the sender disappears."""
+        known = self._neighbors.news_request(self._status.look, number)
+        if known is not None:
+            reply = self._sender.ask(Message("news", self._offer.transfer, first=number, offset=known), str)
+            self._neighbors.take_news(self._status.look, number, known, file, reply)
+
+    def _fetch_from_others(self, number: int, file: InPieces) -> str:
+        """Fetch a piece from another receiver, because the sender is gone. Returns the reason if that is impossible,
+        otherwise an empty text."""
+        if file.is_whole:
+            return ""
+        if self._neighbors.find(self._status.look, number, file, partial(self._keep_shared, number, file)):
+            return ""
+        return (
+            f"{self._offer.name} cannot be reached, and no other receiver has the last {file.pieces.left} of "
+            f"{file.pieces.count} pieces of {file.entry.name}"
+        )
+
+    def pieces_for(self, peer: PeerId, message: Message) -> list[tuple[int, int]]:
+        """Return which pieces of a file this node has, as ranges, for the receiver ``peer`` that wants to fetch
+        some."""
+        self._neighbors.meet(peer)
+        file = self._files.get((message.look, message.first))
+        return [] if file is None else file.pieces.ranges()
+
+    def relay(self, message: Message) -> tuple[bytes, ...]:
+        """Return a piece that another receiver has requested, and its digest if the request asks for it. Raises
+        LookupError if this node does not have the piece."""
+        file = self._files.get((message.look, message.first))
+        if file is None:
+            raise LookupError("this file has not begun to arrive")
+        data = file.read(message.offset)
+        if not message.proof:
+            return (data,)
+        known = self._neighbors.digests(message.look, message.first, file).get(message.offset)
+        return data, known or digest(data)  # an earlier transfer has checked this piece
