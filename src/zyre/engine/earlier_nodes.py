@@ -4,15 +4,25 @@ from __future__ import annotations
 
 import logging
 import sys
-from typing import TYPE_CHECKING
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Protocol, cast
 
-from zyre.core.host import stop_times
+from zyre.core.host import Host, stop_times
 from zyre.engine.exit_and_fork import running_hosts
 from zyre.errors import InvalidPeer
 from zyre.support.event_loop import ask_if_loaded
 
 if TYPE_CHECKING:
-    from zyre.engine.node_host import NodeHost
+    from zyre.core.node import NodeMachine
+
+    class _RealNode(Protocol):
+        machine: NodeMachine
+        is_dropped: bool
+        stop_with_services: Callable[[float, float], object]
+
+        @property
+        def identity_path(self) -> str: ...
+
 
 __all__ = ["name_holder", "stop_node", "warn_of_namesake"]
 
@@ -28,7 +38,7 @@ def stop_node(uuid: str) -> None:
     found[0].stop_with_services(*stop_times(None))
 
 
-def warn_of_namesake(new: NodeHost) -> None:
+def warn_of_namesake(new: _RealNode) -> None:
     """In an interactive program, warn if a node has the name of an earlier one, because peers cannot use it then."""
     if hasattr(sys, "ps1") or ask_if_loaded("IPython", "get_ipython") is not None:
         for host in _nodes():
@@ -43,12 +53,10 @@ def name_holder(error: Exception, identity_path: str) -> None:
             error.add_note(_sentence(host))
 
 
-def _nodes() -> list[NodeHost]:
-    from zyre.engine.node_host import NodeHost  # which imports this module
-
-    return [host for host in running_hosts() if isinstance(host, NodeHost)]
+def _nodes() -> list[_RealNode]:
+    return [cast("_RealNode", host) for host in running_hosts() if isinstance(host, Host)]  # without gossip hubs
 
 
-def _sentence(host: NodeHost) -> str:
+def _sentence(host: _RealNode) -> str:
     name, uuid = host.machine.name, host.machine.identity.short
     return f"an earlier node {name!r} still runs in this process: stop it with zyre.stop_node({uuid!r})"

@@ -36,7 +36,7 @@ from zyre.support.garbage_collection import without_collections
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-    from zyre.sim.checks.checkers import Checker
+    from zyre.sim.checker import Checker
 
 __all__ = ["CROWD", "SimNode", "World"]
 

@@ -6,10 +6,12 @@ once. Until both have said that, frames go through the socket."""
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Any, Final
+from socket import socket
+from typing import TYPE_CHECKING, Any, Final, Protocol
 
-from zyre.engine.direct.connection import Connection
-from zyre.engine.direct.states import WATCHED
+from zyre.engine.direct.byte_writer import ByteWriter
+from zyre.engine.direct.message_reader import MessageReader
+from zyre.engine.direct.states import WATCHED, Life
 from zyre.engine.direct.streams import Buffer
 from zyre.engine.memory.borrower import Borrower
 from zyre.engine.memory.descriptor_stream import DescriptorStream
@@ -24,15 +26,28 @@ from zyre.wire.direct_stream import Reference, encode_notice
 if TYPE_CHECKING:
     from zyre.engine.memory.shared_memory import SharedMemory
 
-__all__ = ["Channel"]
+__all__ = ["Carrier", "Channel"]
 
 _MANY: Final = zre.pack_beginning(BUNDLE)
+
+
+class Carrier(Protocol):
+    """The part of a direct connection that a channel uses."""
+
+    link: int
+    life: Life
+    socket: socket
+    reader: MessageReader
+    writer: ByteWriter
+    channel: Channel | None
+
+    def write(self, notice: bytes) -> None: ...
 
 
 class Channel:
     """The thread that reads calls ``take`` without the node's lock. All other methods need the lock."""
 
-    def __init__(self, memory: SharedMemory, connection: Connection, borrower: Borrower) -> None:
+    def __init__(self, memory: SharedMemory, connection: Carrier, borrower: Borrower) -> None:
         self.connection = connection
         self.shares = False
         """Whether this node sends large frames in shared memory."""

@@ -10,11 +10,10 @@ from zyre.config import Limits
 from zyre.core.effects import DirectShared, Report
 from zyre.engine import clock
 from zyre.engine.background_thread import EngineAlarm
-from zyre.engine.direct.connection import Connection
 from zyre.engine.direct.streams import Buffer
 from zyre.engine.fallback import log_failure
 from zyre.engine.memory.borrower import Borrower
-from zyre.engine.memory.channel import Channel
+from zyre.engine.memory.channel import Carrier, Channel
 from zyre.engine.memory.loans import Loans
 from zyre.engine.memory.pool import Audience, Pool
 from zyre.engine.memory.segments import check_support
@@ -43,7 +42,7 @@ class SharedMemory:
         self._channels: set[Channel] = set()
         self._pause = self._paused_until = 0.0
 
-    def attach(self, connection: Connection, identity: bytes) -> None:
+    def attach(self, connection: Carrier, identity: bytes) -> None:
         """Let a connection use shared memory as soon as one of its nodes sends a large frame."""
         channel = connection.channel = Channel(self, connection, Borrower(self._loans, identity, self._longest))
         connection.reader.take_shared = channel.take

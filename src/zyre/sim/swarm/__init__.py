@@ -155,11 +155,3 @@ def shrink_seed(seed: int, generate: Callable[[int], History] = random_history) 
     history = generate(seed)
     small = shrink(history, fails_like(examine(history).rule))
     return small, examine(small)
-
-
-if __name__ == "__main__":
-    import sys
-
-    from zyre.sim.scenarios.parallel_runs import main
-
-    sys.exit(main())
