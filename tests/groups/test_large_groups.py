@@ -176,7 +176,7 @@ def test_a_size_that_counts_only_the_candidates_is_named(lan):
 @pytest.mark.parametrize("size", [None, 9])
 def test_an_election_waits_for_a_descriptor_to_load_its_code(lan, size):
     nodes = crowd(lan, 9)
-    with patch("zyre.core.elections.large_groups._load", Mock(side_effect=OSError(errno.EMFILE, "none left"))):
+    with patch("zyre.core.elections.polling.large_groups._load", Mock(side_effect=OSError(errno.EMFILE, "none left"))):
         nodes[0].group("ALL").contest(size=size)
         lan.run_for(3)
     assert leaders(nodes) == {None}

@@ -10,7 +10,7 @@ import zyre
 from tests.groups.crowd import CONFIG, EARLIER, crowd, links
 from tests.support.nodes import meeting
 from tests.support.patience import PATIENCE
-from zyre.core.admission.access import permits
+from zyre.core.peers.groups import permits
 from zyre.jobs.own_node import OwnNode
 
 pytestmark = pytest.mark.slow

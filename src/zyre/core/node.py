@@ -25,8 +25,8 @@ from zyre.core.discovery.roll_call import RollCalls
 from zyre.core.dispatch import Dispatch
 from zyre.core.effects import Effect, LinkRefused, PeerRefused, Report
 from zyre.core.elections.election_messages import Elections
-from zyre.core.elections.large_groups import LargeGroups
 from zyre.core.elections.lease_voting import Leases
+from zyre.core.elections.polling.large_groups import LargeGroups
 from zyre.core.guests.relay import new_guest_relay
 from zyre.core.io_layer import Signer
 from zyre.core.membership.collisions import Collisions

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from zyre.core.elections.large_groups import FOR_POLLS, wrong_size
+from zyre.core.elections.polling.large_groups import FOR_POLLS, wrong_size
 from zyre.errors import UsageError
 from zyre.services.group_limit import GroupLimit
 

@@ -12,7 +12,7 @@ import zlib
 from collections.abc import Collection
 from typing import Final
 
-from zyre.core.elections.large_groups import FEW
+from zyre.core.elections.polling.large_groups import FEW
 from zyre.core.timers import NEVER
 from zyre.errors import UsageError
 from zyre.identity import PeerId

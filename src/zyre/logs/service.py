@@ -10,8 +10,8 @@ from collections.abc import AsyncIterator, Iterator
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
-from zyre.core.admission.access import permits
 from zyre.core.host import Life
+from zyre.core.peers.groups import permits
 from zyre.engine.node_host import NodeHost
 from zyre.errors import InvalidConfig, NodeNotStarted, NodeStopped
 from zyre.identity import PeerId

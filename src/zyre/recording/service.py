@@ -15,7 +15,7 @@ from functools import partial
 from itertools import chain
 from typing import TYPE_CHECKING, Final
 
-from zyre.core.admission.access import permits
+from zyre.core.peers.groups import permits
 from zyre.core.timers import NEVER
 from zyre.engine import clock
 from zyre.engine.node_host import NodeHost

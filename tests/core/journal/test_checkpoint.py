@@ -14,7 +14,7 @@ from zyre.core.effects import LinkBlocked, LinkWritable, Send
 from zyre.core.journal import checkpoint
 from zyre.core.journal.checkpoint import ADDED, RENAMED, RENAMED_MEMBERS, freeze, thaw
 from zyre.core.journal.checkpoint_fields import FIRST_FIELDS
-from zyre.core.journal.checkpoint_names import MOVED
+from zyre.core.journal.checkpoint_names import HOMES, MOVED
 from zyre.endpoint import Endpoint
 from zyre.errors import DecodeError
 from zyre.wire import chunk, zre
@@ -358,3 +358,8 @@ def test_a_removed_attribute_may_refer_to_a_removed_method(rig):
     earlier = freeze(rig.machine)
     states(earlier, "zyre.core.overlay.table.Table")[0]["gone"] = ["method", ["at", 0], "gone"]
     assert freeze(thaw(earlier)) == freeze(rig.machine)
+
+
+@pytest.mark.parametrize("stored", HOMES)
+def test_a_class_with_a_new_home_keeps_its_stored_name(stored):
+    assert checkpoint._name_of(checkpoint._class_of(stored)) == stored

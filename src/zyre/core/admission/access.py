@@ -8,7 +8,6 @@ libzyre, does not check that.)
 from __future__ import annotations
 
 from collections.abc import Mapping
-from fnmatch import fnmatchcase
 from typing import Final
 
 from zyre.core.admission.hello import IDENTITY_SIZE, ReceivedHello
@@ -17,6 +16,7 @@ from zyre.core.beacon import FoundPeer, GoodbyeBeacon, IncompatibleSecurity, Own
 from zyre.core.effects import PeerRefused
 from zyre.core.part import Part, ReportHandler, Shared
 from zyre.core.peers.directory import Directory
+from zyre.core.peers.groups import permits
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.states import Violation
 from zyre.events import Refused
@@ -24,7 +24,6 @@ from zyre.identity import NOBODY, PeerId
 from zyre.refusals import RefusalCode
 from zyre.security.keys import is_key
 from zyre.support.light.dataclasses import replace
-from zyre.valid_names import ROLE_PREFIXES
 
 __all__ = ["FAILURES", "VIOLATIONS", "AccessControl"]
 
@@ -54,13 +53,6 @@ _PAUSE: Final = 3600.0
 
 #: Refusals that are counted as failures of this computer, because the peer has done nothing wrong.
 FAILURES: Final[Mapping[RefusalCode, str]] = {"no descriptors": "descriptors"}
-
-
-def permits(permitted: tuple[str, ...], group: str) -> bool:
-    """Whether a group's name equals one of the patterns, or matches one, for example ``lab-*``."""
-    if group.startswith(ROLE_PREFIXES):  # the right to a group includes its roles
-        group = group.partition("/")[2]
-    return group in permitted or any(fnmatchcase(group, pattern) for pattern in permitted)
 
 
 class AccessControl(Part):

@@ -16,13 +16,22 @@ from zyre.identity import PeerId
 from zyre.security.keys import KEY_TEXT
 from zyre.support.frozen_dict import FrozenDict
 from zyre.support.light.dataclasses import dataclass
+from zyre.support.light.tuples import NamedTuple
 from zyre.valid_names import check_group
 from zyre.wire import zre
 from zyre.wire.discovery.envelope import CLUSTER_HEADER
 from zyre.wire.extensions import application_headers, offered_extensions
 from zyre.wire.incarnations import read_dialled, read_incarnation
 
-__all__ = ["IDENTITY_SIZE", "ReceivedHello", "HelloFields", "judge_hello", "read_identity", "decode_fields"]
+__all__ = [
+    "IDENTITY_SIZE",
+    "ReceivedHello",
+    "HeldHello",
+    "HelloFields",
+    "judge_hello",
+    "read_identity",
+    "decode_fields",
+]
 
 #: Length in bytes of the identity frame that a ROUTER socket puts before each message. If the sender's CURVE key is
 #: known, the key follows as text (Z85).
@@ -74,6 +83,14 @@ class ReceivedHello:
     peer: PeerId
     hello_fields: HelloFields
     permitted: tuple[str, ...] | None = None
+
+
+class HeldHello(NamedTuple):
+    """A HELLO that does not count yet; see ``membership.translated``."""
+
+    greeting: ReceivedHello
+    messages: list[Sequence[bytes]]
+    """The messages that have followed the HELLO."""
 
 
 @lru_cache(maxsize=4096)

@@ -33,7 +33,7 @@ from types import BuiltinMethodType, MappingProxyType, MethodType
 from typing import Any, Final, TypeAlias
 
 from zyre.core.journal.checkpoint_fields import FIRST_FIELDS
-from zyre.core.journal.checkpoint_names import MOVED, RENAMED, RENAMED_MEMBERS
+from zyre.core.journal.checkpoint_names import HOMES, MOVED, RENAMED, RENAMED_MEMBERS
 from zyre.core.messaging.link_speed import LinkSpeed
 from zyre.core.messaging.reliable_stream import OpenQuestions
 from zyre.core.node import NodeMachine
@@ -106,6 +106,7 @@ _OMITTED: Final = frozenset({"Dispatch.service_receivers", "SignedTable.signer"}
 _SCALARS: Final = (str, int, float, bool, type(None))
 _WIRES: Final = ("class", "method")
 _DEEPEST: Final = 40
+_STORED_AS: Final = {home: stored for stored, home in HOMES.items()}
 
 
 # -- former and current names of classes -------------------------------------------------------------------------------
@@ -116,7 +117,7 @@ def _name_of(kind: type) -> str:
     name = f"{kind.__module__}.{kind.__name__}"
     if _load(name) is not kind:
         raise KeyError(name)
-    return name
+    return _STORED_AS.get(name, name)
 
 
 def _today(stored: str) -> str:
@@ -132,7 +133,7 @@ def _class_of(stored: str) -> type:
 
 
 def _load(full_name: str) -> type:
-    module, _, name = full_name.rpartition(".")
+    module, _, name = HOMES.get(full_name, full_name).rpartition(".")
     if module in _VOCABULARY or module.startswith(("zyre.core.", "zyre.wire.")):
         try:
             found = vars(import_module(module)).get(name)

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import Final
 
-__all__ = ["MOVED", "RENAMED", "RENAMED_MEMBERS"]
+__all__ = ["HOMES", "MOVED", "RENAMED", "RENAMED_MEMBERS"]
 
 _MODULES: Final = """
 core.absentees core.elections.election_messages
@@ -227,6 +227,15 @@ core.overlay.relay.Relay core.overlay.copies.Copies _stored=_stored _bytes=_byte
 core.overlay.watch.Watch core.overlay.isolation.Isolation _restarted_at=_restarted_at
 """
 
+#: Classes that have moved, but are still stored under their former names, so that the format stays the same.
+_HOMES: Final = """
+core.elections.large_groups core.elections.polling.large_groups LargeGroups Wake
+core.membership.direct_links core.peers.direct_link DirectLink Phase
+core.membership.translated core.admission.hello HeldHello
+core.overlay.link core.peers.overlay_link Link
+core.presence.timer_wheel core.peers.peer WheelSlot
+"""
+
 
 def _rows(table: str) -> list[list[str]]:
     return [line.split() for line in table.splitlines() if line]
@@ -256,3 +265,8 @@ MOVED: Final = {
     for pair in pairs
 }
 """Maps the former full name of an attribute to the class that has it now, and to its name there."""
+
+HOMES: Final = {
+    f"zyre.{stored}.{name}": f"zyre.{home}.{name}" for stored, home, *names in _rows(_HOMES) for name in names
+}
+"""Maps the name under which a class is stored to its place in the code. All other tables use the stored name."""

@@ -9,26 +9,19 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
-from zyre.core.admission.hello import ReceivedHello
+from zyre.core.admission.hello import HeldHello, ReceivedHello
 from zyre.core.membership.membership import Membership
 from zyre.core.own_addresses import is_loopback, is_reachable_address, without_scope
 from zyre.core.part import Component, Shared
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.states import ALIVE, READY
 from zyre.roster import Peer
-from zyre.support.light.tuples import NamedTuple
 from zyre.wire import zre
 
-__all__ = ["HeldHello", "TranslatedHellos"]
+__all__ = ["TranslatedHellos"]
 
 #: Messages that a node also sends to a peer from which it has no answer.
 _NO_PROOF: Final = (zre.JOIN, zre.LEAVE)
-
-
-class HeldHello(NamedTuple):
-    greeting: ReceivedHello
-    messages: list[Sequence[bytes]]
-    """The messages that have followed the HELLO."""
 
 
 class TranslatedHellos(Component):

@@ -7,8 +7,8 @@
 
 from __future__ import annotations
 
-from zyre.core.overlay.link import Link
 from zyre.core.part import Component, Shared
+from zyre.core.peers.overlay_link import Link
 from zyre.core.peers.peer import PeerRecord
 from zyre.identity import PeerId
 from zyre.wire import roster

@@ -11,9 +11,9 @@ from collections.abc import Sequence
 from functools import lru_cache
 from typing import Final, cast, get_args
 
-from zyre.core.admission.access import permits
 from zyre.core.admission.hello import is_group
 from zyre.core.admission.own_hello import PUBLIC_KEY_HEADER
+from zyre.core.peers.groups import permits
 from zyre.core.peers.peer import common_extensions
 from zyre.endpoint import Endpoint
 from zyre.errors import DecodeError, InvalidEndpoint, InvalidKey

@@ -24,11 +24,11 @@ from zyre.core.admission.own_hello import PUBLIC_KEY_HEADER
 from zyre.core.overlay.connections import Connections
 from zyre.core.overlay.entry import Entry, entries_of, notice
 from zyre.core.overlay.isolation import Isolation
-from zyre.core.overlay.link import RARE, Link
 from zyre.core.overlay.strain import Strain
 from zyre.core.overlay.table import Table
 from zyre.core.own_addresses import Locality, is_reachable_address
 from zyre.core.part import Component, Shared
+from zyre.core.peers.overlay_link import RARE, Link
 from zyre.core.timers import NEVER
 from zyre.endpoint import Endpoint
 from zyre.wire import roster

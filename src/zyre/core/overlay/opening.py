@@ -13,10 +13,10 @@ from zyre.core.admission.own_hello import PUBLIC_KEY_HEADER
 from zyre.core.membership.membership import Membership
 from zyre.core.overlay.connections import Connections
 from zyre.core.overlay.exchange import Exchange
-from zyre.core.overlay.link import Link
 from zyre.core.overlay.table import Table
 from zyre.core.own_addresses import is_link_local, without_scope
 from zyre.core.part import Component, Shared
+from zyre.core.peers.overlay_link import Link
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.states import READY
 from zyre.endpoint import Endpoint

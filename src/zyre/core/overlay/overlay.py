@@ -40,7 +40,6 @@ from zyre.core.overlay.density import Density
 from zyre.core.overlay.entry import RINGS
 from zyre.core.overlay.exchange import Round
 from zyre.core.overlay.greetings import Greetings, Turn
-from zyre.core.overlay.link import Link
 from zyre.core.overlay.members import Members, is_signed
 from zyre.core.overlay.outsiders import Outsiders
 from zyre.core.overlay.pulse import Pulse
@@ -49,6 +48,7 @@ from zyre.core.overlay.upkeep import Upkeep
 from zyre.core.overlay.watch import Watch
 from zyre.core.own_addresses import Locality
 from zyre.core.part import Handler, Part, ReportHandler, Shared
+from zyre.core.peers.overlay_link import Link
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.profile import NodeProfile
 from zyre.core.timers import NEVER

@@ -13,8 +13,8 @@ from __future__ import annotations
 from typing import Final
 
 from zyre.config import Timing
-from zyre.core.overlay.link import RARE, Link
 from zyre.core.overlay.members import Members
+from zyre.core.peers.overlay_link import RARE, Link
 from zyre.core.presence.failure_detector import FailureDetector
 from zyre.core.states import ALIVE
 from zyre.core.timers import NEVER

@@ -18,11 +18,11 @@ from zyre.core.messaging.gaps import Gaps
 from zyre.core.messaging.outgoing import ShoutToConnected
 from zyre.core.overlay.copies import STORED, decode_copy
 from zyre.core.overlay.entry import entries_of
-from zyre.core.overlay.link import Link
 from zyre.core.overlay.members import Members
 from zyre.core.overlay.stream import Stream, stream_of
 from zyre.core.overlay.upkeep import Upkeep
 from zyre.core.part import Component, Handler, Shared
+from zyre.core.peers.overlay_link import Link
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.states import ALIVE
 from zyre.core.timers import NEVER

@@ -14,12 +14,10 @@ from collections.abc import Sequence
 from functools import lru_cache
 from typing import Final
 
-from zyre.core.admission.access import permits
 from zyre.core.messaging.gaps import Gaps
 from zyre.core.messaging.outgoing import ShoutToConnected
 from zyre.core.overlay.copies import decode_copy
 from zyre.core.overlay.entry import entries_of
-from zyre.core.overlay.link import Link
 from zyre.core.overlay.members import Members
 from zyre.core.overlay.relay import Relay
 from zyre.core.overlay.rings import Rings
@@ -27,6 +25,8 @@ from zyre.core.overlay.signed_table import SignedTable
 from zyre.core.overlay.stream import Stream, stream_of
 from zyre.core.overlay.upkeep import Upkeep
 from zyre.core.part import Shared
+from zyre.core.peers.groups import permits
+from zyre.core.peers.overlay_link import Link
 from zyre.errors import DecodeError
 from zyre.identity import PeerId
 from zyre.wire.bundle import Content

@@ -12,9 +12,9 @@ from typing import Final
 from zyre.core.membership.link_state import Links
 from zyre.core.membership.membership import Membership
 from zyre.core.overlay.entry import Entry, entries_of
-from zyre.core.overlay.link import Link
 from zyre.core.overlay.members import Members
 from zyre.core.part import Component, Handler, Shared
+from zyre.core.peers.overlay_link import Link
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.states import ALIVE
 from zyre.errors import DecodeError

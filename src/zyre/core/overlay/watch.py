@@ -14,11 +14,11 @@ from collections.abc import Callable
 from typing import Final
 
 from zyre.core.overlay.entry import Entry, entry_of
-from zyre.core.overlay.link import Link
 from zyre.core.overlay.members import Members
 from zyre.core.overlay.table import GRACE
 from zyre.core.overlay.upkeep import Upkeep
 from zyre.core.part import Component, Shared
+from zyre.core.peers.overlay_link import Link
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.states import ALIVE
 from zyre.events import ExitReason, Returned

@@ -8,6 +8,7 @@ counted in the statistics.
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from fnmatch import fnmatchcase
 from functools import lru_cache
 from types import MappingProxyType
 from typing import Final
@@ -15,8 +16,9 @@ from typing import Final
 from zyre.core.peers.peer import PeerRecord
 from zyre.identity import PeerId
 from zyre.support.light.tuples import NamedTuple
+from zyre.valid_names import ROLE_PREFIXES
 
-__all__ = ["Arrival", "Departure", "Groups"]
+__all__ = ["Arrival", "Departure", "Groups", "permits"]
 
 _STATUS_MODULUS: Final = 256
 _UNKNOWN: Final = -1
@@ -155,3 +157,10 @@ class Groups:
     def accept_any_status(self, record: PeerRecord) -> None:
         """Accept any status in the peer's next JOIN or LEAVE, because a previous JOIN or LEAVE may be missing."""
         record.status = _UNKNOWN
+
+
+def permits(permitted: tuple[str, ...], group: str) -> bool:
+    """Whether a group's name equals one of the patterns, or matches one, for example ``lab-*``."""
+    if group.startswith(ROLE_PREFIXES):  # the right to a group includes its roles
+        group = group.partition("/")[2]
+    return group in permitted or any(fnmatchcase(group, pattern) for pattern in permitted)

@@ -21,13 +21,12 @@ from zyre.roster import Peer
 from zyre.support.frozen_dict import FrozenDict
 
 if TYPE_CHECKING:
+    from zyre.core.admission.hello import HeldHello
     from zyre.core.circuits.circuit import Circuit
-    from zyre.core.membership.direct_links import DirectLink
-    from zyre.core.membership.translated import HeldHello
-    from zyre.core.overlay.link import Link
-    from zyre.core.presence.timer_wheel import WheelSlot
+    from zyre.core.peers.direct_link import DirectLink
+    from zyre.core.peers.overlay_link import Link
 
-__all__ = ["SOON", "OUR_ADDRESS_CHANGED", "PeerRecord", "common_extensions"]
+__all__ = ["SOON", "OUR_ADDRESS_CHANGED", "PeerRecord", "WheelSlot", "common_extensions"]
 
 _LONG_AGO: Final = -NEVER
 #: Value of ``elsewhere_since`` for a peer that got a new HELLO because this node's address has changed. The peer may
@@ -393,3 +392,16 @@ class PeerRecord(_RareAttributes, _SignsOfLife):
                 relay=relay,
             )
         return self.snapshot
+
+
+class WheelSlot:
+    """The peers to check at the end of one interval of ``presence.timer_wheel``."""
+
+    __slots__ = ("number", "records", "size", "timer")
+
+    def __init__(self, number: int, timer: int) -> None:
+        self.number = number
+        self.timer = timer
+        self.records: list[PeerRecord] = []
+        """The peers to check. The list may also contain removed peers, which are skipped."""
+        self.size = 0

@@ -16,9 +16,9 @@ from typing import Final
 from zyre.core.effects import Probe
 from zyre.core.messaging.send_queue import PeerLate
 from zyre.core.part import Part, ReportHandler, Shared
-from zyre.core.peers.peer import PeerRecord
+from zyre.core.peers.peer import PeerRecord, WheelSlot
 from zyre.core.presence.timeouts import SilencePhases
-from zyre.core.presence.timer_wheel import Tick, TimerWheel, WheelSlot
+from zyre.core.presence.timer_wheel import Tick, TimerWheel
 from zyre.core.states import ALIVE, READY, Input, Phase
 from zyre.core.timers import NEVER
 from zyre.events import Evasive, Returned, Silent

@@ -8,13 +8,13 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from zyre.core.peers.peer import PeerRecord, WheelSlot
 from zyre.support.light.tuples import NamedTuple
 
 if TYPE_CHECKING:
-    from zyre.core.peers.peer import PeerRecord
     from zyre.core.timers import Deadlines
 
-__all__ = ["WheelSlot", "TimerWheel", "Tick"]
+__all__ = ["TimerWheel", "Tick"]
 
 #: A slot's list may also contain removed peers. They are deleted from it when the list is longer than this number plus
 #: four times the number of peers that are still scheduled.
@@ -25,19 +25,6 @@ class Tick(NamedTuple):
     """Timer for all peers that are due in one interval."""
 
     number: int
-
-
-class WheelSlot:
-    """The peers to check at the end of one interval."""
-
-    __slots__ = ("number", "records", "size", "timer")
-
-    def __init__(self, number: int, timer: int) -> None:
-        self.number = number
-        self.timer = timer
-        self.records: list[PeerRecord] = []
-        """The peers to check. The list may also contain removed peers, which are skipped."""
-        self.size = 0
 
 
 class TimerWheel:

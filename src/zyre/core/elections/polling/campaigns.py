@@ -12,8 +12,8 @@ from __future__ import annotations
 import math
 from typing import Any, Final, Protocol
 
-from zyre.core.elections.large_groups import LargeGroups, Wake
 from zyre.core.elections.lease_state import LEADER, MOST_TERM, Claim, VoterState
+from zyre.core.elections.polling.large_groups import LargeGroups, Wake
 from zyre.core.elections.polling.polls import UUID_BYTES, Polls, Round, Tally, Topic
 from zyre.core.peers.reach import Reach
 from zyre.identity import PeerId

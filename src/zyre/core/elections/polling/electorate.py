@@ -7,7 +7,7 @@ from collections.abc import Collection
 from typing import Final
 
 from zyre.core.effects import Warn
-from zyre.core.elections.large_groups import FOR_POLLS, wrong_size
+from zyre.core.elections.polling.large_groups import FOR_POLLS, wrong_size
 from zyre.core.overlay.entry import places_of
 from zyre.core.part import Component, Shared
 from zyre.core.timers import NEVER

@@ -13,7 +13,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any, ClassVar, Final
 
-from zyre.core.elections.large_groups import LargeGroups, Wake
+from zyre.core.elections.polling.large_groups import LargeGroups, Wake
 from zyre.core.part import Component
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.peers.reach import Reach

@@ -10,8 +10,8 @@ from __future__ import annotations
 import math
 from typing import Any, Final, Protocol
 
-from zyre.core.elections.large_groups import LargeGroups, Wake
 from zyre.core.elections.lease_state import LEADER
+from zyre.core.elections.polling.large_groups import LargeGroups, Wake
 from zyre.core.elections.polling.polls import Polls, Round, Tally, Topic
 from zyre.core.elections.terms import MOST, Terms
 from zyre.core.peers.reach import Reach

@@ -1,4 +1,4 @@
-"""Decides in which groups a candidate cannot talk to each member. There it uses ``polling``, which is loaded then."""
+"""Decides in which groups a candidate cannot talk to each member. Only these load the rest of this package."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def _load() -> None:
 
 
 def has_polling() -> bool:
-    """Load ``polling``. Returns False while no descriptor is left for that; all its callers try again."""
+    """Load the polls. Returns False while no descriptor is left for that; all its callers try again."""
     try:
         _load()
     except OSError:
@@ -48,7 +48,7 @@ def has_polling() -> bool:
 
 
 class Wake(NamedTuple):
-    """A timer of ``polling``."""
+    """A timer of the polls."""
 
     owner: Polls
     subject: Any
