@@ -50,6 +50,8 @@ class LoopThread(threading.Thread):
         self.stopping = asyncio.Event()
         """Set when ``main`` should return."""
         self.takes_calls = False
+        self.is_inherited = False
+        """Whether this process is a forked child of the one that runs the loop."""
         self._calls_lock = threading.RLock()  # a signal handler may call ``stop`` in the middle of ``call``
         self._watches_sockets = watches_sockets
         self._has_loop: Future[None] = Future()
@@ -95,7 +97,7 @@ class LoopThread(threading.Thread):
 
     def abandon(self) -> None:
         """Give up the loop in a forked child. It must not be closed, because the parent shares its selector."""
-        self.takes_calls = False
+        self.takes_calls, self.is_inherited = False, True
         self._calls_lock = threading.RLock()  # a thread of the parent may have held it
         self._forget_exit()
         selector, self._selector = self._selector, None  # in a grandchild, the numbers may belong to other files

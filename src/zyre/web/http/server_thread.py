@@ -114,6 +114,11 @@ class ServerThread(uvicorn.Server):
         for connection in list(self.server_state.connections):  # a slow phone would wait for the rest of its answer
             connection.transport.abort()
 
+    @property
+    def is_inherited(self) -> bool:
+        """Whether the server runs in the parent of this forked process."""
+        return self._thread.is_inherited
+
     def stop(self) -> None:
         """Stop the server, and wait for its end."""
         self.should_exit = True

@@ -298,6 +298,8 @@ class Site(Link, Closing):
 
     def close(self) -> None:
         """Stop the server. All pages that have joined the cluster through it leave. A second call does nothing."""
+        if self._server.is_inherited:
+            return
         with runner_of(self._app.gateway.node).use() as directory:
             directory.close(self._app.gateway.access.site)
         self._server.stop()
