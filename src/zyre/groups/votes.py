@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from zyre.core.elections.large_groups import FOR_POLLS, wrong_size
+from zyre.core.elections.polling.large_groups import FOR_POLLS, wrong_size
 from zyre.errors import UsageError
 from zyre.services.group_limit import GroupLimit
 from zyre.services.runtime import ServiceNode, runtime_of
