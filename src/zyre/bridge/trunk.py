@@ -145,7 +145,7 @@ class Trunk(Closing):
         self._is_closed = True
         self._wake()
         self._thread.stop()
-        if not self._own_node.is_ended:
+        if not (self._own_node.is_ended or self._thread.is_inherited):
             self._own_node.attend()  # the bridge's event loop may have read the node's messages until now
 
     def _finish(self, timeout: float) -> None:
