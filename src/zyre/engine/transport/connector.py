@@ -6,7 +6,6 @@ import threading
 import time
 from collections.abc import Callable
 from functools import partial
-from typing import TYPE_CHECKING
 
 from zyre.core.driver import Driver
 from zyre.core.effects import NameResolved, Report
@@ -19,9 +18,6 @@ from zyre.engine.sending.sending import Calling, Sending
 from zyre.engine.threads import spawn
 from zyre.engine.transport.transport import ZmqTransport
 from zyre.identity import PeerId
-
-if TYPE_CHECKING:
-    pass
 
 __all__ = ["Connector"]
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 import threading
 from collections.abc import Callable
 from functools import partial
-from typing import TYPE_CHECKING
 
 from zyre.config import peer_ports
 from zyre.core.effects import Report
@@ -21,9 +20,6 @@ from zyre.engine.sending.sending import Sending
 from zyre.engine.transport.black_holes import BlackHoles, Places
 from zyre.engine.transport.tcp_options import inode_of
 from zyre.engine.transport.transport import ZmqTransport
-
-if TYPE_CHECKING:
-    pass
 
 __all__ = ["NetworkWatch"]
 
