@@ -56,7 +56,7 @@ class NodeProfile(NamedTuple):
 
     @property
     def has_new_rules(self) -> bool:
-        """False in journals up to release 8a5a45de, which must replay without the behaviour that was added later.
+        """False in journals up to version 0.4, which must replay without the behaviour that was added later.
 
         A profile has no version, so this looks for an extension that all those releases lack. A node that has
         switched it off keeps the former rules, too.

@@ -24,7 +24,7 @@ _TABLES = (
     "zyre_done (peer TEXT PRIMARY KEY, stream INTEGER NOT NULL, number INTEGER NOT NULL)",
     "zyre_earlier (peer TEXT PRIMARY KEY, stream INTEGER NOT NULL, number INTEGER NOT NULL)",
 )
-#: A row that only ``zyre_done`` has comes from a version up to 0dfd30be, and stands for all lower streams, too.
+#: A row that only ``zyre_done`` has comes from a version up to 0.3, and stands for all lower streams, too.
 _KEEP_EARLIER = """REPLACE INTO zyre_earlier
     SELECT * FROM zyre_done WHERE peer = :peer EXCEPT SELECT * FROM zyre_streams WHERE peer = :peer"""
 _NOTE_HIGHEST = "REPLACE INTO zyre_done SELECT * FROM zyre_streams WHERE peer = ? ORDER BY stream DESC LIMIT 1"

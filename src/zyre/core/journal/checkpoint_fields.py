@@ -1,4 +1,4 @@
-"""Field names of immutable classes at commit b47053c, in the order in which its checkpoints store the values.
+"""Field names of immutable classes in version 0.1, in the order in which its checkpoints store the values.
 
 Later checkpoints contain the field names themselves. This table describes existing files and must never change.
 """

@@ -1,6 +1,6 @@
 """Former and current names of modules, classes and attributes, so that old checkpoints can be read.
 
-In commit b47053c all core modules were in one folder, and many classes had other names. If a current name in these
+In version 0.1 all core modules were in one folder, and many classes had other names. If a current name in these
 tables changes again, update its line, and add a line that maps the intermediate name to the new one.
 """
 

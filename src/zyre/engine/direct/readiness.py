@@ -1,6 +1,6 @@
 """Holds back a new connection that may share memory, until its peer shows that it can use the connection.
 
-On a Python without seals, such as conda's, release 8a5a45de completes the handshake, and then neither reads the
+On a Python without seals, such as conda's, version 0.4 completes the handshake, and then neither reads the
 connection nor closes it. Later versions begin with an acknowledgement of no messages. A working node of that release
 sends SWITCHED over ZeroMQ instead.
 """

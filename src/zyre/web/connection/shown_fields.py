@@ -111,7 +111,7 @@ class ShownFields:
     def _is_new(self, change: Change, tab: str) -> bool:
         if (before := self._made.get(change.name, {}).get(tab)) is not None:
             return change.stamp > before.stamp
-        # Pages of 8a5a45de repeat the gateway's removals, which would keep a tab that returns from showing its field.
+        # Pages of 0.4 repeat the gateway's removals, which would keep a tab that returns from showing its field.
         return bool(change.value) or change.name not in self._changes or change != self._changes[change.name][1]
 
     def _keep_only_removals(self, name: str) -> None:

@@ -151,7 +151,7 @@ export const isFull = ({ code }) => code === "notes-full";
  */
 
 /**
- * Returns the text that the release 0dfd30be has left in localStorage, if there is one.
+ * Returns the text that version 0.3 has left in localStorage, if there is one.
  * @param {Room} room
  * @returns {Leftover[]}
  */

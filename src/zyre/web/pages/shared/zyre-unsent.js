@@ -23,12 +23,12 @@ import { failed, load, localItems, store } from "./zyre-storage.js";
  * @property {string} store
  * @property {string} page
  * @property {number} id rises with each write of that page
- * @property {number} [index] in the batch with that id, if the release 0dfd30be has stored it
+ * @property {number} [index] in the batch with that id, if version 0.3 has stored it
  * @property {string} edition of the site, which --fresh changes
  */
 /** @typedef {Content & Origin} Write */
 
-const EARLIER = "zyre-writes "; // begins the items of the release 0dfd30be
+const EARLIER = "zyre-writes "; // begins the items of version 0.3
 
 /** @param {Write} write */
 export const nameOf = ({ page, id, index = 0, store }) => `${page} ${id} ${index} ${store}`;
@@ -57,7 +57,7 @@ function isWhole({ store, page, id, size, stamp, section, values, at, after = {}
 }
 
 /**
- * Returns the writes in an item that the release 0dfd30be has left in localStorage. May throw.
+ * Returns the writes in an item that version 0.3 has left in localStorage. May throw.
  * @param {string} name
  * @param {string} text
  * @returns {Write[]}

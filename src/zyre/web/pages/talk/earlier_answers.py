@@ -1,4 +1,4 @@
-"""Counts the answers that open pages bring from a talk of the release 0dfd30be.
+"""Counts the answers that open pages bring from a talk of version 0.3.
 
 The id of a question is a digest of its texts, and an answer is the text of an option. That release read both in another
 way, so its reading is repeated here, and must never change. Line numbers tie the two readings together. The earlier
