@@ -25,6 +25,8 @@ if False:  # for editors: MicroPython's compiler skips annotations, and knows co
 
     from micropython import const
 
+__version__ = "1.0.0"
+
 #: The UDP port at which hosts answer, and the usual TCP port of a host.
 _PORT = const(5667)
 #: Free bytes of heap that messages of 512 bytes need, with their copies and the gaps between objects.

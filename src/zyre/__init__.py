@@ -100,6 +100,7 @@ from zyre.node.receipts import Receipt, Receipts
 from zyre.roster import Leadership, Peer, Roster
 from zyre.statistics import Statistics
 from zyre.support.log_shield import shield_loggers as _shield_loggers
+from zyre.version import VERSION as _VERSION
 
 if _typing.TYPE_CHECKING:  # many programs never use these names, so ``__getattr__`` imports them on first access
     from zyre import bridge as bridge
@@ -298,7 +299,7 @@ __all__ = [
     "WrongUse",
 ]
 
-__version__ = "0.1.0"
+__version__ = _VERSION
 
 #: Names that are imported on first access, each with its module.
 _LATER: _typing.Final = {

@@ -1,7 +1,7 @@
 """Parts of a node, for programs that run the protocol in an event loop of their own.
 
 These are the protocol as a state machine without sockets, the driver that connects it to sockets, and the functions
-that encode messages. Their meaning is stable; their signatures may still change before 1.0. ARCHITECTURE.md shows how
+that encode messages. Their meaning is stable; their signatures may change in any version. ARCHITECTURE.md shows how
 the parts fit together.
 """
 

@@ -64,6 +64,11 @@ def test_only_the_table_of_versions_names_commits():
     }
 
 
+def test_the_source_names_releases_by_their_numbers():
+    files, commit = (path for path in ROOT.glob("src/**/*") if path.suffix in (".py", ".js")), "|".join(RELEASES)
+    assert [path for path in files if re.search(commit, path.read_text("utf-8"))] == []
+
+
 def test_one_page_says_what_was_not_tried():
     without_links = {name: re.sub(r"\[[^]]*\]\([^)]*not-tried\.md", "", text) for name, text in PAGES.items()}
     found = [name for name, text in without_links.items() if re.search(r"(?i)\bnot\s+tried", text)]

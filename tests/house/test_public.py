@@ -202,4 +202,5 @@ def test_unknown_names_raise_attribute_error():
 def test_the_version_is_that_of_the_distribution():
     import tomllib
 
-    assert zyre.__version__ == tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["project"]["version"]
+    source = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["tool"]["hatch"]["version"]["path"]
+    assert f'VERSION = "{zyre.__version__}"' in (ROOT / source).read_text("utf-8")

@@ -96,7 +96,7 @@ def test_a_program_without_metadata_of_packages(tmp_path, monkeypatch):
     """Regression test: a node in a program made by PyInstaller could have no journal."""
     monkeypatch.setattr("importlib.metadata.distribution", lambda name: (_ for _ in ()).throw(PackageNotFoundError))
     Desk(tmp_path / "j").recorder.close()
-    assert Replay(tmp_path / "j").about["zyre"] == "(unknown version)"
+    assert Replay(tmp_path / "j").about["zyre"] == zyre.__version__
 
 
 @needs_modes

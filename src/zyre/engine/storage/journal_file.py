@@ -45,6 +45,7 @@ from zyre.errors import InvalidConfig
 from zyre.events import Event
 from zyre.support.disk.busy_files import remove_file, replace_file
 from zyre.support.disk.damage import give_up, resembles
+from zyre.version import VERSION
 
 __all__ = ["JOURNAL_LIMIT", "Recorder"]
 
@@ -184,12 +185,6 @@ class Recorder:
         """Begin a new file with a description of the node. Every file except the first one also gets the complete state
         of the node.
         """
-        from importlib.metadata import PackageNotFoundError, version  # imported only here, because it takes time
-
-        try:
-            release = version("zyre")
-        except PackageNotFoundError:  # in a program that contains this package, such as one made by PyInstaller
-            release = "(unknown version)"
         if os.path.exists(self.path):
             if os.path.getsize(self.path) > len(VERSION_LINE):
                 replace_file(self.path, f"{self.path}.1")
@@ -199,7 +194,7 @@ class Recorder:
         self._written = os.write(self._file, VERSION_LINE)
         about = encode_profile(
             self._profile,
-            zyre=release,
+            zyre=VERSION,
             recorded_at=datetime.now(UTC).isoformat(),
             segment=self._segment,
             contents=self._contents,

@@ -1,0 +1,1 @@
+"""Builds and checks all files that users get: ``make release``. It publishes nothing."""

@@ -1,0 +1,5 @@
+"""The only source of the version. After a change, ``make version`` writes it into the files that cannot import it."""
+
+__all__ = ["VERSION"]
+
+VERSION = "1.0.0"
