@@ -68,6 +68,10 @@ class Peer:
     """
     relay: PeerId | None = field(default=None, compare=False)
     """If the link is relayed, the peer that forwards it; of several in a row, the nearest one."""
+    version: str = field(default="", compare=False)
+    """The version of zyre that the peer has told, such as ``1.0.0``. Empty for versions before 1.0, other
+    implementations, guests and simulated nodes.
+    """
 
     @property
     def private(self) -> bool:

@@ -46,6 +46,7 @@ def test_a_node_with_extensions_sends_more_headers(peer, port):
         headers = zre.decode_hello(hello).headers
         assert headers.pop("X-ZYRE-EXT").split() == sorted(zyre.config.SUPPORTED_EXTENSIONS - {"durable"})
         assert int(headers.pop("X-ZYRE-INC"), 16) > 0
+        assert headers.pop("X-ZYRE-VER") == zyre.__version__
         assert headers == {"A": "1"}
 
 

@@ -53,6 +53,9 @@ class NodeProfile(NamedTuple):
     it."""
     proven: bool = False
     """Whether received messages include the CURVE key with which their sender has encrypted them."""
+    version: str = ""
+    """The version that the node tells its peers. Empty in journals before 1.0, for a plain 36/ZRE node, and in
+    simulations, in which the result of a seed must not depend on this number."""
 
     @property
     def has_new_rules(self) -> bool:

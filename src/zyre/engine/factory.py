@@ -20,6 +20,7 @@ from zyre.errors import InvalidConfig
 from zyre.support.disk.textfiles import make_folder_of, user_path
 from zyre.support.environment import from_environment, warn_of_misspelt_variables
 from zyre.support.light.tuples import NamedTuple
+from zyre.version import VERSION
 
 if TYPE_CHECKING:
     from zyre.core.host import Host
@@ -64,6 +65,8 @@ def open_host(
     warn_of_misspelt_variables()
     if not POSSIBLE:
         profile = profile._replace(extensions=profile.extensions - {"direct"})
+    if profile.extensions:  # a plain 36/ZRE node sends only the headers of its program
+        profile = profile._replace(version=VERSION)
     record = None
     if journal.path is not None:
         # imported only here, because most nodes have no journal

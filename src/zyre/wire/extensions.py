@@ -19,17 +19,25 @@ from zyre.wire.zre import HEADER_SIZE
 __all__ = [
     "CERTIFICATE_HEADER",
     "EXTENSION_HEADER",
+    "VERSION_HEADER",
     "application_headers",
     "decode_extension",
     "encode_extension",
     "format_extensions",
     "offered_extensions",
+    "told_version",
+    "with_version",
 ]
 
 EXTENSION_HEADER: Final = "X-ZYRE-EXT"
 #: HELLO header with the certificate of a node, if its cluster has a certificate authority: see
 #: zyre.security.credential.
 CERTIFICATE_HEADER: Final = "X-ZYRE-CERTIFICATE"
+#: Header with the version of this package, in a HELLO and in the entry of a large cluster. It is only shown to people.
+VERSION_HEADER: Final = "X-ZYRE-VER"
+#: Characters in a version: enough for ``10.10.10rc1.dev1+local``, and few enough for a column.
+_LONGEST_VERSION: Final = 32
+_VERSION_CHARACTERS: Final = frozenset("0123456789abcdefghijklmnopqrstuvwxyz.+-")
 
 
 @cache
@@ -64,6 +72,17 @@ def offered_extensions(headers: Mapping[str, str]) -> frozenset[str] | None:
 def _names(offered: str) -> frozenset[str]:
     """Split a list of extensions. Cached, so that similar peers share one set."""
     return frozenset(offered.split())
+
+
+def with_version(headers: Mapping[str, str], version: str) -> dict[str, str]:
+    """A copy of ``headers`` that tells ``version``, unless that is empty."""
+    return {**headers, VERSION_HEADER: version} if version else dict(headers)
+
+
+def told_version(headers: Mapping[str, str]) -> str:
+    """The version that a peer has told. Empty if the header is missing or malformed."""
+    text = headers.get(VERSION_HEADER, "")
+    return text if len(text) <= _LONGEST_VERSION and text[:1].isdigit() and _VERSION_CHARACTERS.issuperset(text) else ""
 
 
 def application_headers(headers: Mapping[str, str]) -> dict[str, str]:

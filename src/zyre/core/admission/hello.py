@@ -19,7 +19,7 @@ from zyre.support.light.dataclasses import dataclass
 from zyre.valid_names import check_group
 from zyre.wire import zre
 from zyre.wire.discovery.envelope import CLUSTER_HEADER
-from zyre.wire.extensions import application_headers, offered_extensions
+from zyre.wire.extensions import VERSION_HEADER, application_headers, offered_extensions, told_version
 from zyre.wire.incarnations import read_dialled, read_incarnation
 
 __all__ = ["IDENTITY_SIZE", "ReceivedHello", "HelloFields", "judge_hello", "read_identity", "decode_fields"]
@@ -64,6 +64,7 @@ class HelloFields:
     """Whether the endpoint has an IP address that is valid on other computers, too, so that it needs no correction."""
     wishes: str = ""
     """The messages of which the sender wants only the newest."""
+    version: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -146,10 +147,11 @@ def decode_fields(frame: bytes) -> HelloFields | Violation:
         dialled="" if is_answer else dialled,
         answered=dialled if is_answer else "",
         group_count=len(hello.groups),
-        header_count=len(hello.headers),
+        header_count=len(hello.headers) - (VERSION_HEADER in hello.headers),  # limits from before 1.0 still suffice
         longest_header=max((len(value.encode()) for value in hello.headers.values()), default=0),
         has_reachable_address=endpoint.is_tcp and not endpoint.any_host and is_reachable_address(endpoint.host),
         wishes=hello.headers.get(WISHES_HEADER, ""),
+        version=told_version(hello.headers),
     )
 
 

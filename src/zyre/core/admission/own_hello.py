@@ -12,7 +12,13 @@ from zyre.core.profile import NodeProfile
 from zyre.endpoint import Endpoint
 from zyre.wire import zre
 from zyre.wire.discovery.envelope import CLUSTER_HEADER
-from zyre.wire.extensions import CERTIFICATE_HEADER, EXTENSION_HEADER, application_headers, format_extensions
+from zyre.wire.extensions import (
+    CERTIFICATE_HEADER,
+    EXTENSION_HEADER,
+    application_headers,
+    format_extensions,
+    with_version,
+)
 from zyre.wire.incarnations import INCARNATION_HEADER, format_incarnation
 
 __all__ = ["PUBLIC_KEY_HEADER", "OwnHello"]
@@ -39,7 +45,9 @@ class OwnHello:
         "_groups",
         "_hellos",
         "_incarnation",
+        "_most_headers",
         "_name",
+        "_package_version",
         "_common_endpoint",
         "_routes",
         "headers",
@@ -60,6 +68,8 @@ class OwnHello:
         self.wishes = ""
         """The messages of which the program wants only the newest."""
         self._name = profile.name
+        self._package_version = profile.version
+        self._most_headers = profile.config.limits.headers
         self._cluster = profile.cluster.name
         self._certificate = profile.certificate
         self._extensions = profile.extensions
@@ -173,6 +183,8 @@ class OwnHello:
             headers[CERTIFICATE_HEADER] = self._certificate
         if self._incarnation:
             headers[INCARNATION_HEADER] = format_incarnation(self._incarnation, answer=answer, dialled=dialled)
+        if len(headers) < self._most_headers:  # versions before 1.0 count this header, and would refuse the node
+            headers = with_version(headers, self._package_version)
         return zre.encode_hello(
             zre.Hello(
                 endpoint=endpoint,

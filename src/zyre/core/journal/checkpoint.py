@@ -85,6 +85,7 @@ ADDED: Final[dict[str, Callable[[Any], object]]] = {
     "zyre.core.peers.outqueue.OutQueue.added": lambda stored: 0,
     "zyre.core.peers.outqueue.OutQueue.passed": lambda stored: 0,
     "zyre.core.peers.outqueue.OutQueue.urgent": lambda stored: 0,
+    "zyre.core.peers.peer.PeerRecord.version": lambda stored: "",
 }
 
 Frozen: TypeAlias = Any

@@ -119,6 +119,7 @@ def encode_profile(profile: NodeProfile, **about: object) -> bytes:
         "public_key": profile.public_key,
         "proven": profile.proven,
         "certificate": profile.certificate,
+        "told_version": profile.version,
         "gaps_across_exits": True,
     }
     return json.dumps(about, ensure_ascii=False).encode()
@@ -141,6 +142,7 @@ def decode_profile(about: Mapping[str, Any]) -> NodeProfile:
             public_key=str(about.get("public_key", "")),
             proven=about.get("proven") is True,
             certificate=str(about.get("certificate", "")),
+            version=str(about.get("told_version", "")),
         )
     except (AttributeError, KeyError, TypeError, ValueError, UsageError) as error:
         raise DecodeError(f"the profile cannot be read by this version ({error!r})") from error

@@ -24,7 +24,7 @@ from zyre.support.frozen_dict import FrozenDict
 from zyre.support.light.dataclasses import dataclass
 from zyre.support.light.hashes import blake2b
 from zyre.support.light.tuples import NamedTuple
-from zyre.wire.extensions import application_headers
+from zyre.wire.extensions import application_headers, told_version
 from zyre.wire.roster import Details, Member, State, encode_member, extensions_of
 
 __all__ = ["RINGS", "Entry", "Owner", "entries_of", "entry_of", "notice", "places_of"]
@@ -124,7 +124,10 @@ def _decode(ours: frozenset[str], octets: bytes) -> Entry:
         groups = tuple(group for group in groups if owner.groups is None or permits(owner.groups, group))
     name, headers = details.name or peer.short, FrozenDict(application_headers(details.headers))
     extensions = common_extensions(ours, extensions_of(details.extensions))
-    public = Peer(peer, name, endpoint.text, headers, frozenset(groups), "introduced", extensions, "on demand")
+    public = Peer(
+        *(peer, name, endpoint.text, headers, frozenset(groups), "introduced", extensions, "on demand"),
+        version=told_version(details.headers),
+    )
     return Entry(
         *(octets, peer, version, state, rank),
         public=public,

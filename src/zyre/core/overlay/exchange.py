@@ -32,6 +32,7 @@ from zyre.core.part import Component, Shared
 from zyre.core.timers import NEVER
 from zyre.endpoint import Endpoint
 from zyre.wire import roster
+from zyre.wire.extensions import with_version
 from zyre.wire.roster import CHOSEN, KEEP, PARENT, QUIET, SEPARATOR, WANTS_WHOLE, WHOLE, Details, Member, State
 
 __all__ = ["Exchange", "Round"]
@@ -113,7 +114,7 @@ class Exchange(Component):
         self._version += 1
         self._published, self._published_at = (own_hello.version, self._endpoint()), now
         about = profile.incarnation, roster.extension_bits(profile.extensions), self._published[1], profile.name
-        details = Details(*about, tuple(self._groups.own), dict(own_hello.headers))
+        details = Details(*about, tuple(self._groups.own), with_version(own_hello.headers, profile.version))
         self._own = self._table.entry_of_self(Member(profile.identity, self._version, State.ALIVE, details))
         self.spread([self._own], now)
         if roster.USES_HEADER in own_hello.headers:  # connected members may wait for it to choose their parent

@@ -22,6 +22,7 @@ from zyre.core.part import Component, Shared
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.states import ALIVE
 from zyre.events import ExitReason, Returned
+from zyre.wire.extensions import with_version
 from zyre.wire.roster import Details, Member, State, extension_bits
 
 __all__ = ["Watch"]
@@ -100,4 +101,5 @@ class Watch(Component):
         """An entry with what the program knows of a suspected peer, to list it until the suspicion ends."""
         bits = extension_bits(record.extensions)
         about = record.incarnation, bits, record.endpoint.contact, record.name, tuple(sorted(record.groups))
-        return entry_of(Member(record.peer, 0, State.ALIVE, Details(*about, record.headers)), self._table.extensions)
+        details = Details(*about, with_version(record.headers, record.version))
+        return entry_of(Member(record.peer, 0, State.ALIVE, details), self._table.extensions)

@@ -197,6 +197,7 @@ class PeerRecord(_RareAttributes, _SignsOfLife):
         "status",
         "told_endpoint",
         "verified_at",
+        "version",
     )
 
     def __init__(self, identity: PeerId | None, endpoint: Endpoint, link: int, found_by: str) -> None:
@@ -204,7 +205,7 @@ class PeerRecord(_RareAttributes, _SignsOfLife):
         self.endpoint, self.link = endpoint, link
         self.found_by = found_by
         self.state = PENDING
-        self.name = ""
+        self.name = self.version = ""
         self.headers = _NO_HEADERS
         self.groups = _NO_GROUPS
         self.permitted: tuple[str, ...] | None = None
@@ -391,5 +392,6 @@ class PeerRecord(_RareAttributes, _SignsOfLife):
                 extensions=self.extensions,
                 link=link if relay is None else "relayed",
                 relay=relay,
+                version=self.version,
             )
         return self.snapshot
