@@ -297,6 +297,8 @@ class Diagnosis:
     """Number of other nodes whose broadcasts (beacons) arrived."""
     peers: int = 0
     """Number of connected peers."""
+    versions: tuple[tuple[str, str], ...] = ()
+    """``(name, version)`` for each node among the peers, or for the examined peer. The version is a text for people."""
 
     @property
     def healthy(self) -> bool:

@@ -69,7 +69,9 @@ def test_peers_prints_one_line_for_each_node_and_the_count(monkeypatch, place): 
     command = ["peers", "--wait", "0.01", *map(str, place)]
     result = CliRunner().invoke(cli, command)
     lines = result.stdout.splitlines()
-    assert (len(lines), result.stderr) == (1002, "1,000 nodes\n")
+    versions, count = result.stderr.splitlines()
+    assert (len(lines), count) == (1002, "1,000 nodes")
+    assert versions.endswith(" and 992 more")
     assert max(map(len, lines)) <= 80
     assert lines[2].split()[:2] == ["camera-0000", "tcp://192.168.100.1:49152"]
-    assert CliRunner().invoke(cli, [*command, "--filter", "ROLE=light"]).stderr == "200 of 1,000 nodes\n"
+    assert CliRunner().invoke(cli, [*command, "--filter", "ROLE=light"]).stderr.endswith("\n200 of 1,000 nodes\n")

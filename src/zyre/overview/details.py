@@ -10,6 +10,7 @@ from rich.cells import cell_len
 from zyre.identity import PeerId
 from zyre.overview.entries import UNKNOWN, Entry, duration, short, size
 from zyre.overview.lines import Column, Line, Piece, fit, heading, layout, row, sentence
+from zyre.peer_versions import reported_version
 from zyre.support.plain_text import safe
 from zyre.vitals import PeerLink, Vitals
 
@@ -74,7 +75,7 @@ def _facts(entry: Entry, names: Mapping[PeerId, str]) -> Iterator[tuple[str, str
 
 
 def _process(vitals: Vitals) -> str:
-    parts = [f"zyre {vitals.version}"]
+    parts = [f"zyre {reported_version(vitals.version)}"]
     if vitals.pid is not None:
         parts.append(f"process {vitals.pid}")
     if vitals.cpu is not None:

@@ -16,6 +16,7 @@ from zyre.engine.doctor.examination import examine
 from zyre.engine.doctor.extra_check import check_extra
 from zyre.engine.network.routes import own_address_toward
 from zyre.errors import UsageError
+from zyre.peer_versions import reported_version, versions_of
 from zyre.remote_diagnosis.inquiry import Inquiry
 from zyre.remote_diagnosis.judgement import judge, judge_alone
 from zyre.remote_diagnosis.report import EndReport
@@ -81,7 +82,11 @@ def examine_with(service: RemoteDiagnosis, peer: str, seconds: float) -> Diagnos
     interfaces = [(one.interface, one.address, "used" if one.used else "not-chosen") for one in mine.addresses]
     interfaces += [(link.partition("%")[2], link.partition("%")[0], "used") for link in mine.links]
     findings = tuple(dict.fromkeys((*findings, *check_extra())))
-    return Diagnosis(findings, tuple(interfaces), heard=int(bool(mine.heard)), peers=len(service.host.roster))
+    roster, theirs = service.host.roster, inquiry.theirs
+    versions = versions_of(one for one in roster if one.uuid == uuid)
+    if not versions and theirs is not None:  # the two have not met
+        versions = ((theirs.name or peer, reported_version(theirs.version)),)
+    return Diagnosis(findings, tuple(interfaces), heard=int(bool(mine.heard)), peers=len(roster), versions=versions)
 
 
 def _begin(service: RemoteDiagnosis) -> None:
@@ -162,7 +167,7 @@ def examine_cluster(service: RemoteDiagnosis, seconds: float) -> Diagnosis:
     """
     _begin(service)
     if service.describe().local or EXTENSION not in service.host.machine.extensions:
-        return examine(service.host, seconds)
+        return replace(examine(service.host, seconds), versions=versions_of(service.host.roster))
     service.station.keep_open(min(seconds, _NAT_WATCH))
     own = examine(service.host, seconds)
     cluster = survey(service)
@@ -173,7 +178,8 @@ def examine_cluster(service: RemoteDiagnosis, seconds: float) -> Diagnosis:
             found += [*_solitude(cluster), *_peers_apart(service, cluster)]
     found += [one for one in own if one.code != "no-broadcast" or not _has_peers_on(one.subject, cluster)]
     findings = worst_first(_without_guesses([*found, *_relayed(service)]))
-    return replace(own, findings=findings, peers=max(own.peers, len(service.host.roster.nodes)))
+    nodes = service.host.roster.nodes
+    return replace(own, findings=findings, peers=max(own.peers, len(nodes)), versions=versions_of(nodes))
 
 
 def _has_peers_on(interface: str, cluster: ClusterMap) -> bool:

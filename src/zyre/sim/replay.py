@@ -27,6 +27,7 @@ from zyre.core.own_addresses import Locality
 from zyre.errors import DecodeError, ZyreError
 from zyre.events import Event
 from zyre.fates import Fate
+from zyre.peer_versions import reported_version
 from zyre.support.disk.damage import damage_text, report_damage
 from zyre.support.disk.textfiles import user_path
 
@@ -51,7 +52,7 @@ class ReplayDiffers(ZyreError):
         made = "the same number, and not the same ones" if self.count == self.expected else f"{self.count} now"
         return (
             f"the events differ from {self.at:.6f} s on: {self.expected} were recorded until then, and there are "
-            f"{made}; it was recorded by zyre {self.recorded_by}"
+            f"{made}; it was recorded by zyre {reported_version(self.recorded_by)}"
         )
 
 

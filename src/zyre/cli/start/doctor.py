@@ -14,6 +14,7 @@ from zyre.cli.common.output import JsonOutput, counted
 from zyre.cli.common.terminal import say, warn
 from zyre.diagnosis import Diagnosis, Finding
 from zyre.errors import AddressInUse
+from zyre.peer_versions import version_lines
 from zyre.support.event_json import timestamp
 
 __all__ = ["doctor"]
@@ -77,7 +78,10 @@ def _print_json(diagnosis: Diagnosis) -> None:
         output.result("interface", "", name=name, address=address, why=why)
     for finding in diagnosis:
         output.write({"type": "finding", "time": timestamp(), **asdict(finding)})
-    output.result("summary", "", healthy=diagnosis.healthy, heard=diagnosis.heard, peers=diagnosis.peers)
+    versions = [{"name": name, "version": version} for name, version in diagnosis.versions]
+    output.result(
+        "summary", "", healthy=diagnosis.healthy, heard=diagnosis.heard, peers=diagnosis.peers, versions=versions
+    )
 
 
 def _lines_of(sentence: str, width: int) -> list[str]:
@@ -98,6 +102,8 @@ def _print_sentences(diagnosis: Diagnosis, peer: str | None) -> None:
         console.print(table)
     if peer is None:
         console.print(f"{counted(diagnosis.heard, 'other node')} heard, {diagnosis.peers} connected")
+    for line in version_lines(diagnosis.versions):
+        say(line)
     for finding in diagnosis:
         console.print()
         console.print(f"{finding.severity}: {finding.code}", style=_COLOURS[finding.severity], soft_wrap=True)

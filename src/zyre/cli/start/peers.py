@@ -14,6 +14,7 @@ from zyre.cli.common.options import NodeSettings, node_options, seconds_option
 from zyre.cli.common.output import JsonOutput
 from zyre.cli.common.terminal import say, warn
 from zyre.cli.common.waiting import deadline_after, events_until, let_others_answer, skip_events, wait_for_all_peers
+from zyre.peer_versions import version_lines, version_of, versions_of
 from zyre.support.event_json import peer_record, relay_name
 from zyre.support.plain_text import safe, safe_join
 
@@ -30,10 +31,11 @@ _NARROWEST: Final = 16
 @click.command()
 @click.option("--group", metavar="GROUP", help="List only members of this group.")
 @click.option("--filter", "wanted", default="", metavar="TEXT", help="Only nodes with this in name, group or header.")
+@click.option("--versions", is_flag=True, help="Give each node's version as a column, or as a field of --json.")
 @seconds_option("--wait", default=1.5, help="How long to listen; nodes send one beacon per second.")
 @node_options
-def peers(settings: NodeSettings, group: str | None, wanted: str, wait: float, as_json: bool) -> None:
-    """List the nodes on the network: name, uuid, address, groups, headers, and how each was found.
+def peers(settings: NodeSettings, group: str | None, wanted: str, versions: bool, wait: float, as_json: bool) -> None:
+    """List the nodes on the network: name, uuid, address, groups, headers, version, and how each was found.
 
     In a large cluster, it listens until no more nodes appear. Exit code 1 if there are none.
     """
@@ -47,9 +49,13 @@ def peers(settings: NodeSettings, group: str | None, wanted: str, wait: float, a
     here = [peer for peer in members if _matches(peer, wanted.strip().lower())]
     if as_json:
         for peer in here:
-            JsonOutput().result("peer", "", **peer_record(peer, relay_name(peer, roster)))
+            version = {"version": version_of(peer)} if versions else {}
+            JsonOutput().result("peer", "", **peer_record(peer, relay_name(peer, roster)), **version)
     elif here:
-        _print_table(here, roster)
+        _print_table(here, roster, versions)
+        if not versions:  # scripts read the columns and count the rows, so standard output stays as it was before 1.0
+            for line in version_lines(versions_of(here)):
+                warn(line)
         if total > _MOST_WRAPPED:
             warn(f"{total:,} nodes" if len(here) == total else f"{len(here):,} of {total:,} nodes")
     if members and not here:
@@ -66,7 +72,7 @@ def _matches(peer: zyre.Peer, text: str) -> bool:
     return any(text in known.lower() for known in (peer.name, peer.address, *peer.groups, *header_texts(peer.headers)))
 
 
-def _print_table(here: list[zyre.Peer], roster: zyre.Roster) -> None:
+def _print_table(here: list[zyre.Peer], roster: zyre.Roster, versions: bool) -> None:
     from zyre.cli.common.tables import print_rows
 
     rows = [
@@ -78,6 +84,7 @@ def _print_table(here: list[zyre.Peer], roster: zyre.Roster) -> None:
             "headers": ", ".join(header_texts(peer.headers)),
             "found by": peer.found_by,
             "link": peer.link if peer.relay is None else f"relayed by {relay_name(peer, roster)}",
+            **({"version": version_of(peer)} if versions else {}),
         }
         for peer in here
     ]
