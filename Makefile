@@ -8,11 +8,13 @@ BIN    := $(VENV)/bin
 # Packages for tests are installed with --no-compile, which halves the time. Python compiles the used modules, once.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: demo test program program-check docs npm install-check lowest lab full windows arm test-peers lint types check bench scale swarm presence order fuzz clean help python-version
+.PHONY: demo test release version program program-check docs npm install-check lowest lab full windows arm test-peers lint types check bench scale swarm presence order fuzz clean help python-version
 
 help:
 	@echo "make demo    four nodes find each other on this machine, and one dies"
 	@echo "make test    the quick tests, in a few minutes"
+	@echo "make release  builds and checks all that users get, in dist/VERSION (PARTS='wheel source npm board program')"
+	@echo "make version  copies the number in src/zyre/version.py to the npm package and the file for boards"
 	@echo "make program  dist/zyre: the command in one file, for computers without Python"
 	@echo "make lab     tests with browsers, foreign peers and networks with faults (Linux)"
 	@echo "make full    the long runs: chaos, large clusters, the one file, further systems (PARTS='core web')"
@@ -40,6 +42,12 @@ demo:
 	done; \
 	rm -f $(VENV)/.run && $(MAKE) --no-print-directory $(VENV)/.run && $(BIN)/zyre demo
 
+release: $(VENV)/.test
+	$(BIN)/python -m release $(PARTS)
+
+version: | python-version
+	$(PYTHON) -m release.version
+
 program: | python-version
 	$(PYTHON) program/build.py
 
@@ -65,9 +73,9 @@ docs: $(VENV)/.docs
 	$(BIN)/python docs/site/build.py
 
 # The JavaScript module as a package for Node.js, Deno and Bun.
-npm:
+npm: $(VENV)/.run
 	mkdir -p dist
-	npm pack --silent --pack-destination dist ./src/zyre/web/pages/shared
+	file=$$($(BIN)/zyre npm) && mv -v "$$file" "dist/$${file%-*}.tgz"
 
 # Builds and installs the package as users do, with every Python that is here.
 install-check: $(BIN)/python

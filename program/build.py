@@ -93,6 +93,7 @@ def main() -> None:
     folders = ("--distpath", WORK / "collected", "--workpath", WORK / "pyinstaller")
     run(python, "-m", "PyInstaller", "--noconfirm", *folders, HERE / "zyre.spec")
     (ROOT / "dist").mkdir(exist_ok=True)
+    shutil.copy(WORK / "pyinstaller" / "zyre" / "LICENSES.txt", ROOT / "dist" / "zyre-LICENSES.txt")
     if sys.platform == "win32":
         target = Path(shutil.copy(WORK / "collected" / "zyre.exe", ROOT / "dist"))
     else:

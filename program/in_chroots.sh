@@ -20,7 +20,7 @@ mkdir "$work/builder/zyre"
 cp -r src program Makefile pyproject.toml README.md LICENSE "$work/builder/zyre/"
 inside builder make -C /zyre program
 mkdir -p dist
-cp "$work/builder/zyre/dist/zyre" dist/
+cp "$work/builder/zyre/dist/zyre" "$work/builder/zyre/dist/zyre-LICENSES.txt" dist/
 cp dist/zyre "$work/bare/root/"
 
 # In a network of its own, with only loopback.

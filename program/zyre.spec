@@ -1,4 +1,5 @@
 # The recipe for PyInstaller. build.py runs it. Only Linux was tried, not macOS or Windows.
+import runpy
 import sys
 from importlib.metadata import distributions
 from pathlib import Path
@@ -42,6 +43,18 @@ for package in distributions():
     if not package.name.startswith(("pip", "setuptools", "pyinstaller", "altgraph")):
         files += copy_metadata(package.name)  # versions, entry points and licences
 
+
+def write_licences(entries):
+    """Write the licences of all collected files, and return the entry of that text."""
+    # zyre's licence comes with its metadata. The work folder has only an archive of Python's modules.
+    own = (str(SOURCE), SPECPATH, workpath)
+    # Links have a relative source, and packages without a file have none.
+    sources = [source for _, source, _ in entries if Path(source or "").is_absolute() and not source.startswith(own)]
+    path = Path(workpath, "LICENSES.txt")
+    path.write_text(runpy.run_path(str(Path(SPECPATH, "licences.py")))["licences_of"](sources), "utf-8")
+    return path.name, str(path), "DATA"
+
+
 analysis = Analysis(
     ["start.py"],
     pathex=[str(SOURCE)],
@@ -54,6 +67,7 @@ analysis.datas = [entry for entry in analysis.datas if not entry[0].endswith("di
 # This hook would let matplotlib search all fonts at each start. It is meant for folders that are unpacked each time.
 analysis.scripts = [entry for entry in analysis.scripts if sys.platform == "win32" or entry[0] != "pyi_rth_mplconfig"]
 analysis.scripts = [entry for entry in analysis.scripts if entry[0] != "pyi_rth_zyre"]  # start.py does more
+analysis.datas.append(write_licences([*analysis.scripts, *analysis.pure, *analysis.binaries, *analysis.datas]))
 archive = PYZ(analysis.pure)
 if sys.platform == "win32":  # it has no shell that could unpack the folder once
     EXE(archive, analysis.scripts, analysis.binaries, analysis.datas, name="zyre", upx=False)

@@ -48,6 +48,14 @@ def install(folder, name, python, package):
     return commands
 
 
+def build(folder, kind):
+    """Build the "wheel" or the "sdist" in a folder, and return its file."""
+    builder = install(folder, "builder", sys.executable, "hatchling")
+    run(ROOT, builder / "hatchling", "build", "-t", kind, "-d", folder / kind)
+    (file,) = (folder / kind).iterdir()
+    return file
+
+
 def check(folder, commands):
     """Run the demo: four nodes meet, talk and elect a leader, and one dies."""
     assert "site-packages" in run(folder, commands / "python", "-c", "import zyre; print(zyre.__file__)")
@@ -70,9 +78,7 @@ def main():
     _, first = found[0]
     with tempfile.TemporaryDirectory() as name:
         folder = Path(name)
-        builder = install(folder, "builder", first, "hatchling")
-        run(ROOT, builder / "hatchling", "build", "-d", folder / "dist")
-        (wheel,), (source,) = folder.glob("dist/*.whl"), folder.glob("dist/*.tar.gz")
+        wheel, source = build(folder, "wheel"), build(folder, "sdist")
         for version, python in found:
             print(f"wheel, Python {version}: {check(folder, install(folder, version, python, wheel))}", flush=True)
         print(f"source package: {check(folder, install(folder, 'source', first, source))}", flush=True)

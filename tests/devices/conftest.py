@@ -1,7 +1,9 @@
 """A cluster with a host and a laptop, and boards that join it."""
 
+import os
 import textwrap
 from contextlib import ExitStack
+from pathlib import Path
 
 import pytest
 
@@ -13,6 +15,8 @@ from tests.support.patience import PATIENCE
 
 @pytest.fixture(scope="session")
 def library(tmp_path_factory):
+    if built := os.environ.get("ZYRE_TEST_BOARD_LIBRARY"):  # by `make release`
+        return Path(built)
     return compile_module(tmp_path_factory.mktemp("lib"))
 
 

@@ -4,13 +4,14 @@ import json
 import os
 import shutil
 import subprocess
-import tomllib
+from pathlib import Path
 
 import pytest
 
+import zyre
 from tests.support.patience import PATIENCE
 from tests.web.bundlers.project import install_package
-from tests.web.npm_setup import ROOT, TOOLS, TOOLS_SOURCE
+from tests.web.npm_setup import TOOLS, TOOLS_SOURCE
 from zyre.web import serve
 from zyre.web.site.app import PAGES
 
@@ -29,6 +30,8 @@ def run(*command, cwd):
 @pytest.fixture(scope="module")
 def project(tmp_path_factory):
     """A folder in which the package is installed."""
+    if installed := os.environ.get("ZYRE_TEST_NPM_PROJECT"):  # by `make release`
+        return Path(shutil.copy(TOOLS_SOURCE / "program.js", installed)).parent
     if not MODULES.exists():
         pytest.skip("the packages from npm are not installed: python -m tests.web.npm_setup")
     folder = shutil.copytree(TOOLS_SOURCE, tmp_path_factory.mktemp("npm") / "project")
@@ -74,6 +77,7 @@ def test_the_types_accept_programs_and_find_mistakes(project):
     assert done.returncode == 0, done.stdout + done.stderr
 
 
-def test_the_package_has_the_version_of_the_project():
-    version = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["version"]
-    assert json.loads((PAGES / "shared" / "package.json").read_text())["version"] == version
+def test_the_package_has_the_version_and_the_licence_of_the_project(project):
+    package = project / "node_modules" / "zyre"
+    assert json.loads((package / "package.json").read_text())["version"] == zyre.__version__
+    assert "Mozilla Public License" in (package / "LICENSE").read_text()

@@ -6,6 +6,8 @@ import gzip
 import hashlib
 import io
 import tarfile
+from collections.abc import Iterator
+from importlib.metadata import distributions
 from pathlib import Path
 from typing import Final
 
@@ -23,13 +25,20 @@ __all__ = ["npm"]
 _MODULES: Final = Path(zyre.__file__).parent / "web" / "pages" / "shared"
 
 
+def _contents() -> Iterator[tuple[str, bytes]]:
+    for path in sorted(files_in(_MODULES, ".js", ".ts", ".css", ".json", is_deep=True)):
+        yield path.relative_to(_MODULES).as_posix(), path.read_bytes()
+    installed = next(iter(distributions(name="zyre")), None)  # None if the code runs from PYTHONPATH
+    if installed is not None and (licence := installed.read_text("licenses/LICENSE")):
+        yield "LICENSE", licence.encode()
+
+
 def _archive() -> bytes:
     """Return the package as a tar file without times and owners, so that equal modules give equal bytes."""
     buffer = io.BytesIO()
     with tarfile.open(fileobj=buffer, mode="w") as archive:
-        for path in sorted(files_in(_MODULES, ".js", ".ts", ".css", ".json", is_deep=True)):
-            content = path.read_bytes()
-            entry = tarfile.TarInfo(f"package/{path.relative_to(_MODULES).as_posix()}")
+        for name, content in _contents():
+            entry = tarfile.TarInfo(f"package/{name}")
             entry.size = len(content)
             archive.addfile(entry, io.BytesIO(content))
     return buffer.getvalue()

@@ -1,0 +1,27 @@
+"""The list of licences in the one-file program."""
+
+from importlib.metadata import distribution
+
+import click
+import pytest
+
+from program import licences
+
+
+@pytest.fixture(autouse=True)
+def two_packages(monkeypatch):
+    monkeypatch.setattr(licences, "distributions", lambda: map(distribution, ("click", "ifaddr")))
+
+
+def test_only_bundled_packages_are_listed_with_their_text():
+    text = licences.licences_of([click.__file__])
+    assert "\n    click " in text
+    assert "Pallets" in text
+    assert "\n    Python 3." in text
+    assert "ifaddr" not in text
+
+
+def test_a_file_of_unknown_origin_is_marked(tmp_path, monkeypatch):
+    monkeypatch.setenv("PATH", str(tmp_path))  # a search by dpkg takes seconds
+    text = licences.licences_of([str(tmp_path / "libodd.so")])
+    assert text.partition("\nlibodd.so\n")[2].lstrip("=\n").startswith(licences.NO_LICENCE)
