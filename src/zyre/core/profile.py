@@ -53,10 +53,13 @@ class NodeProfile(NamedTuple):
     it."""
     proven: bool = False
     """Whether received messages include the CURVE key with which their sender has encrypted them."""
+    version: str = ""
+    """The version that the node tells its peers. Empty in journals before 1.0, for a plain 36/ZRE node, and in
+    simulations, in which the result of a seed must not depend on this number."""
 
     @property
     def has_new_rules(self) -> bool:
-        """False in journals up to release 8a5a45de, which must replay without the behaviour that was added later.
+        """False in journals up to version 0.4, which must replay without the behaviour that was added later.
 
         A profile has no version, so this looks for an extension that all those releases lack. A node that has
         switched it off keeps the former rules, too.
