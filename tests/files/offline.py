@@ -1,13 +1,15 @@
 """Nodes without sockets, for transfers in virtual time and in a fixed order."""
 
-from unittest.mock import Mock
+from unittest.mock import MagicMock, Mock
 from uuid import uuid4
 
+from zyre.config import NodeConfig
 from zyre.errors import PeerGone, ServiceError
 from zyre.files.service import Files
 from zyre.files.wire import SERVICE, encode
 from zyre.identity import PeerId
 from zyre.roster import Peer, Roster
+from zyre.services.runtime import Runtime
 from zyre.services.sending import EXTENSION
 
 
@@ -16,7 +18,6 @@ class OfflineNode:
     other threads wait for ``work``."""
 
     endpoint = "tcp://127.0.0.1:1"
-    _protection = None
 
     def __init__(self, name, site):
         self.name, self.uuid, self.site = name, PeerId.parse(uuid4().hex), site
@@ -24,9 +25,10 @@ class OfflineNode:
         self.jobs, self.requests = [], []
         self.on_request = lambda message, timeout: None
         """Called before each request of this node. It may raise an error, or return a reply."""
-        self._host = Mock(spawn=lambda job: job())
+        self._host = MagicMock(spawn=lambda job: job())
         self._host.sending.whisper_nowait = lambda peer, frames: site[peer].files.take(self.uuid, frames[1:])
         self._host.machine.counters = Mock(sent=0, received=0)
+        self._node_runtime = Runtime(self._host, NodeConfig(), None, is_async=False)
         self.files = Files(self)
         self.files.own_node.spawn, self.files.own_node.request = self.jobs.append, self.request
         site[self.uuid] = self
@@ -34,9 +36,6 @@ class OfflineNode:
     @property
     def peers(self):
         return Roster({uuid: node.peer for uuid, node in self.site.items() if node is not self})
-
-    def _service(self, key, make):
-        return make(self)
 
     def service(self, name):
         return lambda function: setattr(self, "serve", function)

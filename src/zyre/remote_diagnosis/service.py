@@ -12,7 +12,6 @@ from contextlib import contextmanager
 from dataclasses import replace
 from typing import Final
 
-import zyre
 from zyre.core.node import NodeMachine
 from zyre.core.own_addresses import is_loopback, without_scope
 from zyre.core.states import PENDING
@@ -36,6 +35,7 @@ from zyre.services.machine import Frames
 from zyre.services.runtime import ServiceNode, runtime_of, service_of
 from zyre.services.sending import EXTENSION, send_outbox
 from zyre.support.system.identifiers import boot_id
+from zyre.version import VERSION
 
 __all__ = ["RemoteDiagnosis", "diagnosis_of"]
 
@@ -96,7 +96,7 @@ class RemoteDiagnosis:
         return EndReport(
             name=host.machine.name[:_LONGEST_NAME],
             uuid=str(host.machine.identity),
-            version=zyre.__version__,
+            version=VERSION,
             port=self.port,
             tcp_port=endpoint.port if endpoint is not None and endpoint.is_tcp else 0,
             cluster=host.machine.cluster[:_LONGEST_NAME],

@@ -6,7 +6,6 @@ import os
 import time
 from typing import Any, Final
 
-import zyre
 from zyre.core.host import Host
 from zyre.core.node import NodeMachine
 from zyre.core.traffic import Traffic
@@ -14,6 +13,7 @@ from zyre.errors import NodeStopped
 from zyre.fates import Fates
 from zyre.identity import PeerId
 from zyre.statistics import Statistics
+from zyre.version import VERSION
 from zyre.vitals.reporter import PeerCounts, Sample
 
 __all__ = ["Measuring"]
@@ -44,7 +44,7 @@ class Measuring:
             "losses": _losses(statistics),
             "unread": statistics.unread,
             "leads": leads,
-            "version": zyre.__version__,
+            "version": VERSION,
         }
         if self._is_real:
             others |= {"pid": os.getpid(), "memory": _memory()}
