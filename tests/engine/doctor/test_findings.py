@@ -202,3 +202,9 @@ def test_a_node_that_was_restarted_with_a_new_identity_shares_no_address():
 
 def test_an_interface_without_a_cable_causes_one_finding():
     assert judge(facts(echoes=[Echo(ETH)], carriers={"eth0": False}), know()).codes == {"interface-alone"}
+
+
+@pytest.mark.parametrize("is_sparse", [False, True])
+def test_the_rare_beacons_of_a_large_cluster_are_no_fault(is_sparse):
+    diagnosis = judge(facts(heard={Heard(OWN, "10.0.0.7", 5670)}), know(bob(found_by="hello"), is_sparse=is_sparse))
+    assert [finding.code for finding in diagnosis] == ([] if is_sparse else ["one-way"])

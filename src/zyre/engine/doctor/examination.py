@@ -81,6 +81,7 @@ def examine(host: NodeHost, seconds: float) -> Diagnosis:
             scope=host.scope,
             certificate_fault=fault,
             refused_by=refused_by,
+            is_sparse=host.machine.overlay.density.is_sparse,
         ),
         (
             *judge_seeds(look_up.result(), peers, own, transport.beacon_port, facts.heard),

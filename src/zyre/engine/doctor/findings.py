@@ -73,6 +73,8 @@ class NodeFacts:
     """Why other nodes refuse the certificate of this node, such as "was revoked"."""
     refused_by: str = ""
     """The endpoint of a node that refuses the certificate, although this node knows no reason."""
+    is_sparse: bool = False
+    """Whether the cluster is so large that minutes may pass between two beacons of a member."""
 
 
 def judge(facts: NetworkFacts, knowledge: NodeFacts, others_found: Iterable[Finding] = ()) -> Diagnosis:
@@ -139,7 +141,7 @@ def _peers(facts: NetworkFacts, knowledge: NodeFacts) -> Iterator[Finding]:
     ]
     receives_nothing = bool(facts.port_error) or any(echo.error or not echo.heard for echo in echoes)
     growth = min(2.0, max(1.0, len(knowledge.peers) / _SMALL_CLUSTER))
-    is_long = facts.seconds >= _BEACON_INTERVAL * growth
+    is_long = facts.seconds >= _BEACON_INTERVAL * growth and not knowledge.is_sparse
     for peer in knowledge.peers:
         sources = {one.address for one in facts.heard if one.uuid == peer.uuid}
         reached = facts.reached.get(peer.endpoint, "")
