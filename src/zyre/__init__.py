@@ -95,11 +95,12 @@ from zyre.events import (
 from zyre.fates import Fate, Fates
 from zyre.identity import PeerId
 from zyre.node import Node
-from zyre.node.handlers import HANDLED
-from zyre.node.receipts import Receipt, Receipts
 from zyre.roster import Leadership, Peer, Roster
 from zyre.statistics import Statistics
 from zyre.support.log_shield import shield_loggers as _shield_loggers
+from zyre.version import VERSION as _VERSION
+from zyre.waiting.handlers import HANDLED
+from zyre.waiting.receipts import Receipt, Receipts
 
 if _typing.TYPE_CHECKING:  # many programs never use these names, so ``__getattr__`` imports them on first access
     from zyre import bridge as bridge
@@ -298,7 +299,7 @@ __all__ = [
     "WrongUse",
 ]
 
-__version__ = "0.1.0"
+__version__ = _VERSION
 
 #: Names that are imported on first access, each with its module.
 _LATER: _typing.Final = {

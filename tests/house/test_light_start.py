@@ -10,7 +10,7 @@ import pytest
 from tests.house.checks import SRC, modules, package, statements
 from tests.support.patience import PATIENCE
 
-PACKAGES = {"support", "wire", "security", "core", "engine", "node", "calls"}
+PACKAGES = {"support", "wire", "security", "core", "engine", "node", "calls", "waiting"}
 STAND_INS = {
     **{f"dataclasses.{name}": "dataclasses" for name in ("dataclass", "field", "replace")},
     "typing.NamedTuple": "tuples",

@@ -14,6 +14,7 @@ from zyre.cli.common.waiting import wait_for_all_peers
 from zyre.overview import Entry, Overview
 from zyre.vitals import Vitals, Watch
 from zyre.vitals.selection import Selection
+from zyre.vitals.service import vitals_of
 
 PEERS = crowd()
 
@@ -47,7 +48,7 @@ def test_a_watch_asks_only_selected_peers_in_a_large_cluster(lan):
         watch.select(node.uuid for node in selected)
         lan.run_for(2)
         assert [node for node in others if watch.vitals(node.uuid)] == selected
-        assert [node for node in others if node._vitals._reporter._viewers] == selected, "the others have stopped"
+        assert [node for node in others if vitals_of(node)._reporter._viewers] == selected, "the others have stopped"
     watch.open(others[-1].uuid)
     lan.run_until(lambda: (vitals := watch.vitals(others[-1].uuid)) and vitals.links)
 
@@ -69,7 +70,9 @@ def test_peers_prints_one_line_for_each_node_and_the_count(monkeypatch, place): 
     command = ["peers", "--wait", "0.01", *map(str, place)]
     result = CliRunner().invoke(cli, command)
     lines = result.stdout.splitlines()
-    assert (len(lines), result.stderr) == (1002, "1,000 nodes\n")
+    versions, count = result.stderr.splitlines()
+    assert (len(lines), count) == (1002, "1,000 nodes")
+    assert versions.endswith(" and 992 more")
     assert max(map(len, lines)) <= 80
     assert lines[2].split()[:2] == ["camera-0000", "tcp://192.168.100.1:49152"]
-    assert CliRunner().invoke(cli, [*command, "--filter", "ROLE=light"]).stderr == "200 of 1,000 nodes\n"
+    assert CliRunner().invoke(cli, [*command, "--filter", "ROLE=light"]).stderr.endswith("\n200 of 1,000 nodes\n")
