@@ -108,6 +108,16 @@ def test_one_computer_plays_each_song_once_and_keeps_nothing(time):
     assert (one.finished, one.state.map("begun")) == (["a", "b", "c"], {})
 
 
+def test_a_song_waits_for_its_file(time):
+    one = Computer(lambda: time.now)
+    one.add("a")
+    one.files.clear()
+    one.step()
+    time.now, one.files["a"] = 2, "a"
+    one.step()
+    assert one.state["now"]["start"] > time.now
+
+
 def test_neither_a_song_that_an_earlier_version_has_ended_nor_a_bad_entry_begins(time):
     one = Computer(lambda: time.now)
     one.add("a")

@@ -11,6 +11,7 @@ from contextlib import suppress
 from time import monotonic
 from typing import Any, Final
 
+from zyre.identity import PeerId
 from zyre.share.own_node import GROUP
 from zyre.support.plain_text import counted
 from zyre.web.files.media.reading import Unreadable
@@ -136,10 +137,18 @@ class _Music:
             self._state["skipped"] = {"text": self._page.unreadable(one_line(title), cause), "at": time}
         has_page = bool(now and _can_play(players, now))
         self._lacks_loudspeaker = bool(now) and not (has_page or computers)
+        ready = [uuid for uuid in computers if now and self._has_file(uuid, now)]
         if now:
-            _set_running(now, not (self._lacks_loudspeaker or self._state.get("paused")), time)
+            _set_running(now, bool(has_page or ready) and not self._state.get("paused"), time)
         self._publish(before, now, bool(computers))
-        self._play(now if not has_page and min(computers, default=None) == self._node.uuid else None, time)
+        self._play(now if not has_page and min(ready, default=None) == self._node.uuid else None, time)
+
+    def _has_file(self, computer: PeerId, song: _Song) -> bool:
+        """A file may still be on its way from another computer. The song must not run in silence until then."""
+        if computer == self._node.uuid:
+            return bool(self._songs.find(song))
+        peer = self._node.peers.get(computer)
+        return peer is not None and peer.headers.get(_LACKS) != one_line(song["id"])
 
     def _may_write(self, before: Any, now: _Song | None) -> bool:
         present = _id_of(before)
