@@ -29,7 +29,8 @@ _NO_DISK: Final = "no-disk"
 
 def _system_folders() -> list[Path]:
     home = Path(os.path.expanduser("~"))
-    return [home, Path(home.anchor or os.sep)]
+    in_memory = map(Path, filter(os.path.isdir, ("/run", "/tmp")))  # often a tmpfs, which a restart empties
+    return [home, Path(home.anchor or os.sep), *in_memory]
 
 
 class Disk:
