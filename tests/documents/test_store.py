@@ -14,7 +14,7 @@ import pytest
 import zyre
 from tests.support.disk import files_up_to, needs_file_limit
 from tests.support.nodes import PATIENCE, meeting, until
-from zyre.services import content_file, record_file
+from zyre.services.storage import content_file, record_file
 
 pytest.importorskip("pycrdt", reason="the extra documents is not installed")
 

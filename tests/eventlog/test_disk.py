@@ -177,7 +177,7 @@ def test_damaged_limits_delete_nothing(scores, tmp_path, caplog):
 
 def test_a_full_disk_is_reported_and_a_mended_one_is_not(scores, monkeypatch):
     """The error of the last attempt was raised for a new record, though the record was written a moment later."""
-    monkeypatch.setattr("zyre.services.record_file._RETRY", PATIENCE)
+    monkeypatch.setattr("zyre.services.storage.record_file._RETRY", PATIENCE)
     with scores() as log:
         with monkeypatch.context() as full:
             full.setattr("zyre.eventlog.disk.Disk._append", refuse)
@@ -269,7 +269,7 @@ def test_a_record_counts_as_stored_only_after_the_disk_has_it(scores, monkeypatc
         asked.set()
         assert gate.wait(PATIENCE)
 
-    monkeypatch.setattr("zyre.services.record_file.sync", sync)
+    monkeypatch.setattr("zyre.services.storage.record_file.sync", sync)
     with scores() as log:
         receipt = log.append("one")
         assert asked.wait(PATIENCE)

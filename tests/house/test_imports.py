@@ -63,7 +63,7 @@ LATER = [
     "security.access_rules", "security.beacon_seal", "security.certificate", "security.credential",
     "security.revocation",
     "security.secret", "sim", "sockets", "streams", "testing", "arrays",
-    "engine.discovery.join_addresses", "engine.direct.records", "node.waiting", "support.installation",
+    "engine.discovery.join_addresses", "engine.direct.records", "waiting.waits", "support.installation",
 ]  # fmt: skip
 
 #: What comes with a program's first node, not with the package.

@@ -57,7 +57,7 @@ def test_a_watch_asks_only_selected_peers_in_a_large_cluster(lan):
 def test_commands_wait_while_peers_appear(sizes, waits):
     rosters = map(crowd, sizes)
     node = Mock(peers=next(rosters))
-    node._host.ask.return_value = False  # no peers behind relays
+    node._node_runtime.host.ask.return_value = False  # no peers behind relays
     wait = Mock(side_effect=lambda _: setattr(node, "peers", next(rosters)))
     wait_for_all_peers(node, wait)
     assert wait.call_count == waits

@@ -11,8 +11,8 @@ import pytest
 import zyre
 from tests.support.nodes import until
 from tests.support.patience import PATIENCE
-from zyre.services.content_file import ContentFile
 from zyre.services.runtime import runtime_of
+from zyre.services.storage.content_file import ContentFile
 from zyre.state.group_sync import GroupSync
 from zyre.state.wire import Closed
 

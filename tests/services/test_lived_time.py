@@ -2,7 +2,7 @@
 
 import pytest
 
-from zyre.services.lived_time import LivedTime
+from zyre.services.storage.lived_time import LivedTime
 
 DAY = 86400.0
 

@@ -8,7 +8,7 @@ import zyre
 from tests.support.disk import files_up_to, needs_file_limit
 from tests.support.nodes import until
 from tests.support.record_users import WORDS, Agreed, Content, Log, as_after_a_crash, data_file, opened
-from zyre.services.record_file import is_later_version
+from zyre.services.storage.record_file import is_later_version
 
 
 @pytest.fixture(params=[Content, Log, Agreed])
@@ -115,7 +115,7 @@ def test_a_wrong_version_costs_no_records_of_an_event_log(tmp_path):
 
 def test_a_second_user_gets_a_clear_error(use, tmp_path, monkeypatch):
     user = use(tmp_path)
-    monkeypatch.setattr("zyre.services.record_file._LOCK_TIMEOUT", 0.05)
+    monkeypatch.setattr("zyre.services.storage.record_file._LOCK_TIMEOUT", 0.05)
     with pytest.raises(zyre.StoreError, match="in use by another node or process"):
         use(tmp_path)
     user.add(WORDS[0])
@@ -139,7 +139,7 @@ def test_a_record_that_does_not_fit_leaves_no_part(use, tmp_path):
 
 @needs_file_limit
 def test_a_full_disk_is_reported_and_nothing_is_lost(use, tmp_path, monkeypatch, caplog):
-    monkeypatch.setattr("zyre.services.record_file._RETRY", 0.01)
+    monkeypatch.setattr("zyre.services.storage.record_file._RETRY", 0.01)
     opened(use, tmp_path, WORDS[0])
     user = use(tmp_path)
     user.add(WORDS[1])

@@ -95,7 +95,9 @@ def test_memory_and_stores_are_level_after_ten_thousand_of_twenty_thousand_visit
     # Each visitor gets the whole list of writers. With the usual bounds of 10,000, that alone would take an hour.
     monkeypatch.setattr("zyre.state.replica._MOST_SILENT", 200)
     monkeypatch.setattr("zyre.eventlog.history._MOST_EMPTY", 200)
-    monkeypatch.setattr("zyre.services.content_file._LEAST_CHANGES", 20_000)  # so that files are rewritten often
+    monkeypatch.setattr(
+        "zyre.services.storage.content_file._LEAST_CHANGES", 20_000
+    )  # so that files are rewritten often
     with closing(Lan(1, checkers=())) as lan:
         home = lan.node("home", groups=["G"], store=True, config=zyre.NodeConfig(limits=zyre.Limits(peers=500)))
         opened = home.state("G", store=tmp_path / "state"), home.document("G", store=tmp_path / "document")

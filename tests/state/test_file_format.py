@@ -10,7 +10,7 @@ import zyre
 from tests.support.disk import files_up_to, needs_file_limit
 from tests.support.nodes import meeting, until
 from tests.support.patience import PATIENCE
-from zyre.services import content_file, record_file
+from zyre.services.storage import content_file, record_file
 from zyre.state.file_format import encode_change, read_damaged
 from zyre.state.replica import Replica
 from zyre.state.values import Change

@@ -102,7 +102,9 @@ def test_a_crash_just_after_opening_an_old_store_deletes_nothing(tmp_path, monke
             until(lambda: "first" in show)
         show["early"] = 2
         until(lambda: "early" in hall.state("SHOW"))
-        monkeypatch.setattr("zyre.services.content_file.ContentFile.rewrite", lambda file: None)  # the crash is sooner
+        monkeypatch.setattr(
+            "zyre.services.storage.content_file.ContentFile.rewrite", lambda file: None
+        )  # the crash is sooner
         with hall.state("SHOW", store=path) as state:
             show["late"] = 3
             until(lambda: "late" in state)

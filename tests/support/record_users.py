@@ -12,7 +12,7 @@ from zyre.eventlog.agreed.journal import Start, encode_write
 from zyre.eventlog.disk import Disk
 from zyre.eventlog.history import History
 from zyre.eventlog.wire import Batch, encode_records
-from zyre.services.content_file import ContentFile
+from zyre.services.storage.content_file import ContentFile
 
 WORDS = [b"%036d" % number for number in range(6)]
 MEMBER = b"a" * 16

@@ -23,7 +23,6 @@ from zyre.documents.replica import DocReplica, first_update, new_document
 from zyre.documents.shared_doc import SharedDoc, holds_transaction
 from zyre.errors import InvalidConfig, NodeStopped, ObjectClosed, RecvTimeout
 from zyre.identity import PeerId
-from zyre.services.content_file import ContentFile
 from zyre.services.feed import Feed
 from zyre.services.group_limit import CLUSTER
 from zyre.services.machine import ANSWER_TIME, Frames, ServiceMachine
@@ -32,6 +31,7 @@ from zyre.services.meeting.first_copy import FirstCopy
 from zyre.services.meeting.handover import Writes, handover_of
 from zyre.services.runner import Runner
 from zyre.services.runtime import ServiceNode, runtime_of
+from zyre.services.storage.content_file import ContentFile
 from zyre.support.signals import ShieldedLock
 from zyre.valid_names import check_text
 from zyre.wire.services import DOCUMENT

@@ -17,8 +17,8 @@ from typing import Any, Final, cast
 import pycrdt
 
 from zyre.errors import ObjectClosed, StoreError, UsageError
-from zyre.services.content_file import ContentFile
 from zyre.services.meeting.first_copy import SharedData
+from zyre.services.storage.content_file import ContentFile
 from zyre.support.signals import ends_program
 
 __all__ = ["SharedDoc", "holds_transaction"]

@@ -2,7 +2,7 @@
 
     NUMBER.records     the records of an ordinary log; see zyre.eventlog.disk
     NUMBER.agreed      those of a member of a log with agreed order; see zyre.eventlog.agreed.disk
-    lived              the time for which the folder was in use; see zyre.services.lived_time
+    lived              the time for which the folder was in use; see zyre.services.storage.lived_time
     lock               locked by the node that uses the folder; has the sizes of closed files
     NAME.place         the position of a reader
 
@@ -20,8 +20,8 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 from zyre.eventlog.reader_positions import Places
-from zyre.services.lived_time import SAVE_INTERVAL, LivedTime
-from zyre.services.record_file import APPEND, RecordFile, is_later_version
+from zyre.services.storage.lived_time import SAVE_INTERVAL, LivedTime
+from zyre.services.storage.record_file import APPEND, RecordFile, is_later_version
 from zyre.support.disk.busy_files import is_busy, remove_file
 from zyre.support.disk.damage import report_damage, set_aside
 from zyre.support.disk.syncing import sync, sync_folder

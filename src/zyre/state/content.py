@@ -33,7 +33,7 @@ from zyre.state.wrong_clocks import SECOND
 from zyre.support.signals import ShieldedLock
 
 if TYPE_CHECKING:
-    from zyre.services.content_file import ContentFile
+    from zyre.services.storage.content_file import ContentFile
 
 __all__ = ["Content", "Watch"]
 
@@ -317,7 +317,7 @@ class Content:
     def keep(self, path: str | os.PathLike[str]) -> None:
         """Store the state in the file ``path`` from now on. If the file exists, its content is added to the state.
         Raises StoreError, InvalidConfig."""
-        from zyre.services.content_file import ContentFile  # most states have no store
+        from zyre.services.storage.content_file import ContentFile  # most states have no store
 
         with self._opening:
             file = ContentFile(path, KIND, VERSION, self.group, partial(self._whole, self._sync.replica))

@@ -30,7 +30,7 @@ from zyre.errors import DecodeError
 from zyre.eventlog.agreed.journal import Memory, is_about_membership
 from zyre.eventlog.log_files import MOST_BYTES, LogFile, LogFiles
 from zyre.eventlog.reader_positions import file_name
-from zyre.services.record_file import SYNC_INTERVAL
+from zyre.services.storage.record_file import SYNC_INTERVAL
 from zyre.support.disk.checked_entries import Damage, packed, read_entries
 from zyre.support.disk.damage import report_damage, set_aside
 from zyre.support.disk.syncing import sync

@@ -11,7 +11,7 @@ the log.
     BASE       all entries were removed; new ones follow after the base: base, as in an INSTALL
     TRIM       only the entries up to the base were removed: base, as in an INSTALL
     COMMIT     place of the last entry that is known to be committed, 8 | lived time in milliseconds, 8, see
-               zyre.services.lived_time; earlier versions wrote none
+               zyre.services.storage.lived_time; earlier versions wrote none
 
 Each new file repeats the current values of all these facts, except for the entries. So an old file can be deleted as
 soon as its entries are not needed any more.

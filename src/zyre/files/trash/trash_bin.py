@@ -17,7 +17,7 @@ from typing import Final
 
 from zyre.files.trash import space
 from zyre.files.trash.batches import LIST, PLAIN, Batch, TrashedFile, batches_in, encode_line
-from zyre.services.lived_time import LivedTime
+from zyre.services.storage.lived_time import LivedTime
 from zyre.support.disk.busy_files import FileBusy, is_busy, remove_file, rename_file
 from zyre.support.disk.syncing import sync
 from zyre.support.folders.names import OWN

@@ -1,4 +1,4 @@
-"""Stores the content of a service, such as a shared state, in one file; see zyre.services.record_file.
+"""Stores the content of a service, such as a shared state, in one file; see zyre.services.storage.record_file.
 
 The first entry has the whole content, and each later one a change. When the changes are longer than the content, the
 thread writes the present content to a new file, which then replaces the old one. It also does this after an error such
@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import Final
 
 from zyre.errors import InvalidConfig, StoreError
-from zyre.services.record_file import APPEND, RecordFile, is_later_version
+from zyre.services.storage.record_file import APPEND, RecordFile, is_later_version
 from zyre.support.disk.busy_files import replace_file
 from zyre.support.disk.checked_entries import Damage, packed, read_entries
 from zyre.support.disk.damage import keep_copy, report_damage, resembles
