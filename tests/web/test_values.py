@@ -83,7 +83,7 @@ def test_a_page_that_changes_a_value_leaves_its_integers_whole(browser, node, tm
     (tmp_path / "index.html").write_text(phones.PAGE)
     large = 2**60 + 1
     task = {"begin": large, "end": large + 1, "ids": [-large, 2**53 + 1, 10**30 + 1], "done": False}
-    with serve(node, tmp_path) as site:
+    with serve(node, tmp_path, groups=["CLASS"]) as site:
         (state := node.state("CLASS")).update(task=task, bare=large, alike=[large, large + 1])
         page = phones.open_phone(browser, site.url)
         page.run("game.set(({ task, bare }) => ({ task: { ...task, done: true }, bare: [bare, 7] }))")

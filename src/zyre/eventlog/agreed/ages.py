@@ -1,4 +1,4 @@
-"""The ages of the entries of a log with agreed order. They are measured in lived time, see zyre.services.storage.lived_time."""
+"""The ages of the entries of a log with agreed order. See ``zyre.services.storage.lived_time``."""
 
 from __future__ import annotations
 
