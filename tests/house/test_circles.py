@@ -4,7 +4,7 @@ import ast
 
 import pytest
 
-from tests.house.checks import modules, package, statements
+from tests.house.checks import LAYERS, modules, package, statements
 
 
 def imported(source, known):
@@ -40,7 +40,9 @@ def test_no_circle_crosses_a_package():
     graph = {name: set(imported(path.read_text("utf-8"), paths)) & paths.keys() for name, path in paths.items()}
     assert crossings(graph, lambda name: paths[name].parent) == []
 
-    tops = {name: ".".join(name.split(".")[:2]) for name in paths}
+    # The single modules of the lowest layer count as one package with ``support``: they are built on some of its
+    # modules, and others raise their errors.
+    tops = {name: top if LAYERS[top := package(name.partition(".")[2])] else "values" for name in paths}
     between = {top: set() for top in tops.values()}
     for name, others in graph.items():
         between[tops[name]].update(map(tops.get, others))
