@@ -6,6 +6,7 @@ from click.testing import CliRunner
 
 from zyre.cli import cli
 from zyre.cli.common.errors_and_exit_codes import ExitCode, SystemFailure
+from zyre.cli.common.options import DrivePath
 
 
 def parameters(command):
@@ -35,3 +36,21 @@ def test_each_path_that_must_exist_tells_a_missing_drive_from_a_mistake(unmounte
 def test_a_shared_folder_without_its_drive_is_a_problem_of_the_disk(unmounted):
     result = CliRunner().invoke(cli, ["share", unmounted, "films", "--interface", "lo"])
     assert result.exit_code == ExitCode.SYSTEM_FAILURE
+
+
+def test_no_folder_or_store_is_created_in_an_empty_mount_point(unmounted, tmp_path):
+    (tmp_path / "media" / "usb").mkdir(parents=True)
+    names = {"folder", "store", "photos", "review", "inbox", "notes"}
+    kinds = [one.type for one in parameters(cli) if one.name in names and isinstance(one.type, click.Path)]
+    assert len(kinds) > 10
+    for kind in kinds:
+        with pytest.raises(SystemFailure, match="is its drive connected"):
+            kind.convert(unmounted, None, None)
+
+
+@pytest.mark.parametrize(("name", "warns"), [("new", True), ("empty", True), ("used/new", True), ("used", False)])
+def test_a_plain_folder_beside_the_drives_still_serves(unmounted, tmp_path, capsys, name, warns):
+    for folder in ("empty", "used/photos"):
+        (tmp_path / "media" / folder).mkdir(parents=True)
+    DrivePath().convert(str(tmp_path / "media" / name), None, None)
+    assert ("no drive is mounted" in capsys.readouterr().err) == warns

@@ -24,6 +24,7 @@ MAY_LIST = {
     "share.disk": "its own control folder",
     "share.watching": "only tells when to list the folder",
     "support.disk.devices": "/sys",
+    "support.disk.drives": "only asks whether a mount point is empty",
     "support.inherited": "/dev/fd",
     "web.files.library": "files of the package",
     "web.pages.results": "names its own last file, and opens nothing",

@@ -77,12 +77,30 @@ def require_drive(path: str | Path) -> None:
             raise SystemFailure(f"{path} does not exist: is its drive connected?")
 
 
+def _check_new_path(path: Path) -> None:
+    """Keep a command from filling the mount point of a missing drive, which would later hide the files."""
+    from zyre.support.disk.drives import DriveFolder, is_bare
+
+    if not os.path.exists(path.anchor):
+        raise SystemFailure(f"{path} does not exist: is its drive connected?")
+    drive = DriveFolder(path)
+    if above := drive.vacant_mount_point():
+        remedy = f" If it needs none, put any file into {above}" if os.access(above, os.W_OK) else ""
+        raise SystemFailure(f"{path} does not exist: is its drive connected?{remedy}")
+    if drive.lacks_mount() and is_bare(path):
+        warn(
+            f"no drive is mounted at {path}. One that is mounted later will hide the files that are written until then"
+        )
+
+
 class DrivePath(click.Path):
     """A path that may be on a drive which is not mounted yet."""
 
     def convert(self, value: Any, parameter: click.Parameter | None, context: click.Context | None) -> Any:
         if self.exists:
             require_drive(value)
+        elif value != "-":
+            _check_new_path(Path(user_path(value)).absolute())
         return super().convert(value, parameter, context)
 
 
@@ -351,7 +369,7 @@ timeout_option = seconds_option("--timeout", default=5.0, help="How long to wait
 
 def store_option(help: str) -> Decorator:
     """The option for a file in which a command keeps its data."""
-    return click.option("--store", type=click.Path(dir_okay=False), metavar="PATH", help=help)
+    return click.option("--store", type=DrivePath(dir_okay=False), metavar="PATH", help=help)
 
 
 def ending_options(unit: str) -> Decorator:

@@ -45,7 +45,7 @@ def publish(folder: str, endpoint: str, path: str, seconds: float | None, as_jso
 
 @filemq.command()
 @click.argument("endpoint")
-@click.argument("folder", type=click.Path(file_okay=False), default=".")
+@click.argument("folder", type=DrivePath(file_okay=False), default=".")
 @click.option("--path", default="/", show_default=True, metavar="PATH", help="Only the files below this path.")
 @click.option("--keep-deleted", is_flag=True, help="Keep files that the server deletes.")
 @ending_options("changes")

@@ -12,7 +12,7 @@ from typing import Final
 import click
 
 from zyre.cli.common.errors_and_exit_codes import NoResult
-from zyre.cli.common.options import combined, ending_options, for_option, json_option, seconds_option
+from zyre.cli.common.options import DrivePath, combined, ending_options, for_option, json_option, seconds_option
 from zyre.cli.common.output import counted, make_output
 from zyre.cli.common.privacy import tell_open
 from zyre.cli.common.progress import follow, readable
@@ -117,7 +117,15 @@ def send(
 
 
 @localsend.command()
-@click.option("--into", "folder", default=".", show_default=True, metavar="DIR", help="Folder for the files.")
+@click.option(
+    "--into",
+    "folder",
+    type=DrivePath(readable=False),
+    default=".",
+    show_default=True,
+    metavar="DIR",
+    help="Folder for the files.",
+)
 @click.option("--yes", is_flag=True, help="Accept all files without a question.")
 @click.option("--pin", default="", metavar="PIN", help="Ask senders for this PIN.")
 @ending_options("transfers")

@@ -15,7 +15,7 @@ from typing import Final
 import click
 
 from zyre.cli.common.errors_and_exit_codes import NoResult
-from zyre.cli.common.options import NodeSettings, ending_options, node_options
+from zyre.cli.common.options import DrivePath, NodeSettings, ending_options, node_options
 from zyre.cli.common.output import Output, counted, make_output
 from zyre.cli.common.privacy import tell_privacy
 from zyre.cli.common.progress import asking, follow, readable
@@ -39,7 +39,15 @@ _LAST_LINES: Final = 3.0
 
 
 @click.command()
-@click.option("--into", "folder", default=".", show_default=True, metavar="DIR", help="Folder for the files.")
+@click.option(
+    "--into",
+    "folder",
+    type=DrivePath(readable=False),
+    default=".",
+    show_default=True,
+    metavar="DIR",
+    help="Folder for the files.",
+)
 @click.option("--group", "groups", multiple=True, metavar="GROUP", help="Join this group; may be given several times.")
 @click.option("--yes", is_flag=True, help="Accept all files without a question.")
 @ending_options("transfers")
@@ -68,9 +76,8 @@ def receive(
     reports = _Reports(output, deadline, as_json=as_json)
     with reports, tell_privacy(settings.node("receive", groups), as_json) as node, refusals_reported(node):
         path = Path(folder).expanduser().absolute()
-        with (
-            using(path, path / FOLDER_MARK, runtime_of(node).privacy) if yes else nullcontext()
-        ):  # a question protects, too
+        privacy = runtime_of(node).privacy
+        with using(path, path / FOLDER_MARK, privacy) if yes else nullcontext():  # a question protects, too
             inbox = node.files.receive(folder, "always" if yes else _ask)
         output.hint(f"{node.name} receives files into {inbox.folder}; Ctrl-C ends it")
         while reports.received < (count or float("inf")):

@@ -7,7 +7,7 @@ from datetime import datetime
 import click
 
 from zyre.cli.common.errors_and_exit_codes import NoResult
-from zyre.cli.common.options import NodeSettings, node_options, timeout_option
+from zyre.cli.common.options import DrivePath, NodeSettings, node_options, timeout_option
 from zyre.cli.common.output import Output, make_output
 from zyre.cli.common.refused_nodes import refusals_explained
 from zyre.cli.common.waiting import let_others_answer, wait_for
@@ -22,7 +22,7 @@ _LOOK = 1.5
 
 
 @click.command()
-@click.argument("file", required=False, type=click.Path(dir_okay=False))
+@click.argument("file", required=False, type=DrivePath(dir_okay=False))
 @click.option(
     "--last",
     type=click.FloatRange(0, LONGEST),

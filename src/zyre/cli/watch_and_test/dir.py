@@ -15,7 +15,7 @@ import click
 
 import zyre
 from zyre.cli.common.errors_and_exit_codes import SystemFailure
-from zyre.cli.common.options import NodeSettings, for_option, node_options
+from zyre.cli.common.options import DrivePath, NodeSettings, for_option, node_options
 from zyre.cli.common.output import Output, make_output
 from zyre.cli.common.waiting import deadline_after, events_until
 from zyre.cli.watch_and_test.dir_files import NodeFiles
@@ -29,7 +29,7 @@ _RETRY = 2.0
 
 
 @click.command("dir")
-@click.argument("path", type=click.Path(path_type=Path))
+@click.argument("path", type=DrivePath(path_type=Path))
 @click.option(
     "--http",
     "http_port",

@@ -10,7 +10,7 @@ import click
 
 import zyre
 from zyre.cli.common.errors_and_exit_codes import NoResult
-from zyre.cli.common.options import NodeSettings, Size, ending_options, node_options
+from zyre.cli.common.options import DrivePath, NodeSettings, Size, ending_options, node_options
 from zyre.cli.common.output import Output, counted, make_output
 from zyre.cli.common.progress import readable
 from zyre.cli.common.waiting import deadline_after
@@ -31,8 +31,8 @@ SIZE = Size("is not a size, such as 500kB, 100MB or 2GB")
 
 
 @click.command()
-@click.argument("file", required=False, type=click.Path(dir_okay=False))
-@click.option("-o", "--output", "named", type=click.Path(dir_okay=False), metavar="FILE", help="The same as FILE.")
+@click.argument("file", required=False, type=DrivePath(dir_okay=False))
+@click.option("-o", "--output", "named", type=DrivePath(dir_okay=False), metavar="FILE", help="The same as FILE.")
 @click.option(
     "--group",
     "groups",

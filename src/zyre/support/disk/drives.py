@@ -13,11 +13,20 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
-__all__ = ["DriveFolder"]
+__all__ = ["DriveFolder", "is_bare"]
 
 #: Folders in which systems mount disks, and the file that names further mount points.
 _MOUNT_PLACES: Final = ("/media", "/run/media", "/mnt", "/Volumes")
 _FSTAB: Final = Path("/etc/fstab")
+
+
+def is_bare(path: Path) -> bool:
+    """Whether a path is missing, or an empty folder."""
+    try:
+        with os.scandir(path) as entries:
+            return next(entries, None) is None
+    except OSError as error:
+        return isinstance(error, FileNotFoundError)
 
 
 class DriveFolder:
@@ -43,6 +52,16 @@ class DriveFolder:
             places += [place.replace("\\040", " ") for place in listed]
         real = Path(os.path.realpath(self.path))
         return any(real.is_relative_to(place) and not Path(self.mount).is_relative_to(place) for place in places)
+
+    def vacant_mount_point(self) -> Path | None:
+        """If the path is missing and so, by all signs, is its drive, return the nearest folder that exists. That is an
+        empty mount point, or a folder in which only the system creates them."""
+        if os.path.exists(self.path) or not self.lacks_mount():
+            return None
+        above = next(filter(os.path.exists, Path(os.path.realpath(self.path)).parents))
+        # An empty /mnt is no sign: containers often keep plain folders there.
+        is_vacant = str(above) not in _MOUNT_PLACES and is_bare(above)
+        return above if is_vacant or not os.access(above, os.W_OK) else None
 
     def make(self) -> None:
         """Create the folder if it was deleted. Raises OSError, also if the drive was taken out, or if the path leads

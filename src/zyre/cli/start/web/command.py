@@ -88,7 +88,7 @@ def web() -> None:
     metavar="GROUP",
     help="Group that guests may join; may be repeated.  [default for a FILE or an app: those that it names]",
 )
-@click.option("--files", type=click.Path(file_okay=False), metavar="DIR", help="Share this folder with the pages.")
+@click.option("--files", type=DrivePath(file_okay=False), metavar="DIR", help="Share this folder with the pages.")
 @click.option(
     "--document", "documents", multiple=True, metavar="NAME", help="Document that guests may edit; repeatable."
 )
