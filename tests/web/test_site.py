@@ -290,6 +290,8 @@ def test_connections_of_pages_leave_no_lines_in_the_program_s_log(node, caplog):
 def test_a_folder_without_a_first_page_is_reported(node, tmp_path, caplog):
     with serve(node, tmp_path):
         assert "has no index.html" in caplog.text
+    with serve(node, tmp_path, files=tmp_path):
+        assert "omits its shared files" in caplog.text
     caplog.clear()
     (tmp_path / "index.html").write_text("hello")
     with serve(node, tmp_path):

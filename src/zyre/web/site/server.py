@@ -73,13 +73,14 @@ def _for_page(
     return replace(invitation, groups=frozenset(groups), main=groups[0]) if groups else invitation
 
 
-def _check_pages(path: str) -> None:
+def _check_pages(path: str, files: str | os.PathLike[str] | None) -> None:
     if os.path.isdir(path):
         if not os.path.isfile(os.path.join(path, "index.html")):
-            _log.warning(
-                "%s has no index.html, so the link shows a list of its files. Anyone in this network can read them",
-                path,
-            )
+            if files is not None and Path(path).resolve() == Path(user_path(files)).resolve():
+                result = "omits its shared files. Write a page that shows room.files"
+            else:
+                result = "shows a list of its files. Anyone in this network can read them"
+            _log.warning("%s has no index.html, so the link %s", path, result)
         elif is_unbuilt(path):
             _log.warning("%s has the sources of an app. Run 'npm run build', and serve its folder dist", path)
     elif not (os.path.isfile(path) and path.lower().endswith(PAGE_TYPES)):
@@ -429,7 +430,7 @@ def serve_folder(
 ) -> Site:
     """Like ``serve``. ``options`` are arguments for ``WebApp``."""
     if folder is not None:
-        _check_pages(folder := user_path(folder))
+        _check_pages(folder := user_path(folder), options.get("files"))
     name = " ".join(["" if folder is None else Path(folder).resolve().name, *sorted(invitation.groups)])
     invitation = _for_page(invitation, folder, options.get("files"))
     if invitation.main and folder is not None and os.path.isdir(folder):
