@@ -105,6 +105,9 @@ class LargeCluster:
     def hold(self, record: PeerRecord) -> None:
         """Called before such a HELLO as in ``on_resumed`` is handled: messages to the peer may have to wait."""
 
+    def on_greeted(self, record: PeerRecord) -> None:
+        """Called after a further HELLO to a peer, because another process may have taken its port."""
+
     def on_resumed(self, record: PeerRecord, now: float) -> None:
         """Called when the same process of a connected peer has sent HELLO again."""
 
@@ -154,7 +157,9 @@ class Membership(Part):
         self._uses_incarnations = "incarnation" in profile.extensions
         self._indirect_probe = indirect_probe = IndirectProbe(shared)
         self.failure_detector = FailureDetector(shared, ask_others=self._on_quiet, depart=self.depart)
-        verification = Verification(shared, failure_detector=self.failure_detector, depart=self._on_process_ended)
+        verification = Verification(
+            shared, failure_detector=self.failure_detector, depart=self._on_process_ended, on_greeted=self._on_greeted
+        )
         self.watch: tuple[Part, ...] = (self.failure_detector, verification, indirect_probe)
         """The components that find out whether peers are alive."""
 
@@ -365,6 +370,9 @@ class Membership(Part):
         if record is not None:
             self.remove(record, "replaced")
         self._greet(peer, endpoint, found_by, now)
+
+    def _on_greeted(self, record: PeerRecord) -> None:
+        self.large.on_greeted(record)
 
     def _on_quiet(self, record: PeerRecord, now: float) -> None:
         self._indirect_probe.ask(record, now)

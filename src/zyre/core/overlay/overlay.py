@@ -358,6 +358,10 @@ class Overlay(Part, LargeCluster):
         if record.overlay is not None:
             self.connections.hold_if_free(record.overlay)
 
+    def on_greeted(self, record: PeerRecord) -> None:
+        if record.overlay is not None and self._has_calm and self.density.is_sparse:  # earlier journals lack "calm"
+            self.relay.hold_until_answered(record.overlay)
+
     def on_resumed(self, record: PeerRecord, now: float) -> None:
         if record.overlay is not None:
             self._opening.on_resumed(record.overlay)

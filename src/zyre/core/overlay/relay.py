@@ -152,8 +152,21 @@ class Relay(Component):
         link.after = self._sent if GAPS in link.record.extensions else self.recent
         if link.after:
             self._connections.hold_if_free(link)
-            self._connections.send(link, relay.AFTER, encode_extension(Position(self._name, link.after)))
+            self._send_after(link)
         self._upkeep.release(link, now)
+
+    def hold_until_answered(self, link: Link) -> None:
+        """Let messages wait until the member itself has answered. A new process at its port would otherwise get each
+        shout twice: on this connection, and as a copy."""
+        if not link.after and GAPS in link.record.extensions:
+            link.after = 1
+            self._connections.hold_if_free(link)
+            self._send_after(link)
+
+    def _send_after(self, link: Link) -> None:
+        # Before the first shout, name no stream: peers confirm that at once.
+        name = self._name if self._sent else bytes(len(self._name))
+        self._connections.send(link, relay.AFTER, encode_extension(Position(name, link.after)))
 
     def _on_reached(self, record: PeerRecord, frames: Sequence[bytes], now: float) -> None:
         link = record.overlay
@@ -251,9 +264,9 @@ class Relay(Component):
         self._copies.forget_old(lived)
         if any(map(self._table.is_alive, self._gaps.unreached())):
             self._publish("", (), {}, now)
-        for link in self._connections.links.values() if self._copies.serial else ():
+        for link in self._connections.links.values():
             if link.after:
-                self._connections.send(link, relay.AFTER, encode_extension(Position(self._name, link.after)))
+                self._send_after(link)
             lacks_heads = link.heads_told != self._copies.serial and link.is_active and not link.record.awaits_hello
             if lacks_heads and (link.sent_at == now or now >= link.heads_at + self._timing.ask):
                 self._send_heads(link, now)

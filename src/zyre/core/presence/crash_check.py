@@ -36,15 +36,20 @@ class Recheck(NamedTuple):
 
 class Verification(Part):
     """Checks whether peers have crashed, after their connection to this node was lost. The function ``depart``, which
-    the caller provides, removes a crashed peer."""
+    the caller provides, removes a crashed peer. ``on_greeted`` follows the HELLO for a process that may be new."""
 
     def __init__(
-        self, shared: Shared, *, failure_detector: FailureDetector, depart: Callable[[PeerRecord, Input], None]
+        self,
+        shared: Shared,
+        *,
+        failure_detector: FailureDetector,
+        depart: Callable[[PeerRecord, Input], None],
+        on_greeted: Callable[[PeerRecord], None],
     ) -> None:
         super().__init__(shared)
         self._wait = shared.profile.config.timing.verify
         self._failure_detector = failure_detector
-        self._depart = depart
+        self._depart, self._on_greeted = depart, on_greeted
 
     def report_handlers(self) -> Mapping[type, ReportHandler]:
         return {LinkLost: self._on_lost, LinkRefused: self._on_refused, LinkAnswered: self._on_answered}
@@ -102,3 +107,4 @@ class Verification(Part):
                 self._delivery.send(record, zre.HELLO, self._own_hello.hello_to(record.endpoint, answer=""))
                 self._delivery.on_missed_by(record)  # a HELLO hides a gap in the sequence numbers
                 self._delivery.losses.tell_total(record)
+                self._on_greeted(record)
