@@ -5,7 +5,8 @@ import sys
 
 #: Folders and files below ``tests``. The part "others" has all that are not named in this module.
 _LONG_TESTS = {
-    "core": "core sim eventlog state services damage fuzz",
+    "core": "core sim",
+    "stores": "eventlog state services damage fuzz",
     "costs": "costs",
     "engine": "engine lifecycle conformance interop",
     "networks": "lan",
