@@ -26,6 +26,7 @@ FAILED_ONCE = {
     63: "a checker took the timer of a call without a time for overdue",
     73: "the checker expected shouts before two nodes had met again",
     191: "an unanswered greeting of a listed peer caused a Returned event without an Evasive one",
+    251: "a delivery report contradicted an earlier one, because messages of a broken direct connection were held",
     284: "a new process at the port of a dead member got shouts twice: those for that member, and its own copies",
     492: "a whisper was refused without a Gap, because a dead peer still had the receiver's port",
     515: "after a cut, an old suspicion removed members for good that had entered again",

@@ -158,7 +158,10 @@ class Relay(Component):
     def hold_until_answered(self, link: Link) -> None:
         """Let messages wait until the member itself has answered. A new process at its port would otherwise get each
         shout twice: on this connection, and as a copy."""
-        if not link.after and GAPS in link.record.extensions:
+        record = link.record
+        # A direct connection ends with its process. After its end, messages wait for the member's count anyway.
+        is_direct = record.awaits_count or (record.direct is not None and record.direct.sends)
+        if not (link.after or is_direct) and GAPS in record.extensions:
             link.after = 1
             self._connections.hold_if_free(link)
             self._send_after(link)
