@@ -12,9 +12,10 @@ from zyre.core.membership.direct_links import DirectLink
 from zyre.core.messaging.outcome import Outcome
 from zyre.core.messaging.send_queue import Delivery
 from zyre.core.peers.counters import Counters
+from zyre.core.peers.overlay_link import Link
 from zyre.core.peers.peer import PeerRecord
 from zyre.endpoint import Endpoint
-from zyre.wire import zre
+from zyre.wire import delivery_reports, zre
 
 JOIN = zre.encode_group_change("G", 1)
 
@@ -375,3 +376,20 @@ def test_sending_to_all_sends_the_same_frames_as_sending_to_each(described, cont
         ]
         told.append((sent, blocked, delivery.effects, books, counters.sent, counters.dropped))
     assert told[0] == told[1]
+
+
+def test_a_held_question_does_not_count_messages_that_are_sent_again_after_it():
+    delivery, record = Delivery(Limits(), Counters(), [], is_timed=True), Desk().record
+    record.overlay = Link(record, 0.0)
+    for text in (b"arrives", b"is lost with a direct connection"):
+        delivery.offer(record, zre.WHISPER, b"", (text,))
+    lost = delivery.effects[-1].frames
+    delivery.effects.clear()
+    delivery.hold(record)
+    delivery.send(record, delivery_reports.TALLY, delivery_reports.encode_tally(record.link, 2))
+    delivery.take_back(record, [lost])
+    record.on_hold = False
+    delivery.on_writable(record)
+    question, repeated = delivery.effects
+    assert delivery_reports.decode_tally(question.frames[0]) == (record.link, 1)
+    assert repeated.frames[1:] == lost[1:]

@@ -102,6 +102,14 @@ def _exceeds_pace(record: PeerRecord) -> bool:
     return record.pace is not None and record.pace.room <= 0 and record.account.unsettled > 0
 
 
+def _asks_too_early(record: PeerRecord, message_id: int, fields: bytes) -> bool:
+    """Whether a held request for a report counts messages that were taken back since. They would seem to be lost."""
+    if message_id != delivery_reports.TALLY:
+        return False
+    _, sent = delivery_reports.decode_tally(zre.pack_header(message_id, 0) + fields)
+    return sent > record.account.offered
+
+
 class MessagesLost(NamedTuple):
     """An event for services: messages from or to a connected peer may be lost. Applications get the event Gap."""
 
@@ -781,7 +789,10 @@ class Delivery:
         self._end_shedding(record)
         backlog, record.backlog = record.backlog, ()
         for message_id, fields in backlog:
-            self.send(record, message_id, fields)
+            if self._is_timed and _asks_too_early(record, message_id, fields):
+                record.owes_question = True
+            else:
+                self.send(record, message_id, fields)
         account = record.books
         is_full = account is not None and account.unsettled_weight >= self._byte_window(record)
         if record.pace is not None:
