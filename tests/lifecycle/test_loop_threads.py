@@ -56,28 +56,29 @@ def test_a_child_neither_stops_a_server_nor_keeps_its_port(part, tmp_path):
 
 
 CLIENT = """
-import os, warnings
+import os, warnings, zyre.bridge.{kind}
 from zyre.bridge.nats import connection
 warnings.simplefilter("ignore")
 connection._TIMEOUT = {patience}
-client = connection.Connection(connection.Server("127.0.0.1", {port}, None, None, None), [], print, print)
-client.start()
-with node() as n:
+with node() as n, zyre.bridge.{kind}.{title}Bridge(n, "{kind}://127.0.0.1:{port}", ["G"]) as bridge:
     met(n)
-if os.fork() == 0:
-    client.stop()
-    say("forked")
-time.sleep(2 * {patience})
+    if os.fork() == 0:  # stays, like a worker
+        time.sleep(2 * {patience})
+    elif os.fork() == 0:
+        bridge.stop()
+        say("forked")
+    time.sleep(2 * {patience})
 """
 
 
-def test_a_child_does_not_keep_the_connection_of_its_dead_parent():
+@pytest.mark.parametrize(("kind", "greeting"), [("nats", b"INFO {}\r\n"), ("mqtt", b"")])
+def test_a_child_does_not_keep_the_connection_of_its_dead_parent(kind, greeting):
     with socket.create_server(("127.0.0.1", 0)) as server:
         server.settimeout(PATIENCE)
-        code = CLIENT.format(port=server.getsockname()[1], patience=PATIENCE)
+        code = CLIENT.format(kind=kind, title=kind.title(), port=server.getsockname()[1], patience=PATIENCE)
         with Program(code) as program, server.accept()[0] as connection:
             connection.settimeout(PATIENCE)
-            connection.sendall(b"INFO {}\r\n")
+            connection.sendall(greeting)
             assert connection.recv(4096)
             program.let_go()
             assert program.line() == "forked"

@@ -38,6 +38,7 @@ from zyre.identity import PeerId
 from zyre.node import Node
 from zyre.roster import Peer
 from zyre.services.runtime import runtime_of
+from zyre.support.forks import abandon_in_child
 from zyre.valid_names import check_collection, check_group
 from zyre.wire.guests import BROKER, NO_NODE_HEADER, ROUTE_HEADER, is_far
 
@@ -193,6 +194,11 @@ class BrokerBridge(ABC):
                 self._own_node.close()
         self._disconnect()
 
+    def abandon(self) -> None:
+        """Count as stopped in a forked child, because the connection and the peers belong to the parent."""
+        self._guard, self._over = threading.RLock(), threading.Event()  # a thread of the parent may have held them
+        self._over.set()
+
     @property
     def active(self) -> bool:
         """Whether this bridge passes messages on. If a cluster has several bridges to one broker, only one of them is
@@ -217,6 +223,10 @@ class BrokerBridge(ABC):
             _log.warning("the bridge ignores a message on %s: %s", topic, error)
         except Exception:
             _log.exception("the bridge failed for a message on %s", topic)
+
+    def _start_thread(self) -> None:
+        abandon_in_child(self)
+        self._thread.start()
 
     def _run(self) -> None:
         while not self._over.is_set():

@@ -181,7 +181,13 @@ class MqttBridge(BrokerBridge):
         properties.ReceiveMaximum = _IN_FLIGHT
         self._client.connect_async(self._host, self._port, keepalive=15, properties=properties)
         self._client.loop_start()
-        self._thread.start()
+        self._start_thread()
+
+    def abandon(self) -> None:
+        """Also close the child's copy of the connection, so that the broker notices the end of the parent."""
+        super().abandon()
+        if (connection := self._client.socket()) is not None:
+            connection.close()
 
     def _disconnect(self) -> None:
         if not self.problem:

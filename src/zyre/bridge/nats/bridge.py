@@ -83,7 +83,7 @@ class NatsBridge(BrokerBridge):
     def start(self) -> None:
         """Connect in the background, and again whenever the connection is lost."""
         self._connection.start()
-        self._thread.start()
+        self._start_thread()
 
     def _disconnect(self) -> None:
         self._connection.stop()
