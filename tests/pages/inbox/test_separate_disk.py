@@ -1,6 +1,8 @@
 """An empty mount point in an unusual place once passed for its disk, and phones were told "Safe"."""
 
 import os
+import plistlib
+import struct
 import subprocess
 from pathlib import Path
 from unittest.mock import Mock
@@ -95,3 +97,38 @@ def test_partitions_and_volumes_lead_to_their_disk(tmp_path, mounts, monkeypatch
     monkeypatch.setattr(devices, "_MOUNTS", tmp_path / "mounts")
     monkeypatch.setattr(devices, "_BLOCKS", tmp_path)
     assert devices.devices_of(volume / "new") == {f"file system {volume.stat().st_dev}", *names}
+
+
+@pytest.fixture
+def diskutil(tmp_path, mounts, monkeypatch):
+    """Prints the file "about" of a mount point."""
+    fill(tmp_path, {"diskutil": b'#!/bin/sh\ntest "$1 $2" = "info -plist" && cat "$3/about"'})
+    (tmp_path / "diskutil").chmod(0o755)
+    monkeypatch.setattr(devices, "_DISKUTIL", tmp_path / "diskutil")
+    mounts.add(str(tmp_path))
+    return tmp_path / "about"
+
+
+@pytest.mark.parametrize(
+    ("about", "names"),
+    [
+        ({"ParentWholeDisk": "disk3", "APFSPhysicalStores": [{"APFSPhysicalStore": "disk0s2"}]}, {"disk3", "disk0"}),
+        ({"ParentWholeDisk": "disk12"}, {"disk12"}),
+        (None, set()),
+    ],
+)
+def test_volumes_of_a_mac_lead_to_their_disk(tmp_path, diskutil, about, names):
+    if about:
+        diskutil.write_bytes(plistlib.dumps(about))
+    assert devices.devices_of(tmp_path) == {f"file system {tmp_path.stat().st_dev}", *names}
+
+
+def test_an_unreadable_answer_proves_no_separate_disk(tmp_path, diskutil):
+    diskutil.write_bytes(plistlib.dumps({"ParentWholeDisk": "disk3"})[:-20])
+    with pytest.raises(OSError, match="cannot describe"):
+        devices.devices_of(tmp_path)
+
+
+def test_a_volume_of_windows_leads_to_all_its_disks():
+    extents = struct.pack("<Q" + "Qqq" * 3, 2, *(1, 1 << 20, 1 << 40), *(4, 1 << 20, 1 << 39), *(0, 0, 0))
+    assert devices._disks_in(extents) == {"disk 1", "disk 4"}

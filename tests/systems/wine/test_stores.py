@@ -60,3 +60,10 @@ def test_a_killed_node_continues_on_the_other_system(windows, linux, tmp_path):
         assert stores == [words[:count]] * 3
         identities.add(identity)
     assert len(identities) == 1
+
+
+def test_windows_answers_the_question_for_the_disks_of_a_drive(computer):
+    """Wine accepts the calls, but knows no real disks."""
+    code = "from zyre.support.disk.devices import Path, _extents_of; print(len(_extents_of(Path('C:/'))) > 32)"
+    answer = computer.run("-c", code)
+    assert answer.stdout.split() == ["True"], answer
