@@ -1,24 +1,29 @@
 """Collects the writes of other members for the branches of a large group.
 
 The sender of such a write is not its writer, so ``Head.seen`` does not tell whether the writer knew the value that it
-has replaced. Each write therefore travels with its *base*: the time of that value.
+has replaced. Each write therefore travels with its *bases*: the time of that value, and of those before it. The earlier
+ones are needed because a branch passes on only the last of several writes.
 """
 
 from __future__ import annotations
 
 from collections import OrderedDict
-from collections.abc import Iterable, Mapping
-from typing import Final
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Final, TypeAlias
 
 from zyre.identity import PeerId
 from zyre.services.tree.routes import LARGE_ANSWER
 from zyre.state.replica import COUNTER, Replica, Slot, beats
 from zyre.state.wire import Changes, Flag, Item, Writer
 
-__all__ = ["Forwarding", "is_large", "news_in"]
+__all__ = ["Bases", "Forwarding", "is_large", "news_in"]
 
-#: Number of the latest writes with a known base. Each takes some 300 bytes.
-_MOST_BASES: Final = 10_000
+Bases: TypeAlias = Sequence[int]
+
+#: Number of the latest writes with known bases. Each takes some 300 bytes, and 40 for each further base.
+_MOST_WRITES: Final = 10_000
+#: Number of bases of one write, at 12 bytes in a message. Far fewer writers take turns while a message is on its way.
+_MOST_BASES: Final = 16
 #: Bytes of an encoded writer, or of an item without its key and value.
 _OVERHEAD: Final = 25
 
@@ -50,8 +55,8 @@ class Forwarding:
     def __init__(self, replica: Replica) -> None:
         self._replica = replica
         self.waiting: dict[PeerId, list[Changes]] = {}
-        self._bases: OrderedDict[Slot, tuple[int, int]] = OrderedDict()
-        """For each key, the time of a write, and its base."""
+        self._bases: OrderedDict[Slot, tuple[int, Bases]] = OrderedDict()
+        """For each key, the time of a write, and its bases."""
 
     def take(self, peer: PeerId) -> Changes:
         """Return the news for a branch as one message, with the last value of each key."""
@@ -68,53 +73,63 @@ class Forwarding:
                         section[key] = item
         return Changes(self._replica.digest, list(writers.values()), list(sections.items()), Flag.PASSED)
 
-    def bases_before_write(self, slots: Iterable[Slot]) -> dict[Slot, int]:
-        """Several writes of this node in a row have the base of the first one."""
-        bases = {}
+    def bases_before_write(self, slots: Iterable[Slot]) -> dict[Slot, Bases]:
+        """Several writes of this node in a row have the bases of the first one."""
+        found: dict[Slot, Bases] = {}
         for slot in slots:
             if (item := self._current(slot)) is None:
-                bases[slot] = 0
+                found[slot] = (0,)
+            elif (bases := self._bases_of(slot, item)) and item.life == self._replica.life:
+                found[slot] = bases
             else:
-                time, base = self._bases.get(slot, (0, 0))
-                bases[slot] = base if item[:2] == (time, self._replica.life) else item.time
-        return bases
+                found[slot] = (*bases, item.time)
+        return found
 
-    def note_written(self, bases: Mapping[Slot, int]) -> None:
-        for slot, base in bases.items():
+    def note_written(self, found: Mapping[Slot, Bases]) -> None:
+        for slot, bases in found.items():
             if not slot[0].startswith(COUNTER):  # each part of a counter has only one writer
-                self._note(slot, self._replica.latest, base)
+                self._note(slot, self._replica.latest, bases)
 
-    def unseen_by(self, known: Mapping[int, int], changes: Changes, bases: Mapping[Slot, int]) -> dict[Slot, int]:
-        """Return lower bases for the writes that a partner had while it lacked this replica's value. After a partition,
-        their own bases may be later values from their side, which would hide the conflict."""
-        lower = {}
+    def unseen_by(self, known: Mapping[int, int], changes: Changes, found: Mapping[Slot, Bases]) -> dict[Slot, Bases]:
+        """Add a base to the writes that a partner had while it lacked this replica's value. After a long partition,
+        all their own bases may be later values from their side, which would hide the conflict."""
+        lower: dict[Slot, Bases] = {}
         for name, section in changes.sections:
             for key, item in () if name.startswith(COUNTER) else section.items():
                 own = self._current(slot := (name, key))
                 if own is not None and item.time <= known.get(item.life, 0) and known.get(own.life, 0) < own.time:
-                    lower[slot] = min(bases.get(slot, own.time), own.time - 1)
+                    lower[slot] = (*found.get(slot, ()), own.time - 1)
         return lower
 
-    def note_merged(self, changes: Changes, bases: Mapping[Slot, int]) -> None:
+    def seen_of(self, found: Mapping[Slot, Bases]) -> dict[Slot, int]:
+        """Return the latest base up to the time of this replica's value. It is earlier if the writers skipped that."""
+        times = {slot: item.time for slot in found if (item := self._current(slot)) is not None}
+        return {slot: max((base for base in found[slot] if base <= time), default=time) for slot, time in times.items()}
+
+    def note_merged(self, changes: Changes, found: Mapping[Slot, Bases]) -> None:
         sections = dict(changes.sections)
-        for slot, base in bases.items():
+        for slot, bases in found.items():
             if (item := self._current(slot)) is not None and item is sections[slot[0]].get(slot[1]):
-                self._note(slot, item.time, base)
+                self._note(slot, item.time, bases)
 
     def bases_in(self, changes: Changes) -> list[tuple[int, int]]:
         """Return the known bases, each after the position of its item."""
         items = (((name, key), item) for name, section in changes.sections for key, item in section.items())
         return [
-            (place, known[1])
+            (place, base)
             for place, (slot, item) in enumerate(items if self._bases else ())
-            if (known := self._bases.get(slot)) is not None and known[0] == item.time
+            for base in self._bases_of(slot, item)
         ]
+
+    def _bases_of(self, slot: Slot, item: Item) -> Bases:
+        time, bases = self._bases.get(slot, (0, ()))
+        return bases if time == item.time else ()
 
     def _current(self, slot: Slot) -> Item | None:
         return self._replica.get(slot) or self._replica.deleted.get(slot)
 
-    def _note(self, slot: Slot, time: int, base: int) -> None:
-        self._bases[slot] = time, base
+    def _note(self, slot: Slot, time: int, bases: Bases) -> None:
+        self._bases[slot] = time, bases[-_MOST_BASES:]
         self._bases.move_to_end(slot)
-        if len(self._bases) > _MOST_BASES:
+        if len(self._bases) > _MOST_WRITES:
             self._bases.popitem(last=False)

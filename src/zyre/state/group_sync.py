@@ -17,7 +17,7 @@ from zyre.services.digest_exchange import DigestExchange, Partner
 from zyre.services.machine import Frames
 from zyre.services.meeting.transit import Transit
 from zyre.services.tree.routes import Routes, Survey
-from zyre.state.forwarding import Forwarding, is_large, news_in
+from zyre.state.forwarding import Bases, Forwarding, is_large, news_in
 from zyre.state.replica import Replica, Slot
 from zyre.state.sync_requests import SyncRequests
 from zyre.state.wire import (
@@ -368,10 +368,10 @@ class GroupSync(DigestExchange[StatePartner]):
             return self.replica.merge(changes, seen)
         branches, is_answer = self.branches_beside(peer), bool(changes.flags & Flag.ANSWER)
         news = news_in(changes, self.replica.known) if branches else changes
-        bases = decode_bases(rest[0], changes) if rest else {}
+        bases: Mapping[Slot, Bases] = decode_bases(rest[0], changes) if rest else {}
         if is_answer and (partner := self.partners[peer]).knew:
-            bases, partner.knew = bases | self._forwarding.unseen_by(partner.knew, changes, bases), {}
-        if not self.replica.merge(changes, seen if is_answer else self.replica.latest, bases):
+            bases, partner.knew = {**bases, **self._forwarding.unseen_by(partner.knew, changes, bases)}, {}
+        if not self.replica.merge(changes, seen if is_answer else self.replica.latest, self._forwarding.seen_of(bases)):
             return False
         self._forwarding.note_merged(changes, bases)
         is_offered = is_answer and bool(branches) and is_large(news)

@@ -233,11 +233,15 @@ def decode_changes(body: bytes) -> Changes:
     return _read_changes(Cursor(body))
 
 
-def decode_bases(frame: bytes | memoryview, changes: Changes) -> dict[tuple[str, str], int]:
+def decode_bases(frame: bytes | memoryview, changes: Changes) -> dict[tuple[str, str], list[int]]:
     """Return the bases of items by their sections and keys. Those without an item are ignored."""
     slots = [(name, key) for name, items in changes.sections for key in items]
     pairs = _BASE.iter_unpack(frame[: len(frame) - len(frame) % _BASE.size])
-    return {slots[place]: base for place, base in pairs if place < len(slots)}
+    bases: dict[tuple[str, str], list[int]] = {}
+    for place, base in pairs:
+        if place < len(slots):
+            bases.setdefault(slots[place], []).append(base)
+    return bases
 
 
 def _read_check(fields: Cursor) -> Check:

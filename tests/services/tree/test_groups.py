@@ -13,6 +13,7 @@ from zyre.core.overlay.strain import Strain
 from zyre.services.circles import circles_of
 from zyre.services.runner import Runner
 from zyre.services.tree.order import Order
+from zyre.state.group_sync import GroupSync
 from zyre.testing import simulated
 from zyre.wire.services import CLOCK
 
@@ -211,6 +212,29 @@ def test_writers_learn_of_values_lost_to_several_writers_behind_a_cut(lan, side)
     lan.heal()
     lan.run_for(20)
     assert [[feed.get_nowait().lost for _ in near].count("mine") for feed in feeds] == [1] * 4
+
+
+@pytest.mark.parametrize("was_seen", [False, True])
+def test_a_writer_learns_of_a_conflict_from_the_last_of_several_writes(lan, monkeypatch, was_seen):
+    """Branches pass on only the last value of a key. Its base was later than the lost value, which hid the conflict."""
+    group = begin(lan, State)
+    own = group.nodes[-1]
+    others = [group.copies[node].shared for node in group.nodes[:3]]
+    state, pass_to = group.copies[own].shared, GroupSync._pass_to
+    (parent,) = state._content._sync.partners
+    assert parent not in [node.uuid for node in group.nodes[:3]]
+    with monkeypatch.context() as slow:
+        slow.setattr(GroupSync, "_pass_to", lambda one, peer: peer == own.uuid or pass_to(one, peer))
+        state["key"] = 1
+        lan.run_for(0.2 if was_seen else 0.0002)
+        for value, writer in enumerate(others, 2):
+            writer["key"] = value
+            lan.run_for(0.2)
+    feed = state.changes()
+    others[0]["key"] = "last"
+    lan.run_for(1)
+    change = feed.get_nowait()
+    assert (change.value, change.lost) == ("last", None if was_seen else 1)
 
 
 @pytest.mark.parametrize("is_strained", [False, True])
