@@ -1,8 +1,8 @@
 """Collects the writes of other members for the branches of a large group.
 
 The sender of such a write is not its writer, so ``Head.seen`` does not tell whether the writer knew the value that it
-has replaced. Each write therefore travels with its *bases*: the time of that value, and of those before it. The earlier
-ones are needed because a branch passes on only the last of several writes.
+has replaced. Each write therefore travels with its *bases*: the time of that value, and of those before it. A branch
+gets only the last of several writes, so that one carries the bases of all.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ Bases: TypeAlias = Sequence[int]
 
 #: Number of the latest writes with known bases. Each takes some 300 bytes, and 40 for each further base.
 _MOST_WRITES: Final = 10_000
-#: Number of bases of one write, at 12 bytes in a message. Far fewer writers take turns while a message is on its way.
+#: Number of bases that are kept with a write, for members that fetch it later. Each takes 12 bytes in a message.
 _MOST_BASES: Final = 16
 #: Bytes of an encoded writer, or of an item without its key and value.
 _OVERHEAD: Final = 25
@@ -54,15 +54,18 @@ class Forwarding:
 
     def __init__(self, replica: Replica) -> None:
         self._replica = replica
-        self.waiting: dict[PeerId, list[Changes]] = {}
+        self.waiting: dict[PeerId, list[tuple[Changes, Mapping[Slot, Bases]]]] = {}
         self._bases: OrderedDict[Slot, tuple[int, Bases]] = OrderedDict()
         """For each key, the time of a write, and its bases."""
 
-    def take(self, peer: PeerId) -> Changes:
-        """Return the news for a branch as one message, with the last value of each key."""
+    def take(self, peer: PeerId) -> tuple[Changes, list[tuple[int, int]]]:
+        """Return the news for a branch as one message with the last value of each key, and bases like ``bases_in``."""
         writers: dict[int, Writer] = {}
         sections: dict[str, dict[str, Item]] = {}
-        for changes in self.waiting.pop(peer):
+        bases: dict[Slot, set[int]] = {}
+        for changes, found in self.waiting.pop(peer):
+            for slot, times in found.items():
+                bases.setdefault(slot, set()).update(times)
             for writer in changes.writers:
                 first = writers.get(writer.life)
                 writers[writer.life] = writer if first is None else writer._replace(after=first.after)
@@ -71,7 +74,9 @@ class Forwarding:
                 for key, item in items.items():
                     if key not in section or beats((name, key), item, section[key]):
                         section[key] = item
-        return Changes(self._replica.digest, list(writers.values()), list(sections.items()), Flag.PASSED)
+        slots = ((name, key) for name, section in sections.items() for key in section) if bases else ()
+        placed = [(place, base) for place, slot in enumerate(slots) for base in sorted(bases.get(slot, ()))]
+        return Changes(self._replica.digest, list(writers.values()), list(sections.items()), Flag.PASSED), placed
 
     def bases_before_write(self, slots: Iterable[Slot]) -> dict[Slot, Bases]:
         """Several writes of this node in a row have the bases of the first one."""

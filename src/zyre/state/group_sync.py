@@ -322,7 +322,7 @@ class GroupSync(DigestExchange[StatePartner]):
 
     def _pass_to(self, peer: PeerId) -> None:
         if peer in self._forwarding.waiting:
-            self._send(peer, self._forwarding.take(peer))
+            self._send_encoded(peer, Changes, _frames_of(*self._forwarding.take(peer)))
 
     # -- messages of partners ----------------------------------------------------------------------------------------
 
@@ -379,7 +379,7 @@ class GroupSync(DigestExchange[StatePartner]):
             if is_offered:
                 self.greet(branch, now)
             else:
-                self._forwarding.waiting.setdefault(branch, []).append(news)
+                self._forwarding.waiting.setdefault(branch, []).append((news, bases))
                 self.routes.plan_passing(now)
         return True
 
@@ -445,8 +445,8 @@ class GroupSync(DigestExchange[StatePartner]):
         self._send_encoded(peer, type(body), self._encode(body), ticket)
 
     def _encode(self, body: Body) -> tuple[bytes, ...]:
-        if self.routes.is_tree and isinstance(body, Changes) and (bases := self._forwarding.bases_in(body)):
-            return encode_body(body), encode_bases(bases)
+        if self.routes.is_tree and isinstance(body, Changes):
+            return _frames_of(body, self._forwarding.bases_in(body))
         return (encode_body(body),)
 
     def _send_encoded(self, peer: PeerId, kind: type[Body], frames: Frames, ticket: int = 0) -> None:
@@ -456,3 +456,7 @@ class GroupSync(DigestExchange[StatePartner]):
         seen = 0 if partner is None else self.replica.known.get(partner.life, 0)
         head = Head(self.group, self._time(), seen, self.passing_on.audience, ticket, self.passing_on.frame_for(peer))
         self._send_frames(peer, encode_head(kind, head), *frames)
+
+
+def _frames_of(changes: Changes, bases: list[tuple[int, int]]) -> tuple[bytes, ...]:
+    return (encode_body(changes), encode_bases(bases)) if bases else (encode_body(changes),)

@@ -214,8 +214,9 @@ def test_writers_learn_of_values_lost_to_several_writers_behind_a_cut(lan, side)
     assert [[feed.get_nowait().lost for _ in near].count("mine") for feed in feeds] == [1] * 4
 
 
+@pytest.mark.parametrize("rounds", [1, 8])
 @pytest.mark.parametrize("was_seen", [False, True])
-def test_a_writer_learns_of_a_conflict_from_the_last_of_several_writes(lan, monkeypatch, was_seen):
+def test_a_writer_learns_of_a_conflict_from_the_last_of_several_writes(lan, monkeypatch, was_seen, rounds):
     """Branches pass on only the last value of a key. Its base was later than the lost value, which hid the conflict."""
     group = begin(lan, State)
     own = group.nodes[-1]
@@ -227,9 +228,9 @@ def test_a_writer_learns_of_a_conflict_from_the_last_of_several_writes(lan, monk
         slow.setattr(GroupSync, "_pass_to", lambda one, peer: peer == own.uuid or pass_to(one, peer))
         state["key"] = 1
         lan.run_for(0.2 if was_seen else 0.0002)
-        for value, writer in enumerate(others, 2):
+        for value, writer in enumerate(others * rounds, 2):
             writer["key"] = value
-            lan.run_for(0.2)
+            lan.run_for(0.1)
     feed = state.changes()
     others[0]["key"] = "last"
     lan.run_for(1)
