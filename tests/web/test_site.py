@@ -290,8 +290,11 @@ def test_connections_of_pages_leave_no_lines_in_the_program_s_log(node, caplog):
 def test_a_folder_without_a_first_page_is_reported(node, tmp_path, caplog):
     with serve(node, tmp_path):
         assert "has no index.html" in caplog.text
-    with serve(node, tmp_path, files=tmp_path):
+    (tmp_path / "menu.txt").write_text("soup")
+    with serve(node, tmp_path, files=tmp_path) as site, httpx.Client(trust_env=False, timeout=PATIENCE) as client:
         assert "omits its shared files" in caplog.text
+        assert "menu.txt" not in client.get(f"http://127.0.0.1:{site.port}/").text
+        assert "it is a shared file" in caplog.text
     caplog.clear()
     (tmp_path / "index.html").write_text("hello")
     with serve(node, tmp_path):

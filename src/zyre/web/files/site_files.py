@@ -32,6 +32,7 @@ from zyre.web.http.media_types import content_type
 __all__ = ["LocalFiles", "SiteFiles"]
 
 _CONDITIONS: Final = (b"if-none-match", b"if-modified-since")
+_SHARED: Final = "it is a shared file, which only a page gets, through room.files"
 
 _log = logging.getLogger("zyre")
 
@@ -109,7 +110,7 @@ class SiteFiles(LocalFiles):
     def lookup_path(self, path: str) -> tuple[str, os.stat_result | None]:
         """Return the real path of a file and its properties, or no properties if there is no such file to serve."""
         found, about = super().lookup_path(path)
-        if about is None or not self._is_private(path, found):
+        if about is None or not self._why_private(path, found):
             return found, about
         if not self._has_warned:  # once, because any phone can ask for such a file again and again
             self._has_warned = True
@@ -124,17 +125,17 @@ class SiteFiles(LocalFiles):
             return ""
         return found if about is not None and os.path.isfile(found) else ""
 
-    def _is_private(self, path: str, found: str) -> bool:
-        """Whether a file may not leave this computer. ``path`` is its name in the request, and ``found`` its real path,
-        which is different for a link."""
+    def _why_private(self, path: str, found: str) -> str:
+        """Return the reason why a file is not for everybody, or an empty text. ``path`` is its name in the request, and
+        ``found`` its real path, which is different for a link."""
         folder, real = os.path.realpath(self._folder), Path(found)
         if has_private_name(path) or has_private_name(real.relative_to(folder)):
-            return True
+            return PRIVATE
         if self._uploads is not None and self._uploads != Path(folder) and real.is_relative_to(self._uploads):
-            return True
+            return _SHARED
         if self._uploads == Path(folder) and real.is_file() and not self._is_part_of_page(real):
-            return True
-        return real.is_file() and (is_among(real, self.hidden) or has_private_content(real))
+            return _SHARED
+        return PRIVATE if real.is_file() and (is_among(real, self.hidden) or has_private_content(real)) else ""
 
     def _is_part_of_page(self, path: Path) -> bool:
         """Whether a file in a folder that is both served and shared is needed before a page can present its link."""
@@ -165,6 +166,6 @@ class SiteFiles(LocalFiles):
             return LINE_BREAK
         try:
             found, about = super().lookup_path(path)
-            return "a link that leads out of the folder" if about is None else PRIVATE * self._is_private(path, found)
+            return "a link that leads out of the folder" if about is None else self._why_private(path, found)
         except OSError as error:
             return reason_of(error)
