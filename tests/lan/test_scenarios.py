@@ -8,9 +8,6 @@ from .scenarios import SCENARIOS
 
 pytestmark = pytest.mark.slow
 
-BEYOND_US = {}
-"""Scenarios that hold only in the simulator, with the reason. Each is a defect."""
-
 each = pytest.mark.parametrize("name", SCENARIOS)
 
 
@@ -30,7 +27,5 @@ def test_in_the_simulator(name):
 @pytest.mark.lan
 @pytest.mark.usefixtures("laboratory")
 @each
-def test_in_the_lab(name, stage, request):
-    if name in BEYOND_US:
-        request.applymarker(pytest.mark.xfail(reason=BEYOND_US[name], strict=True))
+def test_in_the_lab(name, stage):
     SCENARIOS[name](stage)

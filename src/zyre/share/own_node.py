@@ -137,9 +137,8 @@ class Members:
     def _on_circle(self, group: str, peer: PeerId) -> None:
         if group == self.group and self._circles.admits(group, peer):
             self._on_join(peer)
-            runtime_of(self._node).host.spawn(
-                partial(self._tell, peer)
-            )  # the peer may have asked before it was admitted
+            # The peer may have asked before it was admitted.
+            runtime_of(self._node).host.spawn(partial(self._tell, peer))
 
     # -- called by the node, under its lock -----------------------------------------------------------------------
 
