@@ -291,7 +291,7 @@ def test_a_folder_without_a_first_page_is_reported(node, tmp_path, caplog):
     with serve(node, tmp_path):
         assert "has no index.html" in caplog.text
     (tmp_path / "menu.txt").write_text("soup")
-    with serve(node, tmp_path, files=tmp_path) as site, httpx.Client(trust_env=False, timeout=PATIENCE) as client:
+    with serve(node, tmp_path, files=tmp_path) as site, new_client() as client:
         assert "omits its shared files" in caplog.text
         assert "menu.txt" not in client.get(f"http://127.0.0.1:{site.port}/").text
         assert "it is a shared file" in caplog.text
