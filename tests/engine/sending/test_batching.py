@@ -2,6 +2,7 @@
 
 import asyncio
 import threading
+from types import SimpleNamespace
 
 import pytest
 
@@ -10,7 +11,7 @@ from tests.engine.helpers import open_batch
 from tests.support.nodes import expect, in_threads, meeting, until
 from zyre import Limits, NodeConfig, Shout, Timing, Whisper
 from zyre.core.host import Life
-from zyre.engine.sending.batching import SMALL, PeerBatch
+from zyre.engine.sending.batching import SMALL, Batches, PeerBatch
 
 MANY = 3000
 
@@ -187,3 +188,15 @@ def test_a_task_whispers_in_order_through_a_batch(port):
 
     with zyre.Node("bob", port=port, interface="lo") as bob:
         asyncio.run(main())
+
+
+@pytest.mark.parametrize(
+    ("pause", "is_packed", "is_flood"), [(1e-4, False, False), (1e-4, True, True), (1e-3, True, False)]
+)
+def test_the_packing_of_arrays_does_not_hide_a_flood(monkeypatch, pause, is_packed, is_flood):
+    """On a slow processor, the header of an array took longer than the allowed pause, so no batch opened."""
+    times = iter((1.0, 1.0 + pause))
+    monkeypatch.setattr("zyre.engine.sending.batching.clock", SimpleNamespace(now=lambda: next(times)))
+    batches = Batches(driver=None, alarm=None, on_closed_meanwhile=None)
+    batches.end_large()
+    assert batches.begin_large(is_packed=is_packed) == is_flood

@@ -48,6 +48,8 @@ LARGEST_COPIED: Final = 257 << 10
 #: Two messages count as sent in quick succession if there is at most this number of seconds between them.
 _CLOSE_TOGETHER: Final = 0.00003
 _LARGE_TOGETHER: Final = 0.00006
+#: Further seconds before a frame with arrays. Its header is written in that pause, in 30 to 100 µs at 2 GHz.
+_PACKING_TIME: Final = 0.0001
 #: Number of messages in quick succession after which a batch is opened.
 _MESSAGES_TO_OPEN: Final = 16
 #: For each ten members of a group, the pause between two messages may be longer, and a batch stays open for one more
@@ -272,10 +274,10 @@ class Batches:
                 with optional("batches"):
                     self._begin(GroupBatch(group, len(content[0]), self._on_closed_meanwhile, able, others), now)
 
-    def begin_large(self) -> bool:
+    def begin_large(self, *, is_packed: bool = False) -> bool:
         """Note that the work for a large message has begun. Returns whether it follows the previous one at once."""
         if self._large_sent_at:
-            is_close = clock.now() - self._large_sent_at <= _LARGE_TOGETHER
+            is_close = clock.now() - self._large_sent_at <= _LARGE_TOGETHER + (_PACKING_TIME if is_packed else 0.0)
             self._large_followers, self._large_sent_at = self._large_followers + 1 if is_close else 0, 0.0
         return self._large_followers > 0
 

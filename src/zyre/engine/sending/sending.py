@@ -161,7 +161,7 @@ class Sending:
         if self._large is None or size < LARGE_FROM or (send_batch is not None and size <= LARGEST_COPIED):
             return b"".join(parts)
         with self._lock:
-            self.send_batches.begin_large()
+            self.send_batches.begin_large(is_packed=True)
             return self._large.join(peer, group, parts)
 
     def whisper_nowait(self, peer: PeerId, content: Content) -> Outcome:
