@@ -125,7 +125,7 @@ check: lint types
 BENCH ?=
 bench: $(VENV)/.bench
 	$(BIN)/python -m bench $(BENCH)
-	$(BIN)/python -m bench.air $(filter --quick,$(BENCH))
+	$(if $(filter --only% --contestant% --help,$(BENCH)),,$(BIN)/python -m bench.air $(filter --quick,$(BENCH)))
 
 scale: $(VENV)/.run
 	$(BIN)/python -m bench.sim --nodes 1000 --seconds 60
