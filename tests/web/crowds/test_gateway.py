@@ -2,7 +2,6 @@
 
 import asyncio
 import json
-import sys
 from dataclasses import replace
 from traceback import extract_stack
 
@@ -97,7 +96,7 @@ def test_a_page_with_a_late_hello_may_try_again(node, monkeypatch):
         page.recv(PATIENCE)
 
 
-@pytest.mark.skipif(sys.platform == "win32", reason="Windows has no limit for descriptors")
+@pytest.mark.not_on_windows("has no limit for descriptors")
 @pytest.mark.parametrize(
     ("guests", "hard", "soft"), [(250, 65536, 1024), (1000, 65536, 10_000), (1000, 4096, 4096), (1000, 1024, 1024)]
 )
