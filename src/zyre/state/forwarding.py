@@ -82,7 +82,7 @@ class Forwarding:
         """Several writes of this node in a row have the bases of the first one."""
         found: dict[Slot, Bases] = {}
         for slot in slots:
-            if (item := self._current(slot)) is None:
+            if (item := self._replica.last_write(slot)) is None:
                 found[slot] = (0,)
             elif (bases := self._bases_of(slot, item)) and item.life == self._replica.life:
                 found[slot] = bases
@@ -101,20 +101,20 @@ class Forwarding:
         lower: dict[Slot, Bases] = {}
         for name, section in changes.sections:
             for key, item in () if name.startswith(COUNTER) else section.items():
-                own = self._current(slot := (name, key))
+                own = self._replica.last_write(slot := (name, key))
                 if own is not None and item.time <= known.get(item.life, 0) and known.get(own.life, 0) < own.time:
                     lower[slot] = (*found.get(slot, ()), own.time - 1)
         return lower
 
     def seen_of(self, found: Mapping[Slot, Bases]) -> dict[Slot, int]:
         """Return the latest base up to the time of this replica's value. It is earlier if the writers skipped that."""
-        times = {slot: item.time for slot in found if (item := self._current(slot)) is not None}
+        times = {slot: item.time for slot in found if (item := self._replica.last_write(slot)) is not None}
         return {slot: max((base for base in found[slot] if base <= time), default=time) for slot, time in times.items()}
 
     def note_merged(self, changes: Changes, found: Mapping[Slot, Bases]) -> None:
         sections = dict(changes.sections)
         for slot, bases in found.items():
-            if (item := self._current(slot)) is not None and item is sections[slot[0]].get(slot[1]):
+            if (item := self._replica.last_write(slot)) is not None and item is sections[slot[0]].get(slot[1]):
                 self._note(slot, item.time, bases)
 
     def bases_in(self, changes: Changes) -> list[tuple[int, int]]:
@@ -129,9 +129,6 @@ class Forwarding:
     def _bases_of(self, slot: Slot, item: Item) -> Bases:
         time, bases = self._bases.get(slot, (0, ()))
         return bases if time == item.time else ()
-
-    def _current(self, slot: Slot) -> Item | None:
-        return self._replica.get(slot) or self._replica.deleted.get(slot)
 
     def _note(self, slot: Slot, time: int, bases: Bases) -> None:
         self._bases[slot] = time, bases[-_MOST_BASES:]

@@ -17,6 +17,7 @@ from zyre.services.digest_exchange import DigestExchange, Partner
 from zyre.services.machine import Frames
 from zyre.services.meeting.transit import Transit
 from zyre.services.tree.routes import Routes, Survey
+from zyre.state.conflicts import Conflicts
 from zyre.state.forwarding import Bases, Forwarding, is_large, news_in
 from zyre.state.replica import Replica, Slot
 from zyre.state.sync_requests import SyncRequests
@@ -93,6 +94,7 @@ class GroupSync(DigestExchange[StatePartner]):
         self._survey: Survey | None = None
         """In a tree, the last call of ``sync``."""
         self._forwarding = Forwarding(replica)
+        self._conflicts = Conflicts(replica)
         self._requests = SyncRequests(self._request_report, self._report)
         self._send_frames = send
         self._time = time
@@ -223,6 +225,7 @@ class GroupSync(DigestExchange[StatePartner]):
 
     def _write(self, values: dict[Slot, bytes | None], time: int) -> None:
         bases = self._forwarding.bases_before_write(values) if self.routes.is_tree else None
+        self._conflicts.before_write(values)
         self.replica.write(values, time)
         if bases:
             self._forwarding.note_written(bases)
@@ -303,10 +306,8 @@ class GroupSync(DigestExchange[StatePartner]):
             return
         self._flushed_at = now
         self.passing_on.on_sent(now)
-        frames: tuple[bytes, ...] = ()
-        if self.partners:
-            changes = self.replica.own_changes(self._unsent, self._sent_upto, self._unsent_defaults)
-            frames = self._encode(changes._replace(flags=self._flags))
+        frames = self._encode_unsent() if self.partners else ()
+        self._conflicts.replaced.clear()
         self._unsent.clear()
         self._unsent_defaults.clear()
         self._flags = Flag(0)
@@ -315,6 +316,11 @@ class GroupSync(DigestExchange[StatePartner]):
             self._send_encoded(peer, Changes, frames)
             if self.wants_reports and not self.routes.is_tree:
                 self.greet(peer, now)
+
+    def _encode_unsent(self) -> tuple[bytes, ...]:
+        changes = self.replica.own_changes(self._unsent, self._sent_upto, self._unsent_defaults)
+        bases = (self._forwarding if self.routes.is_tree else self._conflicts).bases_in(changes)
+        return _frames_of(changes._replace(flags=self._flags), bases)
 
     def pass_on(self, now: float) -> None:
         for peer in list(self._forwarding.waiting):
@@ -348,7 +354,7 @@ class GroupSync(DigestExchange[StatePartner]):
             if body.flags & Flag.REPORT:
                 self._on_report(peer, partner, None if head.audience is None else head.ticket)
         elif isinstance(body, Changes):
-            is_complete = self._merge(peer, body, head.seen, rest, now)
+            is_complete = self._merge(peer, body, head, rest, now)
             partner.expected ^= digest ^ self.replica.digest
             self._on_changes(peer, partner, body, is_complete)
         else:
@@ -362,17 +368,22 @@ class GroupSync(DigestExchange[StatePartner]):
             for branch in self.branches_beside(peer) if isinstance(body, Listing) else ():
                 self.greet(branch, now)
 
-    def _merge(self, peer: PeerId, changes: Changes, seen: int, rest: Frames, now: float) -> bool:
+    def _merge(self, peer: PeerId, changes: Changes, head: Head, rest: Frames, now: float) -> bool:
         """Like ``Replica.merge``, and pass the news on to branches."""
+        unseen = self._conflicts.read(bytes(rest[1]), changes) if len(rest) > 1 else {}
         if not self.routes.is_tree:
-            return self.replica.merge(changes, seen)
+            return self._merge_in_mesh(changes, head, rest, unseen)
         branches, is_answer = self.branches_beside(peer), bool(changes.flags & Flag.ANSWER)
         news = news_in(changes, self.replica.known) if branches else changes
         bases: Mapping[Slot, Bases] = decode_bases(rest[0], changes) if rest else {}
         if is_answer and (partner := self.partners[peer]).knew:
             bases, partner.knew = {**bases, **self._forwarding.unseen_by(partner.knew, changes, bases)}, {}
-        if not self.replica.merge(changes, seen if is_answer else self.replica.latest, self._forwarding.seen_of(bases)):
+        if unseen:
+            bases = {**bases, **{slot: (*bases.get(slot, ()), time) for slot, time in unseen.items()}}
+        seen_of_keys = self._forwarding.seen_of(bases)
+        if not self.replica.merge(changes, head.seen if is_answer else self.replica.latest, seen_of_keys):
             return False
+        self._conflicts.note_merged(seen_of_keys, is_whole=False)
         self._forwarding.note_merged(changes, bases)
         is_offered = is_answer and bool(branches) and is_large(news)
         for branch in branches if news.writers else ():
@@ -382,6 +393,16 @@ class GroupSync(DigestExchange[StatePartner]):
                 self._forwarding.waiting.setdefault(branch, []).append((news, bases))
                 self.routes.plan_passing(now)
         return True
+
+    def _merge_in_mesh(self, changes: Changes, head: Head, rest: Frames, unseen: Mapping[Slot, int]) -> bool:
+        is_complete = self.replica.merge(changes, head.seen, unseen)
+        # Versions that send a ``reach`` also send the bases of their own writes.
+        if self.replica.beaten and head.reach and not changes.flags & (Flag.ANSWER | Flag.PASSED):
+            bases = decode_bases(rest[0], changes) if rest else {}
+            self._conflicts.note_merged({slot: times[-1] for slot, times in bases.items()}, is_whole=True)
+        else:
+            self._conflicts.note_merged(unseen, is_whole=False)
+        return is_complete
 
     def _on_report(self, peer: PeerId, partner: StatePartner, ticket: int | None) -> None:
         if ticket in (None, self._ticket):
@@ -402,7 +423,7 @@ class GroupSync(DigestExchange[StatePartner]):
                 partner.knew = partner.knew or have.known
         if not have.flags & Flag.REPORT:
             flags = Flag.ANSWER if is_ahead else Flag.ANSWER | Flag.EVEN
-            self._send(peer, replica.changes_since(have.known, flags))
+            self._answer(peer, have.known, flags)
             partner.is_served = True
             if self.wants_reports and not self.routes.is_tree:  # its last report does not include these changes
                 self.greet(peer, now)
@@ -443,6 +464,13 @@ class GroupSync(DigestExchange[StatePartner]):
 
     def _send(self, peer: PeerId, body: Body, ticket: int = 0) -> None:
         self._send_encoded(peer, type(body), self._encode(body), ticket)
+
+    def _answer(self, peer: PeerId, known: Mapping[int, int], flags: Flag) -> None:
+        answer = self.replica.changes_since(known, flags)
+        body, *rest = self._encode(answer)
+        if report := self._conflicts.report(known, answer):
+            rest = [rest[0] if rest else b"", report]
+        self._send_encoded(peer, Changes, (body, *rest))
 
     def _encode(self, body: Body) -> tuple[bytes, ...]:
         if self.routes.is_tree and isinstance(body, Changes):

@@ -72,6 +72,8 @@ class Replica:
         """Time of the latest write."""
         self.updates: list[Update] = []
         """Changes for the program and the file. ``Content`` takes them from this list."""
+        self.beaten: list[tuple[Slot, Item, bool]] = []
+        """The values that other writers have beaten in the last merge, and whether this replica had each before."""
         self.heard: set[int] = set()
         """Writers with new writes that ``Content`` has not processed yet."""
         self.bytes = 0
@@ -93,6 +95,10 @@ class Replica:
         """Return the item of a key, or None if the key does not exist."""
         section = self.sections.get(slot[0])
         return None if section is None else section.get(slot[1])
+
+    def last_write(self, slot: Slot) -> Item | None:
+        """Like ``get``, but also return a deletion."""
+        return self.get(slot) or self.deleted.get(slot)
 
     def items(self) -> Iterator[tuple[Slot, Item]]:
         """Iterate over all items that exist."""
@@ -225,7 +231,7 @@ class Replica:
         sections: dict[str, dict[str, Item]] = {}
         lives = {self.life: after}
         for slot in slots:
-            item = self.get(slot) or self.deleted.get(slot)
+            item = self.last_write(slot)
             if item is None:  # deleted together with so many others that the record of it was dropped
                 item = Item(self.known[self.life], self.life, None)
             if item.life == self.life or item.life in defaults:
@@ -238,6 +244,7 @@ class Replica:
         """Add changes from a peer. ``seen`` is the time up to which the peer had this node's writes when it sent the
         changes. If earlier changes of the peer are missing, add nothing and return False. ``bases`` lower ``seen``
         for single keys."""
+        self.beaten.clear()
         if any(self.known.get(writer.life, 0) < writer.after for writer in changes.writers):
             return False
         known = self.known.get
@@ -271,9 +278,14 @@ class Replica:
 
     def _take(self, slot: Slot, item: Item, seen: int) -> None:
         current = self.get(slot) or self.deleted.get(slot)
-        if current is None or beats(slot, item, current):
-            is_lost = current is not None and current.life == self.life and current.time > seen
-            self._put(slot, item, current.value if current is not None and is_lost else None)
+        if current is None:
+            self._put(slot, item)
+            return
+        if wins := beats(slot, item, current):
+            is_lost = current.life == self.life and current.time > seen
+            self._put(slot, item, current.value if is_lost else None)
+        if current.life != item.life and (loser := current if wins else item).value is not None:
+            self.beaten.append((slot, loser, wins))
 
     def _forget_writers(self) -> None:
         """Forget old runs of nodes of which no written value is left, beginning with those that ended first."""

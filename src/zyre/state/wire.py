@@ -184,7 +184,7 @@ def encode_body(body: Body) -> bytes:
 
 
 def encode_bases(bases: Iterable[tuple[int, int]]) -> bytes:
-    """Return the third frame of CHANGES in a tree; see ``Forwarding``."""
+    """Return the third frame of CHANGES; see ``Forwarding`` and ``Conflicts``."""
     return b"".join(_BASE.pack(*pair) for pair in bases)
 
 
