@@ -43,3 +43,18 @@ def test_a_member_between_two_writers_tells_of_their_conflict(was_seen):
     network.run_for(40)
     assert alice.replica.get(KEY).value == b"2"
     assert lost_by(alice) == ([] if was_seen else [b"1"])
+
+
+def test_a_newer_value_that_overtakes_the_winner_does_not_hide_the_conflict():
+    network = StateNetwork(writers=3)
+    alice, bob, carol = network.writers
+    network.run_for(2)
+    network.cut([alice.member], [bob.member], unnoticed=10)
+    for writer, value in (alice, b"1"), (bob, b"2"):
+        writer.put({KEY: value})
+        network.run_for(0.1)
+    carol.sync.write_confirmed({KEY: b"3"}, carol.member.now(), carol.replica.latest + 1)
+    network.run_for(1)
+    assert (alice.replica.get(KEY).value, lost_by(alice)) == (b"3", [b"1"])
+    assert lost_by(bob) == []
+    assert carol.sync.partners[alice.member.peer].confirmed == carol.replica.latest

@@ -41,6 +41,14 @@ class Conflicts:
             return []
         return [(place, replaced[slot]) for place, slot in enumerate(_slots_in(changes)) if slot in replaced]
 
+    def skips_successor(self, seen: Mapping[Slot, int]) -> bool:
+        """Whether a write has overtaken the one that replaces a value of this node. That may hide a conflict."""
+        replica = self._replica
+        return any(
+            (item := replica.get(slot)) is not None and item.life == replica.life and item.time < time
+            for slot, time in seen.items()
+        )
+
     def note_merged(self, seen: Mapping[Slot, int], *, is_whole: bool) -> None:
         """Note the losers of the last merge. ``seen`` has the times of the values that the winners knew. With
         ``is_whole``, they knew none for the other keys."""

@@ -46,6 +46,7 @@ _RETRY: Final = 1.0
 #: its last value is sent.
 _FLUSH_INTERVAL: Final = 0.005
 _LAST_TICKET: Final = (1 << 64) - 1
+_SECOND_HAND: Final = Flag.ANSWER | Flag.PASSED
 
 
 class StatePartner(Partner):
@@ -58,6 +59,8 @@ class StatePartner(Partner):
         ``Replica.life``."""
         self.confirmed = 0
         """Time up to which the partner has all writes of this node, according to its last report."""
+        self.awaits_receipt = False
+        """Whether the partner has asked for the confirmation of a write that this node must fetch first."""
         self.has_stored = False
         """Whether the partner has reported that it has all writes from this node's store."""
         self.ticket = 0
@@ -395,13 +398,15 @@ class GroupSync(DigestExchange[StatePartner]):
         return True
 
     def _merge_in_mesh(self, changes: Changes, head: Head, rest: Frames, unseen: Mapping[Slot, int]) -> bool:
-        is_complete = self.replica.merge(changes, head.seen, unseen)
         # Versions that send a ``reach`` also send the bases of their own writes.
-        if self.replica.beaten and head.reach and not changes.flags & (Flag.ANSWER | Flag.PASSED):
-            bases = decode_bases(rest[0], changes) if rest else {}
-            self._conflicts.note_merged({slot: times[-1] for slot, times in bases.items()}, is_whole=True)
-        else:
-            self._conflicts.note_merged(unseen, is_whole=False)
+        has_bases = bool(head.reach) and not changes.flags & _SECOND_HAND
+        seen = unseen
+        if has_bases and rest:
+            seen = {slot: bases[-1] for slot, bases in decode_bases(rest[0], changes).items()}
+            if self._conflicts.skips_successor(seen):
+                return False  # this node then asks for the writes, and the answer has a report
+        is_complete = self.replica.merge(changes, head.seen, unseen)
+        self._conflicts.note_merged(seen, is_whole=has_bases)
         return is_complete
 
     def _on_report(self, peer: PeerId, partner: StatePartner, ticket: int | None) -> None:
@@ -434,8 +439,12 @@ class GroupSync(DigestExchange[StatePartner]):
             partner.life = changes.writers[0].life
         if not is_complete:
             partner.has_more()
+            partner.awaits_receipt |= bool(changes.flags & Flag.RECEIPT)
         elif changes.flags & Flag.RECEIPT and changes.writers:
             self._send(peer, Have(self.replica.life, {partner.life: changes.writers[0].upto}, Flag.RECEIPT))
+        elif partner.awaits_receipt and changes.flags & Flag.ANSWER:
+            partner.awaits_receipt, upto = False, self.replica.known.get(partner.life, 0)
+            self._send(peer, Have(self.replica.life, {partner.life: upto}, Flag.RECEIPT))
         if not changes.flags & Flag.ANSWER:
             return
         self.answered(peer, is_complete)
