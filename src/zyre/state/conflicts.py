@@ -39,7 +39,7 @@ class Conflicts:
         """Return the times of the values that this node's writes have replaced, each after the position of its item."""
         if not (replaced := self.replaced):
             return []
-        return [(place, replaced[slot]) for place, slot in enumerate(_slots_in(changes)) if slot in replaced]
+        return [(place, replaced[slot]) for place, slot in enumerate(changes.slots()) if slot in replaced]
 
     def skips_successor(self, seen: Mapping[Slot, int]) -> bool:
         """Whether a write has overtaken the one that replaces a value of this node. That may hide a conflict."""
@@ -86,7 +86,7 @@ class Conflicts:
         known = {writer.life: writer.upto for writer in report.writers}
         return {
             slot: item.time - 1
-            for slot in _slots_in(answer)
+            for slot in answer.slots()
             if (item := self._replica.get(slot)) is not None
             and (item.time > known.get(item.life, item.time) or item.time == self._losers.get((slot, item.life)))
         }
@@ -95,7 +95,3 @@ class Conflicts:
         self._losers[slot, item.life] = max(item.time, self._losers.pop((slot, item.life), 0))
         if len(self._losers) > _MOST_LOSERS:
             self._losers.popitem(last=False)
-
-
-def _slots_in(changes: Changes) -> Iterable[Slot]:
-    return ((name, key) for name, items in changes.sections for key in items)

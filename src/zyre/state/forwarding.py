@@ -74,9 +74,9 @@ class Forwarding:
                 for key, item in items.items():
                     if key not in section or beats((name, key), item, section[key]):
                         section[key] = item
-        slots = ((name, key) for name, section in sections.items() for key in section) if bases else ()
-        placed = [(place, base) for place, slot in enumerate(slots) for base in sorted(bases.get(slot, ()))]
-        return Changes(self._replica.digest, list(writers.values()), list(sections.items()), Flag.PASSED), placed
+        news = Changes(self._replica.digest, list(writers.values()), list(sections.items()), Flag.PASSED)
+        slots = news.slots() if bases else ()
+        return news, [(place, base) for place, slot in enumerate(slots) for base in sorted(bases.get(slot, ()))]
 
     def bases_before_write(self, slots: Iterable[Slot]) -> dict[Slot, Bases]:
         """Several writes of this node in a row have the bases of the first one."""
@@ -97,7 +97,8 @@ class Forwarding:
 
     def unseen_by(self, known: Mapping[int, int], changes: Changes, found: Mapping[Slot, Bases]) -> dict[Slot, Bases]:
         """Add a base to the writes that a partner had while it lacked this replica's value. After a long partition,
-        all their own bases may be later values from their side, which would hide the conflict."""
+        all their own bases may be later values from their side, which would hide the conflict. The report
+        of ``Conflicts`` does not suffice: branches get these writes without it."""
         lower: dict[Slot, Bases] = {}
         for name, section in changes.sections:
             for key, item in () if name.startswith(COUNTER) else section.items():

@@ -228,7 +228,7 @@ class GroupSync(DigestExchange[StatePartner]):
 
     def _write(self, values: dict[Slot, bytes | None], time: int) -> None:
         bases = self._forwarding.bases_before_write(values) if self.routes.is_tree else None
-        self._conflicts.before_write(values)
+        self._conflicts.before_write(values)  # also in a tree, which may become a mesh before the next flush
         self.replica.write(values, time)
         if bases:
             self._forwarding.note_written(bases)

@@ -277,7 +277,7 @@ class Replica:
                 self.latest = max(self.latest, upto)
 
     def _take(self, slot: Slot, item: Item, seen: int) -> None:
-        current = self.get(slot) or self.deleted.get(slot)
+        current = self.last_write(slot)
         if current is None:
             self._put(slot, item)
             return

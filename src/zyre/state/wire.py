@@ -136,6 +136,10 @@ class Changes(NamedTuple):
     sections: Sequence[Section]
     flags: Flag = Flag(0)
 
+    def slots(self) -> list[tuple[str, str]]:
+        """Return the section and key of each item. Bases name an item by its position in this list."""
+        return [(name, key) for name, items in self.sections for key in items]
+
 
 class Listing(NamedTuple):
     """Lists the digests of all items that the sender has, so that the receiver can find out which of its own items were
@@ -235,7 +239,7 @@ def decode_changes(body: bytes) -> Changes:
 
 def decode_bases(frame: bytes | memoryview, changes: Changes) -> dict[tuple[str, str], list[int]]:
     """Return the bases of items by their sections and keys. Those without an item are ignored."""
-    slots = [(name, key) for name, items in changes.sections for key in items]
+    slots = changes.slots()
     pairs = _BASE.iter_unpack(frame[: len(frame) - len(frame) % _BASE.size])
     bases: dict[tuple[str, str], list[int]] = {}
     for place, base in pairs:

@@ -126,7 +126,7 @@ class SiteFiles(LocalFiles):
         return found if about is not None and os.path.isfile(found) else ""
 
     def _why_private(self, path: str, found: str) -> str:
-        """Return the reason why a file is not for everybody, or an empty text. ``path`` is its name in the request, and
+        """Return the reason why a file is not public, or an empty text. ``path`` is its name in the request, and
         ``found`` its real path, which is different for a link."""
         folder, real = os.path.realpath(self._folder), Path(found)
         if has_private_name(path) or has_private_name(real.relative_to(folder)):
