@@ -3,6 +3,9 @@
 import pytest
 
 from tests.state.network import StateNetwork
+from tests.state.notices import Notices
+from zyre.state.wire import Changes, Item, Lines, decode_lines, encode_line, encode_lines
+from zyre.testing import simulated
 
 KEY = "", "key"
 
@@ -58,3 +61,81 @@ def test_a_newer_value_that_overtakes_the_winner_does_not_hide_the_conflict():
     assert (alice.replica.get(KEY).value, lost_by(alice)) == (b"3", [b"1"])
     assert lost_by(bob) == []
     assert carol.sync.partners[alice.member.peer].confirmed == carol.replica.latest
+
+
+@pytest.mark.parametrize(("loss", "pause"), [(0, 0.002), (0.1, 0.002), (0.1, 0.05), (0.05, 1)])
+@pytest.mark.parametrize("seed", range(4))
+def test_writers_that_race_are_told_of_each_loss_and_of_no_other(monkeypatch, seed, loss, pause):
+    notices, network = Notices(monkeypatch), StateNetwork(seed, writers=6, loss=loss)
+    random = network.random
+    network.run_for(3)
+    for turn in range(120):
+        if pause >= 1 and turn % 20 == 0:
+            network.heal()
+            network.separate(*random.sample(network.writers, random.randint(1, 3)))
+        random.choice(network.writers).put({("", random.choice("abc")): b"%d" % turn})
+        network.run_for(random.random() * pause)
+    network.rest()
+    assert notices.given
+    assert (notices.missing, notices.wrong) == ([], [])
+
+
+@pytest.mark.parametrize("obstacle", ["a store", "many writers", "many keys"])
+@pytest.mark.parametrize("seed", range(5))
+def test_a_conflict_is_told_where_the_line_of_its_key_ends(monkeypatch, seed, obstacle):
+    monkeypatch.setattr("zyre.state.lineage._MOST_WRITERS", 1 if obstacle == "many writers" else 16)
+    monkeypatch.setattr("zyre.state.lineage._MOST_LINES", 1 if obstacle == "many keys" else 100)
+    network = StateNetwork(seed, writers=6)
+    near, far = network.writers[:3], network.writers[3:]
+    for number, writer in enumerate(near):
+        writer.put({("", f"seen {number}"): b"1"})
+    network.run_for(2)
+    network.separate(*near)
+    for number, writer in enumerate(near):
+        writer.put({("", f"unseen {number}"): b"2"})
+    for writer in far:
+        network.run_for(1)
+        writer.put({("", f"{kind} {number}"): b"3" for kind in ("seen", "unseen") for number in range(3)})
+    network.run_for(10)
+    for writer in far if obstacle == "a store" else ():
+        network.begin_again(writer, writer.store())
+    network.rest()
+    assert [lost_by(writer) for writer in near] == [[b"2"]] * 3
+
+
+def test_a_value_whose_deletion_is_forgotten_is_not_lost_and_leaves_no_line():
+    network = StateNetwork(writers=2)
+    alice, bob = network.writers
+    alice.put({KEY: b"1"})
+    network.run_for(2)
+    network.separate(alice)
+    bob.put({KEY: None})
+    bob.put({("", str(number)): None for number in range(1000)})
+    bob.put({KEY: b"2"})
+    network.run_for(10)
+    network.rest()
+    assert (alice.replica.get(KEY).value, lost_by(alice)) == (b"2", [])
+    assert not bob.replica.lineage._lines
+
+
+def test_a_reader_that_skips_a_change_still_learns_of_its_loss():
+    with simulated(1) as lan:
+        alice, bob = (lan.node(name).state("SHOW") for name in ("alice", "bob"))
+        lan.run_for(3)
+        changes = alice.changes()
+        alice["key"] = "mine"
+        lan.run_for(0.0001)
+        for value in "theirs", "later":
+            bob["key"] = value
+            lan.run_for(1)
+        change = changes.get_nowait()
+        assert (change.value, change.lost) == ("later", "mine")
+
+
+def test_a_frame_with_another_layout_is_not_taken_for_lines():
+    changes = Changes(0, [], [("", {"key": Item(5, 1, b"1")})])
+    lines = Lines(1, 2, {KEY: encode_line({7: 4})})
+    frame = encode_lines(lines, changes)
+    assert decode_lines(frame, changes) == lines
+    assert [decode_lines(other, changes) for other in (frame[:9], frame[:18], frame[:-1], frame + b"?")] == [None] * 4
+    assert decode_lines(frame, Changes(0, [], [])) is None

@@ -77,8 +77,13 @@ class Watch(Generic[T]):
                 updates = list(updates)[-1:]
             for update in updates:
                 key = "" if self._is_counter else update.slot[1]
-                waiting.pop(key, None)
-                waiting[key] = self._convert(update) if self._is_counter else update
+                unread = waiting.pop(key, None)
+                if self._is_counter:
+                    waiting[key] = self._convert(update)
+                elif unread is not None and unread.lost and not update.lost:  # the reader must still learn of the loss
+                    waiting[key] = update._replace(lost=unread.lost)
+                else:
+                    waiting[key] = update
 
     def _take(self) -> Iterable[T]:
         """Return a limited number of changes, so that the reader need not wait until all of them are converted."""

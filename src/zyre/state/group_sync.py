@@ -18,7 +18,7 @@ from zyre.services.machine import Frames
 from zyre.services.meeting.transit import Transit
 from zyre.services.tree.routes import Routes, Survey
 from zyre.state.conflicts import Conflicts
-from zyre.state.forwarding import Bases, Forwarding, is_large, news_in
+from zyre.state.forwarding import combine, is_large, news_in
 from zyre.state.replica import Replica, Slot
 from zyre.state.sync_requests import SyncRequests
 from zyre.state.wire import (
@@ -29,11 +29,13 @@ from zyre.state.wire import (
     Flag,
     Have,
     Head,
+    Item,
+    Lines,
     Listing,
-    decode_bases,
-    encode_bases,
+    decode_lines,
     encode_body,
     encode_head,
+    encode_lines,
 )
 from zyre.state.wrong_clocks import SECOND, clocks_differ
 
@@ -46,7 +48,6 @@ _RETRY: Final = 1.0
 #: its last value is sent.
 _FLUSH_INTERVAL: Final = 0.005
 _LAST_TICKET: Final = (1 << 64) - 1
-_SECOND_HAND: Final = Flag.ANSWER | Flag.PASSED
 
 
 class StatePartner(Partner):
@@ -59,14 +60,10 @@ class StatePartner(Partner):
         ``Replica.life``."""
         self.confirmed = 0
         """Time up to which the partner has all writes of this node, according to its last report."""
-        self.awaits_receipt = False
-        """Whether the partner has asked for the confirmation of a write that this node must fetch first."""
         self.has_stored = False
         """Whether the partner has reported that it has all writes from this node's store."""
         self.ticket = 0
         """The last call of ``sync`` that the partner has answered."""
-        self.knew: Mapping[int, int] = {}
-        """In a tree, the writes that the partner had when it asked for more. Kept until its own answer is here."""
         self.expected = 0
         """This node's digest at its last question, with only the partner's changes since. An answer with this digest
         hides no deletion, although the writes of others have arrived before it."""
@@ -96,7 +93,8 @@ class GroupSync(DigestExchange[StatePartner]):
         self._ticket = 0
         self._survey: Survey | None = None
         """In a tree, the last call of ``sync``."""
-        self._forwarding = Forwarding(replica)
+        self._news: dict[PeerId, list[tuple[Changes, list[tuple[Slot, Item]]]]] = {}
+        """In a tree, the writes of others that wait for each branch, with the losers that a report has shown."""
         self._conflicts = Conflicts(replica)
         self._requests = SyncRequests(self._request_report, self._report)
         self._send_frames = send
@@ -148,7 +146,7 @@ class GroupSync(DigestExchange[StatePartner]):
 
     def leave(self, peer: PeerId, now: float) -> None:
         """Remove a member that has left the group."""
-        self._forwarding.waiting.pop(peer, None)
+        self._news.pop(peer, None)
         self._refused.pop(peer, None)
         super().leave(peer, now)
 
@@ -205,7 +203,7 @@ class GroupSync(DigestExchange[StatePartner]):
     def write(self, values: dict[Slot, bytes | None], now: float) -> None:
         """Write several keys at once; the value None deletes a key."""
         time = self._time()
-        self._write(values, time)
+        self.replica.write(values, time)
         self._note_setting(time, now)
         self.was_taken = False
         self._plan(values, now)
@@ -221,17 +219,10 @@ class GroupSync(DigestExchange[StatePartner]):
 
     def write_confirmed(self, values: dict[Slot, bytes | None], now: float, time: int) -> None:
         """Like ``write``, with this ``time`` of the cluster. Partners confirm the write when they have it."""
-        self._write(values, time)
+        self.replica.write(values, time)
         self._note_setting(self._time(), now)
         self._flags = Flag.RECEIPT
         self._plan(values, now)
-
-    def _write(self, values: dict[Slot, bytes | None], time: int) -> None:
-        bases = self._forwarding.bases_before_write(values) if self.routes.is_tree else None
-        self._conflicts.before_write(values)  # also in a tree, which may become a mesh before the next flush
-        self.replica.write(values, time)
-        if bases:
-            self._forwarding.note_written(bases)
 
     def _note_setting(self, time: int, now: float) -> None:
         if self._settings is not None:
@@ -310,7 +301,7 @@ class GroupSync(DigestExchange[StatePartner]):
         self._flushed_at = now
         self.passing_on.on_sent(now)
         frames = self._encode_unsent() if self.partners else ()
-        self._conflicts.replaced.clear()
+        self.replica.lineage.unsent.clear()
         self._unsent.clear()
         self._unsent_defaults.clear()
         self._flags = Flag(0)
@@ -322,16 +313,18 @@ class GroupSync(DigestExchange[StatePartner]):
 
     def _encode_unsent(self) -> tuple[bytes, ...]:
         changes = self.replica.own_changes(self._unsent, self._sent_upto, self._unsent_defaults)
-        bases = (self._forwarding if self.routes.is_tree else self._conflicts).bases_in(changes)
-        return _frames_of(changes._replace(flags=self._flags), bases)
+        return _frames_of(changes._replace(flags=self._flags), self.replica.lineage.for_own(changes))
 
     def pass_on(self, now: float) -> None:
-        for peer in list(self._forwarding.waiting):
+        for peer in list(self._news):
             self._pass_to(peer)
 
     def _pass_to(self, peer: PeerId) -> None:
-        if peer in self._forwarding.waiting:
-            self._send_encoded(peer, Changes, _frames_of(*self._forwarding.take(peer)))
+        if peer in self._news:
+            waiting = self._news.pop(peer)
+            news = combine((changes for changes, _ in waiting), self.replica.digest)
+            report = self._conflicts.report_of(loser for _, losers in waiting for loser in losers)
+            self._send_encoded(peer, Changes, _frames_of(news, self.replica.lineage.for_any(news), report))
 
     # -- messages of partners ----------------------------------------------------------------------------------------
 
@@ -373,41 +366,26 @@ class GroupSync(DigestExchange[StatePartner]):
 
     def _merge(self, peer: PeerId, changes: Changes, head: Head, rest: Frames, now: float) -> bool:
         """Like ``Replica.merge``, and pass the news on to branches."""
-        unseen = self._conflicts.read(bytes(rest[1]), changes) if len(rest) > 1 else {}
-        if not self.routes.is_tree:
-            return self._merge_in_mesh(changes, head, rest, unseen)
-        branches, is_answer = self.branches_beside(peer), bool(changes.flags & Flag.ANSWER)
+        unseen = self._conflicts.read(bytes(rest[1]), changes) if len(rest) > 1 else ()
+        # Versions that send a ``reach`` also send lines.
+        lines = decode_lines(bytes(rest[0]) if rest else b"", changes) if head.reach else None
+        branches = self.branches_beside(peer)
         news = news_in(changes, self.replica.known) if branches else changes
-        bases: Mapping[Slot, Bases] = decode_bases(rest[0], changes) if rest else {}
-        if is_answer and (partner := self.partners[peer]).knew:
-            bases, partner.knew = {**bases, **self._forwarding.unseen_by(partner.knew, changes, bases)}, {}
-        if unseen:
-            bases = {**bases, **{slot: (*bases.get(slot, ()), time) for slot, time in unseen.items()}}
-        seen_of_keys = self._forwarding.seen_of(bases)
-        if not self.replica.merge(changes, head.seen if is_answer else self.replica.latest, seen_of_keys):
+        # A branch may not know this node's life before this node has asked it. Its ``seen`` is 0 until then.
+        seen = self.replica.latest if self.routes.is_tree and Flag.ANSWER not in changes.flags else head.seen
+        if not self.replica.merge(changes, seen, lines, unseen):
             return False
-        self._conflicts.note_merged(seen_of_keys, is_whole=False)
-        self._forwarding.note_merged(changes, bases)
-        is_offered = is_answer and bool(branches) and is_large(news)
+        for slot, loser in self.replica.beaten:
+            self._conflicts.note(slot, loser)
+        is_offered = bool(branches) and Flag.ANSWER in changes.flags and is_large(news)
         for branch in branches if news.writers else ():
             if is_offered:
                 self.greet(branch, now)
             else:
-                self._forwarding.waiting.setdefault(branch, []).append((news, bases))
+                reported = [(slot, loser) for slot, loser in self.replica.beaten if slot in unseen]
+                self._news.setdefault(branch, []).append((news, reported))
                 self.routes.plan_passing(now)
         return True
-
-    def _merge_in_mesh(self, changes: Changes, head: Head, rest: Frames, unseen: Mapping[Slot, int]) -> bool:
-        # Versions that send a ``reach`` also send the bases of their own writes.
-        has_bases = bool(head.reach) and not changes.flags & _SECOND_HAND
-        seen = unseen
-        if has_bases and rest:
-            seen = {slot: bases[-1] for slot, bases in decode_bases(rest[0], changes).items()}
-            if self._conflicts.skips_successor(seen):
-                return False  # this node then asks for the writes, and the answer has a report
-        is_complete = self.replica.merge(changes, head.seen, unseen)
-        self._conflicts.note_merged(seen, is_whole=has_bases)
-        return is_complete
 
     def _on_report(self, peer: PeerId, partner: StatePartner, ticket: int | None) -> None:
         if ticket in (None, self._ticket):
@@ -424,8 +402,6 @@ class GroupSync(DigestExchange[StatePartner]):
         is_ahead = replica.lacks(have.known)
         if is_ahead:
             partner.has_more()
-            if self.routes.is_tree:
-                partner.knew = partner.knew or have.known
         if not have.flags & Flag.REPORT:
             flags = Flag.ANSWER if is_ahead else Flag.ANSWER | Flag.EVEN
             self._answer(peer, have.known, flags)
@@ -439,12 +415,8 @@ class GroupSync(DigestExchange[StatePartner]):
             partner.life = changes.writers[0].life
         if not is_complete:
             partner.has_more()
-            partner.awaits_receipt |= bool(changes.flags & Flag.RECEIPT)
         elif changes.flags & Flag.RECEIPT and changes.writers:
             self._send(peer, Have(self.replica.life, {partner.life: changes.writers[0].upto}, Flag.RECEIPT))
-        elif partner.awaits_receipt and changes.flags & Flag.ANSWER:
-            partner.awaits_receipt, upto = False, self.replica.known.get(partner.life, 0)
-            self._send(peer, Have(self.replica.life, {partner.life: upto}, Flag.RECEIPT))
         if not changes.flags & Flag.ANSWER:
             return
         self.answered(peer, is_complete)
@@ -472,22 +444,15 @@ class GroupSync(DigestExchange[StatePartner]):
     # -- sending -----------------------------------------------------------------------------------------------------
 
     def _send(self, peer: PeerId, body: Body, ticket: int = 0) -> None:
-        self._send_encoded(peer, type(body), self._encode(body), ticket)
+        self._send_encoded(peer, type(body), (encode_body(body),), ticket)
 
     def _answer(self, peer: PeerId, known: Mapping[int, int], flags: Flag) -> None:
         answer = self.replica.changes_since(known, flags)
-        body, *rest = self._encode(answer)
-        if report := self._conflicts.report(known, answer):
-            rest = [rest[0] if rest else b"", report]
-        self._send_encoded(peer, Changes, (body, *rest))
-
-    def _encode(self, body: Body) -> tuple[bytes, ...]:
-        if self.routes.is_tree and isinstance(body, Changes):
-            return _frames_of(body, self._forwarding.bases_in(body))
-        return (encode_body(body),)
+        report = self._conflicts.report_for(known, answer)
+        self._send_encoded(peer, Changes, _frames_of(answer, self.replica.lineage.for_any(answer), report))
 
     def _send_encoded(self, peer: PeerId, kind: type[Body], frames: Frames, ticket: int = 0) -> None:
-        if self._forwarding.waiting:  # the message may build on these writes
+        if self._news:  # the message may build on these writes
             self._pass_to(peer)
         partner = self.partners.get(peer)
         seen = 0 if partner is None else self.replica.known.get(partner.life, 0)
@@ -495,5 +460,8 @@ class GroupSync(DigestExchange[StatePartner]):
         self._send_frames(peer, encode_head(kind, head), *frames)
 
 
-def _frames_of(changes: Changes, bases: list[tuple[int, int]]) -> tuple[bytes, ...]:
-    return (encode_body(changes), encode_bases(bases)) if bases else (encode_body(changes),)
+def _frames_of(changes: Changes, lines: Lines, report: bytes = b"") -> tuple[bytes, ...]:
+    body, third = encode_body(changes), encode_lines(lines, changes)
+    if report:
+        return body, third, report
+    return (body, third) if third else (body,)

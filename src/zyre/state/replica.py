@@ -22,14 +22,12 @@ from functools import reduce
 from hashlib import blake2b
 from itertools import repeat
 from operator import xor
-from typing import Any, Final, NamedTuple, TypeAlias
+from typing import Any, Final, NamedTuple
 
-from zyre.state.wire import Changes, Flag, Item, Writer
+from zyre.state.lineage import Lineage
+from zyre.state.wire import Changes, Flag, Item, Lines, Slot, Writer
 
 __all__ = ["COUNTER", "MAP", "Replica", "Slot", "Update", "beats"]
-
-Slot: TypeAlias = tuple[str, str]
-"""The section (the plain keys, a map or a counter) and the key of an item."""
 
 COUNTER: Final = "+"
 """First character in the names of sections that are counters. (Sections divide the keys of a state.) Such a section has
@@ -72,8 +70,9 @@ class Replica:
         """Time of the latest write."""
         self.updates: list[Update] = []
         """Changes for the program and the file. ``Content`` takes them from this list."""
-        self.beaten: list[tuple[Slot, Item, bool]] = []
-        """The values that other writers have beaten in the last merge, and whether this replica had each before."""
+        self.lineage = Lineage()
+        self.beaten: list[tuple[Slot, Item]] = []
+        """The values that have lost in the last merge; see ``Conflicts``."""
         self.heard: set[int] = set()
         """Writers with new writes that ``Content`` has not processed yet."""
         self.bytes = 0
@@ -113,6 +112,8 @@ class Replica:
         self.latest = self.known[self.life] = time = max(now, self.latest + 1)
         self.heard.add(self.life)
         for slot, value in values.items():
+            if (before := self.last_write(slot)) is not None and before.life != self.life:
+                self.lineage.note_replaced(slot, before)
             self._put(slot, Item(time, self.life, value))
 
     def write_default(self, slot: Slot, value: bytes, now: int) -> int:
@@ -121,7 +122,8 @@ class Replica:
         The item has the earliest possible time. The times of a writer must rise, so defaults have writers of their own.
         Returns the writer.
         """
-        deletion = self.deleted.get(slot)
+        if (deletion := self.deleted.get(slot)) is not None:
+            self.lineage.note_replaced(slot, deletion)
         life = self._defaults.get(deletion is not None)
         if life is None or (deletion is not None and self.known.get(life, 0) > deletion.time):
             life = self._defaults[deletion is not None] = _default_life(self.life, life or bool(deletion), now)
@@ -139,7 +141,8 @@ class Replica:
         if item.value is None:
             self.deleted[slot] = item  # added at the end, because the oldest deletion is forgotten first
             if len(self.deleted) > max(_LEAST_DELETED, self.size):
-                self.deleted.popitem(last=False)
+                oldest, deletion = self.deleted.popitem(last=False)
+                self.lineage.forget(oldest, deletion.time)
         else:
             self._add(slot, item, item.value)
         self.updates.append(Update(slot, item, lost))
@@ -199,6 +202,7 @@ class Replica:
         self._defaults.clear()
         self.known = {writer: upto for writer, upto in self.known.items() if upto <= limit}
         self.latest = max(self.known.values(), default=0)
+        self.lineage = Lineage(untraced=max(now, self.latest + 1))  # the lines have times in the future, too
         self.write({slot: item.value for slot, item in future}, now)
         del self.updates[told:]  # only times have changed, so programs need not be told
 
@@ -240,20 +244,28 @@ class Replica:
         writers = [Writer(life, first, self.known[life], self.names[life]) for life, first in lives.items()]
         return Changes(self.digest, writers, list(sections.items()))
 
-    def merge(self, changes: Changes, seen: int, bases: Mapping[Slot, int] | None = None) -> bool:
-        """Add changes from a peer. ``seen`` is the time up to which the peer had this node's writes when it sent the
-        changes. If earlier changes of the peer are missing, add nothing and return False. ``bases`` lower ``seen``
-        for single keys."""
+    def merge(self, changes: Changes, seen: int, lines: Lines | None = None, unseen: Container[Slot] = ()) -> bool:
+        """Add changes from a peer. If earlier changes of the peer are missing, add nothing and return False.
+
+        ``lines`` tell which values are lost. Where they cannot, those at the keys ``unseen`` are lost, and those of
+        this node after the time ``seen``, up to which the peer had its writes.
+        """
         self.beaten.clear()
         if any(self.known.get(writer.life, 0) < writer.after for writer in changes.writers):
             return False
+        if lines is None:
+            lines = Lines(max((writer.upto for writer in changes.writers), default=0), 0, {})
+        self.lineage.add(lines)
         known = self.known.get
         for section, items in changes.sections:
             new = {key: item for key, item in items.items() if item[0] > known(item[1], 0)}
             if self._are_new(section, new):
                 new = self._add_all(section, new)
             for key, item in new.items():
-                self._take((section, key), item, min(seen, bases.get((section, key), seen)) if bases else seen)
+                self._take((section, key), item, seen, unseen)
+        for slot in lines.of_keys:
+            if self.last_write(slot) is None:  # the item was old, and its deletion is forgotten
+                self.lineage.forget(slot, 0)
         for life, _, upto, name in changes.writers:
             self.names[life] = name
             self.known[life] = max(upto, self.known.get(life, 0))
@@ -276,16 +288,23 @@ class Replica:
                 self.names[life], self.known[life] = name, upto
                 self.latest = max(self.latest, upto)
 
-    def _take(self, slot: Slot, item: Item, seen: int) -> None:
+    def _take(self, slot: Slot, item: Item, seen: int, unseen: Container[Slot]) -> None:
         current = self.last_write(slot)
         if current is None:
             self._put(slot, item)
             return
-        if wins := beats(slot, item, current):
-            is_lost = current.life == self.life and current.time > seen
-            self._put(slot, item, current.value if is_lost else None)
-        if current.life != item.life and (loser := current if wins else item).value is not None:
-            self.beaten.append((slot, loser, wins))
+        wins = beats(slot, item, current)
+        loser, winner = (current, item) if wins else (item, current)
+        is_own = loser.life == self.life
+        is_lost = loser.life != winner.life and loser.value is not None and self.lineage.is_lost(slot, loser, winner)
+        if is_lost is None:
+            is_lost = not wins or slot in unseen or (is_own and loser.time > seen)
+        if is_lost:
+            self.beaten.append((slot, loser))
+        if loser.time <= self.lineage.untraced < winner.time:
+            self.lineage.begin_at(slot, loser)
+        if wins:
+            self._put(slot, item, loser.value if is_own and is_lost else None)
 
     def _forget_writers(self) -> None:
         """Forget old runs of nodes of which no written value is left, beginning with those that ended first."""
@@ -316,6 +335,7 @@ class Replica:
         ]
         for slot, item in gone:
             self._remove(slot)
+            self.lineage.forget(slot, item.time)
             self.updates.append(Update(slot, Item(item.time, 0, None)))
 
 

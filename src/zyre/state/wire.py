@@ -25,15 +25,19 @@ __all__ = [
     "Have",
     "Head",
     "Item",
+    "Lines",
     "Listing",
     "Section",
+    "Slot",
     "Writer",
     "decode",
-    "decode_bases",
     "decode_changes",
-    "encode_bases",
+    "decode_line",
+    "decode_lines",
     "encode_body",
     "encode_head",
+    "encode_line",
+    "encode_lines",
 ]
 
 _VERSION: Final = 1
@@ -43,7 +47,7 @@ _CHECK_BODY: Final = struct.Struct(">QB")
 _PAIR: Final = struct.Struct(">QQ")
 _WRITER: Final = struct.Struct(">QQQ")
 _ITEM: Final = struct.Struct(">IQIH")
-_BASE: Final = struct.Struct(">IQ")
+_LINE: Final = struct.Struct(">IB")
 _NUMBER: Final = struct.Struct(">Q")
 _COUNT: Final = struct.Struct(">I")
 #: Marks a deleted item, in place of the length of its value.
@@ -126,6 +130,8 @@ class Writer(NamedTuple):
 
 
 Section: TypeAlias = tuple[str, Mapping[str, Item]]
+Slot: TypeAlias = tuple[str, str]
+"""The section (the plain keys, a map or a counter) and the key of an item."""
 
 
 class Changes(NamedTuple):
@@ -136,9 +142,17 @@ class Changes(NamedTuple):
     sections: Sequence[Section]
     flags: Flag = Flag(0)
 
-    def slots(self) -> list[tuple[str, str]]:
-        """Return the section and key of each item. Bases name an item by its position in this list."""
+    def slots(self) -> list[Slot]:
+        """Return the section and key of each item. A line names its item by its position in this list."""
         return [(name, key) for name, items in self.sections for key in items]
+
+
+class Lines(NamedTuple):
+    """The third frame of CHANGES; see ``Lineage``. Each line stays encoded, to save memory."""
+
+    untraced: int
+    forgotten: int
+    of_keys: Mapping[Slot, bytes]
 
 
 class Listing(NamedTuple):
@@ -187,13 +201,21 @@ def encode_body(body: Body) -> bytes:
     return _CHECK_BODY.pack(body.digest, flags) + (zlib.compress(content, 1) if is_long else content)
 
 
-def encode_bases(bases: Iterable[tuple[int, int]]) -> bytes:
-    """Return the third frame of CHANGES; see ``Forwarding`` and ``Conflicts``."""
-    return b"".join(_BASE.pack(*pair) for pair in bases)
+def encode_lines(lines: Lines, changes: Changes) -> bytes:
+    """Return the third frame of CHANGES, which is empty if there is nothing to tell."""
+    if not any(lines):
+        return b""
+    found = map(lines.of_keys.get, changes.slots()) if lines.of_keys else ()
+    parts = [_LINE.pack(place, len(line) // _PAIR.size) + line for place, line in enumerate(found) if line]
+    return _PAIR.pack(lines.untraced, lines.forgotten) + b"".join(parts)
+
+
+def encode_line(times: Mapping[int, int]) -> bytes:
+    return b"".join(map(_PAIR.pack, times, times.values()))
 
 
 def _pack_known(known: Mapping[int, int]) -> bytes:
-    return _COUNT.pack(len(known)) + b"".join(map(_PAIR.pack, known, known.values()))
+    return _COUNT.pack(len(known)) + encode_line(known)
 
 
 def _pack_changes(changes: Changes) -> Iterable[bytes]:
@@ -237,15 +259,26 @@ def decode_changes(body: bytes) -> Changes:
     return _read_changes(Cursor(body))
 
 
-def decode_bases(frame: bytes | memoryview, changes: Changes) -> dict[tuple[str, str], list[int]]:
-    """Return the bases of items by their sections and keys. Those without an item are ignored."""
-    slots = changes.slots()
-    pairs = _BASE.iter_unpack(frame[: len(frame) - len(frame) % _BASE.size])
-    bases: dict[tuple[str, str], list[int]] = {}
-    for place, base in pairs:
-        if place < len(slots):
-            bases.setdefault(slots[place], []).append(base)
-    return bases
+def decode_lines(frame: bytes, changes: Changes) -> Lines | None:
+    """Decode the third frame of CHANGES. Returns None for another layout, because extra frames are no error."""
+    if not frame:
+        return Lines(0, 0, {})
+    start, of_keys = _PAIR.size, {}
+    slots = changes.slots() if len(frame) > start else []
+    try:
+        untraced, forgotten = _PAIR.unpack_from(frame)
+        while start < len(frame):
+            place, count = _LINE.unpack_from(frame, start)
+            end = start + _LINE.size + count * _PAIR.size
+            of_keys[slots[place]] = frame[start + _LINE.size : end]
+            start = end
+    except (struct.error, IndexError):
+        return None
+    return Lines(untraced, forgotten, of_keys) if start == len(frame) else None
+
+
+def decode_line(line: bytes) -> dict[int, int]:
+    return dict(_PAIR.iter_unpack(line))
 
 
 def _read_check(fields: Cursor) -> Check:

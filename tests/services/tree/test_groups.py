@@ -197,7 +197,9 @@ def test_a_writer_learns_of_its_lost_value_but_not_of_one_that_was_seen(lan):
 
 @pytest.mark.full
 @pytest.mark.parametrize("side", [slice(4), slice(5, 9), slice(1, 9, 2)], ids=["low", "high", "mixed"])
-def test_writers_learn_of_values_lost_to_several_writers_behind_a_cut(lan, side):
+@pytest.mark.parametrize("line", [1, 16])
+def test_writers_learn_of_values_lost_to_several_writers_behind_a_cut(lan, monkeypatch, side, line):
+    monkeypatch.setattr("zyre.state.lineage._MOST_WRITERS", line)
     group = begin(lan, State)
     near, far = group.nodes[side], [node for node in group.nodes if node not in group.nodes[side]]
     lan.partition(near)
@@ -205,7 +207,7 @@ def test_writers_learn_of_values_lost_to_several_writers_behind_a_cut(lan, side)
     lan.run_for(8)
     for node in near:
         group.copies[node].shared[node.name] = "mine"
-    for writer in far[:2]:
+    for writer in far[:3]:
         lan.run_for(1)
         group.copies[writer].shared.update({node.name: writer.name for node in near})
     feeds = [group.copies[node].shared.changes() for node in near]
@@ -217,7 +219,7 @@ def test_writers_learn_of_values_lost_to_several_writers_behind_a_cut(lan, side)
 @pytest.mark.parametrize("rounds", [1, 8])
 @pytest.mark.parametrize("was_seen", [False, True])
 def test_a_writer_learns_of_a_conflict_from_the_last_of_several_writes(lan, monkeypatch, was_seen, rounds):
-    """Branches pass on only the last value of a key. Its base was later than the lost value, which hid the conflict."""
+    """Branches pass on only the last value of a key. Its writer had replaced a later value than the lost one."""
     group = begin(lan, State)
     own = group.nodes[-1]
     others = [group.copies[node].shared for node in group.nodes[:3]]
