@@ -1,9 +1,12 @@
 """A writer learns that its value has lost, also if a third member brings the winner."""
 
+from contextlib import suppress
+
 import pytest
 
 from tests.state.network import StateNetwork
 from tests.state.notices import Notices
+from zyre.errors import WouldBlock
 from zyre.state.wire import Changes, Item, Lines, decode_lines, encode_line, encode_lines
 from zyre.testing import simulated
 
@@ -139,3 +142,39 @@ def test_a_frame_with_another_layout_is_not_taken_for_lines():
     assert decode_lines(frame, changes) == lines
     assert [decode_lines(other, changes) for other in (frame[:9], frame[:18], frame[:-1], frame + b"?")] == [None] * 4
     assert decode_lines(frame, Changes(0, [], [])) is None
+
+
+@pytest.mark.parametrize("moment", ["before the meeting", "after the meeting", "before the store is read"])
+def test_a_program_with_a_store_learns_of_its_loss_after_restarts(tmp_path, moment):
+    store = tmp_path / "show.state"
+    with simulated(1) as lan:
+        home, laptop = lan.node("home"), lan.node("laptop")
+        theirs, own = home.state("SHOW"), laptop.state("SHOW", store=store)
+        own["seen"] = "mine"
+        lan.run_for(3)
+        lan.partition([home])
+        own.update({"unseen": "mine", "deleted": "mine"})
+        own.setdefault("default", "mine")
+        lan.run_for(40)
+        own.close()
+        own = laptop.state("SHOW")
+        own["rewrites the file"] = True
+        laptop.state("SHOW", store=store).close()
+        theirs.update(dict.fromkeys(["seen", "unseen", "deleted", "default"], "theirs"))
+        del theirs["deleted"]
+
+        own = laptop.state("SHOW", store=None if "store" in moment else store)
+        early = own.changes() if "before" in moment else None
+        lan.heal()
+        lan.run_for(20)
+        laptop.state("SHOW", store=store)
+        assert losses_in(own.changes() if early is None else early) == {"unseen": "mine", "deleted": "mine"}
+        assert losses_in(own.changes()) == {}
+        assert own.copy() == theirs.copy() | {"rewrites the file": True}
+
+
+def losses_in(changes):
+    waiting = []
+    with suppress(WouldBlock):
+        waiting.extend(iter(changes.get_nowait, None))
+    return {change.key: change.lost for change in waiting if change.lost}

@@ -21,7 +21,7 @@ from zyre.services.meeting.handover import Handover, Writes
 from zyre.services.runner import Runner
 from zyre.state import counters
 from zyre.state.batch import batch_of, new_batch
-from zyre.state.file_format import KIND, VERSION, encode_change, encode_content, encode_write, read_damaged
+from zyre.state.file_format import KIND, VERSION, content_of, encode_change, encode_content, encode_write, read_damaged
 from zyre.state.group_sync import GroupSync
 from zyre.state.guest_notes import count_values
 from zyre.state.machine import StateMachine
@@ -357,7 +357,7 @@ class Content:
         """Return the whole state in the format of the file."""
         with self._runner.use():
             self._file_life = replica.life
-            changes = replica.changes_since({}, Flag(0))
+            changes = content_of(replica)
         return encode_content(changes)
 
     @property
@@ -373,6 +373,7 @@ class Content:
             replica = self._sync.replica
             watch = Watch(self._host, section, partial(convert, replica))
             watch.add(Update((section, key), item) for key, item in replica.sections.get(section, {}).items())
+            watch.add(replica.take_untold(section))
             self._watches.add(watch)  # type: ignore[arg-type]
         if self._runner.over:
             watch.feed.close()
@@ -415,6 +416,8 @@ class Content:
         if updates:
             for watch in self._watches:
                 if found := [update for update in updates if update[0][0] == watch.section]:
+                    for update in found if replica.untold else ():
+                        replica.untold.pop(update.slot, None)
                     watch.add(found)
                     watch.feed.put()
         if self._waits and self._sync.is_agreed:

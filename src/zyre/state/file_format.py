@@ -13,15 +13,26 @@ from itertools import islice
 from typing import Final
 
 from zyre.state.replica import Replica, Slot, Update
-from zyre.state.wire import Changes, Item, Writer, decode_changes, encode_body
+from zyre.state.wire import Changes, Flag, Item, Writer, decode_changes, encode_body
 
-__all__ = ["KIND", "VERSION", "encode_change", "encode_content", "encode_write", "read_content", "read_damaged"]
+__all__ = [
+    "KIND",
+    "VERSION",
+    "content_of",
+    "encode_change",
+    "encode_content",
+    "encode_write",
+    "read_content",
+    "read_damaged",
+]
 
 KIND: Final = "zyre state"
 VERSION: Final = 1
 #: Largest number of keys in one entry of the whole content, and the number of entries of a section with fewer keys
 #: than these can hold. So a damaged entry costs at most a hundredth of a large section.
 _PART: Final = 100
+#: As ``Writer.after``, which no version reads from a file otherwise: the writer is a run of the file's own node.
+_OWN: Final = (1 << 64) - 1
 
 
 def encode_change(replica: Replica, updates: Iterable[Update], writers: Iterable[int]) -> bytes:
@@ -31,7 +42,9 @@ def encode_change(replica: Replica, updates: Iterable[Update], writers: Iterable
     for (section, key), item, _ in updates:
         sections.setdefault(section, {})[key] = item
         lives.add(item.life)
-    known = [Writer(life, 0, replica.known.get(life, 0), replica.names.get(life, "")) for life in lives]
+    known = [
+        Writer(life, _mark(replica, life), replica.known.get(life, 0), replica.names.get(life, "")) for life in lives
+    ]
     return encode_body(Changes(0, known, list(sections.items())))
 
 
@@ -40,8 +53,18 @@ def encode_write(replica: Replica, values: Mapping[Slot, bytes | None], time: in
     sections: dict[str, dict[str, Item]] = {}
     for (section, key), value in values.items():
         sections.setdefault(section, {})[key] = Item(time, replica.life, value)
-    writer = Writer(replica.life, 0, time, replica.names[replica.life])
+    writer = Writer(replica.life, _OWN, time, replica.names[replica.life])
     return encode_body(Changes(0, [writer], list(sections.items())))
+
+
+def content_of(replica: Replica) -> Changes:
+    """Return a copy of the whole state, for ``encode_content``."""
+    changes = replica.changes_since({}, Flag(0))
+    return changes._replace(writers=[writer._replace(after=_mark(replica, writer.life)) for writer in changes.writers])
+
+
+def _mark(replica: Replica, life: int) -> int:
+    return _OWN if life == replica.life or life in replica.former else 0
 
 
 def encode_content(changes: Changes) -> list[bytes]:
@@ -71,7 +94,9 @@ def read_content(entries: Iterable[bytes]) -> Replica:
     """Return the state that undamaged entries contain. Raises DecodeError."""
     replica = Replica(0, "")
     for entry in entries:
-        replica.restore(decode_changes(entry))
+        changes = decode_changes(entry)
+        replica.restore(changes)
+        replica.former.update(writer.life for writer in changes.writers if writer.after == _OWN)
     replica.updates.clear()
     return replica
 

@@ -259,6 +259,7 @@ class GroupSync(DigestExchange[StatePartner]):
         part of the store."""
         self.flush(now)
         is_empty = not self.replica.known
+        self.replica.former |= stored.former
         self.replica.merge(stored.changes_since({}, Flag(0)), 0)
         if not is_empty:
             self.replica.drop_deleted(stored.known, stored.digests())

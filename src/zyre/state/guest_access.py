@@ -71,7 +71,7 @@ class GuestAccess:
         """Record changed keys, and wake the gateway if it has work."""
         for slot, _, lost in updates:
             if not is_note(slot[0]):
-                self._changed[slot] = lost is not None
+                self._changed[slot] = lost is not None or self._changed.get(slot, False)
             elif slot[0].startswith(AUTHORS):  # after a damaged store, a note can arrive without its value
                 self._changed.setdefault((slot[0].removeprefix(AUTHORS), slot[1]), False)
         before, self._copied = self._copied, self._copied_by(sync)

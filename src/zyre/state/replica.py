@@ -70,6 +70,10 @@ class Replica:
         """Time of the latest write."""
         self.updates: list[Update] = []
         """Changes for the program and the file. ``Content`` takes them from this list."""
+        self.former: set[int] = set()
+        """The earlier runs of this node, according to its store."""
+        self.untold: dict[Slot, bytes] = {}
+        """Their lost values that no reader has got. They often lose before the program can begin to read."""
         self.lineage = Lineage()
         self.beaten: list[tuple[Slot, Item]] = []
         """The values that have lost in the last merge; see ``Conflicts``."""
@@ -105,6 +109,11 @@ class Replica:
             for key, item in section.items():
                 yield (name, key), item
 
+    def take_untold(self, section: str) -> list[Update]:
+        """Return a section's part of ``untold``, with the present items, and remove it."""
+        slots = [slot for slot in self.untold if slot[0] == section]
+        return [Update(slot, self.last_write(slot) or Item(0, 0, None), self.untold.pop(slot)) for slot in slots]
+
     # -- writing -----------------------------------------------------------------------------------------------------
 
     def write(self, values: Mapping[Slot, bytes | None], now: int) -> None:
@@ -114,6 +123,7 @@ class Replica:
         for slot, value in values.items():
             if (before := self.last_write(slot)) is not None and before.life != self.life:
                 self.lineage.note_replaced(slot, before)
+                self.untold.pop(slot, None)
             self._put(slot, Item(time, self.life, value))
 
     def write_default(self, slot: Slot, value: bytes, now: int) -> int:
@@ -303,8 +313,13 @@ class Replica:
             self.beaten.append((slot, loser))
         if loser.time <= self.lineage.untraced < winner.time:
             self.lineage.begin_at(slot, loser)
+        lost = loser.value if is_lost and (is_own or loser.life in self.former) else None
+        if lost and not is_own:
+            self.untold[slot] = lost
         if wins:
-            self._put(slot, item, loser.value if is_own and is_lost else None)
+            self._put(slot, item, lost)
+        elif lost:  # the winner has arrived before the store was read
+            self.updates.append(Update(slot, current, lost))
 
     def _forget_writers(self) -> None:
         """Forget old runs of nodes of which no written value is left, beginning with those that ended first."""
