@@ -10,6 +10,7 @@ import pytest
 
 import zyre
 from tests.support.patience import PATIENCE
+from zyre.testing import simulated
 
 
 class Use(NamedTuple):
@@ -114,3 +115,13 @@ def test_the_child_of_a_fork_neither_locks_nor_changes_the_files(tmp_path):
                 node.eventlog("ORDERS", order="agreed", size=1)
         finally:
             os.kill(child, signal.SIGKILL)
+
+
+@pytest.mark.parametrize("service", ["state", "document"])
+def test_a_simulated_kill_frees_a_real_file(service, tmp_path):
+    use, path = USES[service], str(tmp_path / "store")
+    with simulated(1) as lan:
+        node = lan.node("alice")
+        eval(use.add, {"it": eval(use.open, {"node": node, "path": path}), "number": 7})
+        again = eval(use.open, {"node": lan.restart(node), "path": path})
+        assert list(eval(use.read, {"it": again})) == [7]

@@ -428,6 +428,10 @@ class Host(ABC):
         """Encloses a program's pass over all peers. It waits only for other such passes, never for services."""
         return AT_ONCE
 
+    def close_at_kill(self, close: Callable[[], None]) -> None:
+        """Name the method that closes a real file. A simulation calls it in place of the operating system."""
+        return
+
     # -- receivers of events --------------------------------------------------------------------------
 
     @abstractmethod

@@ -211,6 +211,7 @@ class Documents:
             return
         document.keep(file)
         self._files[name] = file
+        self._host.close_at_kill(file.close)
         if self._host.life.over:  # ``_after`` may have run before this file was added
             file.close()
 

@@ -12,6 +12,7 @@ from dataclasses import replace
 from functools import partial
 from random import Random
 from typing import Final, TypeVar
+from weakref import WeakMethod
 
 from zyre.core.beacon import Source
 from zyre.core.driver import Driver, Tap
@@ -55,7 +56,7 @@ class SimHost(Host):
     """Connects one node to the simulated network. ``on_events`` gets all events before the node's program does."""
 
     __slots__ = (
-        "_alarm_missed", "_error", "_on_events", "_scheduler", "before_exit", "box", "doubted_at", "driver",
+        "_alarm_missed", "_error", "_files", "_on_events", "_scheduler", "before_exit", "box", "doubted_at", "driver",
         "endpoint", "event_queue", "event_reader", "life", "machine", "name", "profile", "ready", "resumed_at",
         "sending", "stalled", "started_at", "stopped_at", "stop_with_services", "store", "transport",
     )  # fmt: skip
@@ -91,6 +92,7 @@ class SimHost(Host):
         self._scheduler = scheduler
         self._on_events = on_events
         self._error: type[NodeStopped] = NodeStopped
+        self._files: list[WeakMethod[Callable[[], None]]] = []
         """The exception that the node's methods raise after the node has ended: NodeStopped, or NodeKilled after a
         kill."""
         self.doubted_at = {}
@@ -170,6 +172,15 @@ class SimHost(Host):
         self._error = NodeKilled
         self._end(NodeKilled("recv"))
         self._scheduler.end(lambda task: task.home is self)  # last, because programs may use the node in their cleanup
+        self.close_files()
+
+    def close_at_kill(self, close: Callable[[], None]) -> None:
+        self._files = [*(one for one in self._files if one()), WeakMethod(close)]
+
+    def close_files(self) -> None:
+        while self._files:
+            if close := self._files.pop()():
+                close()
 
     def _end(self, defect: NodeKilled | None = None) -> None:
         self.ready = self.stalled = False

@@ -289,8 +289,10 @@ class World:
         return self.scheduler.spawn(name, function, *arguments, home=None if on is None else on.host)
 
     def close(self) -> None:
-        """End all simulated programs that still wait."""
+        """End all simulated programs that still wait, and close their stores."""
         self.scheduler.end()
+        for node in self.nodes:
+            node.host.close_files()
 
     # -- faults --------------------------------------------------------------------------------------------------
 

@@ -345,6 +345,7 @@ class Content:
                 if not is_new:
                     file.rewrite()
                 file.start()
+                self._host.close_at_kill(file.close)
             except DecodeError as error:
                 file.close()
                 raise StoreError(f"the store {file.path} cannot be read: {error}") from error
