@@ -4,9 +4,8 @@ from functools import partial
 
 from zyre.services.testing import Network
 from zyre.state import counters
-from zyre.state.file_format import encode_content, read_content
+from zyre.state.file_format import content_of, encode_content, read_content
 from zyre.state.machine import StateMachine
-from zyre.state.wire import Flag
 
 GROUP = "SHOW"
 YEAR_2026 = 1.8e9
@@ -57,7 +56,7 @@ class Writer(StateMachine):
 
     def store(self):
         """The entries of a file with the present content."""
-        return encode_content(self.replica.changes_since({}, Flag(0)))
+        return encode_content(content_of(self.replica))
 
 
 class StateNetwork(Network):

@@ -7,6 +7,7 @@ import pytest
 from tests.state.network import StateNetwork
 from tests.state.notices import Notices
 from zyre.errors import WouldBlock
+from zyre.state.file_format import read_content
 from zyre.state.wire import Changes, Item, Lines, decode_lines, encode_line, encode_lines
 from zyre.testing import simulated
 
@@ -178,3 +179,23 @@ def losses_in(changes):
     with suppress(WouldBlock):
         waiting.extend(iter(changes.get_nowait, None))
     return {change.key: change.lost for change in waiting if change.lost}
+
+
+@pytest.mark.parametrize("seed", range(30))
+def test_two_stores_that_are_read_while_their_nodes_meet_show_their_conflict(seed):
+    network = StateNetwork(seed, writers=3)
+    network.writers[2].put({("", "other"): b"0"})
+    network.run_for(2)
+    stores = []
+    for writer, value in zip(network.writers, (b"1", b"2"), strict=False):
+        network.separate(writer)
+        writer.put({KEY: value})
+        stores.append(writer.store())
+        network.run_for(1)
+    again = [network.begin_again(writer) for writer in network.writers[:2]]
+    network.rest()
+    for writer, store in network.random.sample(list(zip(again, stores, strict=True)), 2):
+        writer.sync.restore(read_content(store), writer.member.now())
+        network.run_for(network.random.random() * 0.02)
+    network.rest()
+    assert [lost_by(writer) for writer in again] == [[b"1"], []]

@@ -17,7 +17,7 @@ from zyre.services.digest_exchange import DigestExchange, Partner
 from zyre.services.machine import Frames
 from zyre.services.meeting.transit import Transit
 from zyre.services.tree.routes import Routes, Survey
-from zyre.state.conflicts import Conflicts
+from zyre.state.conflicts import Conflicts, encode_report
 from zyre.state.forwarding import combine, is_large, news_in
 from zyre.state.replica import Replica, Slot
 from zyre.state.sync_requests import SyncRequests
@@ -60,6 +60,8 @@ class StatePartner(Partner):
         ``Replica.life``."""
         self.confirmed = 0
         """Time up to which the partner has all writes of this node, according to its last report."""
+        self.has_lines = False
+        """Whether the partner's version sends and reads the further frames of CHANGES, as all with a ``reach`` do."""
         self.has_stored = False
         """Whether the partner has reported that it has all writes from this node's store."""
         self.ticket = 0
@@ -260,7 +262,9 @@ class GroupSync(DigestExchange[StatePartner]):
         self.flush(now)
         is_empty = not self.replica.known
         self.replica.former |= stored.former
-        self.replica.merge(stored.changes_since({}, Flag(0)), 0)
+        content = stored.changes_since({}, Flag(0))
+        self.replica.merge(content, 0, unseen=self._conflicts.unseen_by(content, stored.known))
+        self._conflicts.note(self.replica.beaten)
         if not is_empty:
             self.replica.drop_deleted(stored.known, stored.digests())
         if rescued is not None:
@@ -324,7 +328,7 @@ class GroupSync(DigestExchange[StatePartner]):
         if peer in self._news:
             waiting = self._news.pop(peer)
             news = combine((changes for changes, _ in waiting), self.replica.digest)
-            report = self._conflicts.report_of(loser for _, losers in waiting for loser in losers)
+            report = encode_report(loser for _, losers in waiting for loser in losers)
             self._send_encoded(peer, Changes, _frames_of(news, self.replica.lineage.for_any(news), report))
 
     # -- messages of partners ----------------------------------------------------------------------------------------
@@ -338,6 +342,7 @@ class GroupSync(DigestExchange[StatePartner]):
         # node knew.
         self.flush(now)
         partner = self.partner(peer, now)
+        partner.has_lines = bool(head.reach)
         self.passing_on.hear(peer, (head.reach,), now)
         digest = self.replica.digest
         if isinstance(body, Check):
@@ -367,17 +372,15 @@ class GroupSync(DigestExchange[StatePartner]):
 
     def _merge(self, peer: PeerId, changes: Changes, head: Head, rest: Frames, now: float) -> bool:
         """Like ``Replica.merge``, and pass the news on to branches."""
-        unseen = self._conflicts.read(bytes(rest[1]), changes) if len(rest) > 1 else ()
-        # Versions that send a ``reach`` also send lines.
-        lines = decode_lines(bytes(rest[0]) if rest else b"", changes) if head.reach else None
+        unseen = self._conflicts.read(changes, *map(bytes, rest[1:3])) if len(rest) > 1 else ()
+        lines = decode_lines(bytes(rest[0]) if rest else b"", changes) if self.partners[peer].has_lines else None
         branches = self.branches_beside(peer)
         news = news_in(changes, self.replica.known) if branches else changes
         # A branch may not know this node's life before this node has asked it. Its ``seen`` is 0 until then.
         seen = self.replica.latest if self.routes.is_tree and Flag.ANSWER not in changes.flags else head.seen
         if not self.replica.merge(changes, seen, lines, unseen):
             return False
-        for slot, loser in self.replica.beaten:
-            self._conflicts.note(slot, loser)
+        self._conflicts.note(self.replica.beaten)
         is_offered = bool(branches) and Flag.ANSWER in changes.flags and is_large(news)
         for branch in branches if news.writers else ():
             if is_offered:
@@ -449,20 +452,22 @@ class GroupSync(DigestExchange[StatePartner]):
 
     def _answer(self, peer: PeerId, known: Mapping[int, int], flags: Flag) -> None:
         answer = self.replica.changes_since(known, flags)
-        report = self._conflicts.report_for(known, answer)
-        self._send_encoded(peer, Changes, _frames_of(answer, self.replica.lineage.for_any(answer), report))
+        further = self._conflicts.frames_for(known, answer)
+        self._send_encoded(peer, Changes, _frames_of(answer, self.replica.lineage.for_any(answer), *further))
 
     def _send_encoded(self, peer: PeerId, kind: type[Body], frames: Frames, ticket: int = 0) -> None:
         if self._news:  # the message may build on these writes
             self._pass_to(peer)
         partner = self.partners.get(peer)
         seen = 0 if partner is None else self.replica.known.get(partner.life, 0)
+        if partner is not None and not partner.has_lines:
+            frames = frames[:1]
         head = Head(self.group, self._time(), seen, self.passing_on.audience, ticket, self.passing_on.frame_for(peer))
         self._send_frames(peer, encode_head(kind, head), *frames)
 
 
-def _frames_of(changes: Changes, lines: Lines, report: bytes = b"") -> tuple[bytes, ...]:
-    body, third = encode_body(changes), encode_lines(lines, changes)
-    if report:
-        return body, third, report
-    return (body, third) if third else (body,)
+def _frames_of(changes: Changes, lines: Lines, *further: bytes) -> tuple[bytes, ...]:
+    frames = [encode_body(changes), encode_lines(lines, changes), *further]
+    while not frames[-1]:
+        frames.pop()
+    return tuple(frames)

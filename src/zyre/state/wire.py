@@ -32,10 +32,12 @@ __all__ = [
     "Writer",
     "decode",
     "decode_changes",
+    "decode_known",
     "decode_line",
     "decode_lines",
     "encode_body",
     "encode_head",
+    "encode_known",
     "encode_line",
     "encode_lines",
 ]
@@ -191,10 +193,10 @@ def encode_body(body: Body) -> bytes:
     if isinstance(body, Closed):
         return b""
     if isinstance(body, Have):
-        return _CHECK_BODY.pack(body.life, body.flags) + _pack_known(body.known)
+        return _CHECK_BODY.pack(body.life, body.flags) + encode_known(body.known)
     if isinstance(body, Listing):
         digests = struct.pack(f">{len(body.digests)}Q", *body.digests)
-        return bytes((body.flags,)) + _pack_known(body.known) + _COUNT.pack(len(body.digests)) + digests
+        return bytes((body.flags,)) + encode_known(body.known) + _COUNT.pack(len(body.digests)) + digests
     content = b"".join(_pack_changes(body))
     is_long = len(content) >= _LEAST_PACKED
     flags = body.flags | Flag.PACKED if is_long else body.flags
@@ -214,7 +216,7 @@ def encode_line(times: Mapping[int, int]) -> bytes:
     return b"".join(map(_PAIR.pack, times, times.values()))
 
 
-def _pack_known(known: Mapping[int, int]) -> bytes:
+def encode_known(known: Mapping[int, int]) -> bytes:
     return _COUNT.pack(len(known)) + encode_line(known)
 
 
@@ -279,6 +281,11 @@ def decode_lines(frame: bytes, changes: Changes) -> Lines | None:
 
 def decode_line(line: bytes) -> dict[int, int]:
     return dict(_PAIR.iter_unpack(line))
+
+
+def decode_known(frame: bytes) -> dict[int, int]:
+    """Raises DecodeError."""
+    return _read_known(Cursor(frame))
 
 
 def _read_check(fields: Cursor) -> Check:
