@@ -28,7 +28,10 @@ _open: ContextVar[tuple[Batch, ...]] = ContextVar("zyre.state.batches", default=
 
 def batch_of(owner: object) -> Batch | None:
     """Return the batch of writes that the calling thread or task has opened, or None if there is none."""
-    return next((batch for batch in _open.get() if batch.owner is owner), None)
+    for batch in _open.get():  # runs for each read and write, so without a generator
+        if batch.owner is owner:
+            return batch
+    return None
 
 
 @contextmanager
