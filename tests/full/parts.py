@@ -18,7 +18,7 @@ _LONG_TESTS = {
     "compatibility": "compatibility",
 }
 #: Its 96 real nodes need all processors to close their connections in time.
-_ALONE = "tests/lan/test_large_cluster.py"
+ALONE = "tests/lan/test_large_cluster.py"
 _ON_ARM = "tests/systems/arm/test_machines.py"
 _WITH_WINE = "tests/systems/wine"
 _ON_EVERY_SYSTEM = "tests/test_node.py", "tests/engine/direct", "tests/files/test_data_connection.py"
@@ -44,7 +44,7 @@ def _paths(*parts):
 
 
 def _long_tests(paths, without=()):
-    ignored = (f"--ignore={path}" for path in (_ALONE, _ON_ARM, _WITH_WINE, *without))
+    ignored = (f"--ignore={path}" for path in (ALONE, _ON_ARM, _WITH_WINE, *without))
     return _pytest("-m", "full or hypothesis", "--hypothesis-profile=thorough", *paths, *ignored)
 
 
@@ -53,7 +53,7 @@ PARTS = {
     "bridges": [_run("tests.bridge.mqtt.home_assistant_setup"), _long_tests(_paths("bridges"))],
     "pages-others": [_long_tests(["tests/pages"], without=_paths("pages-media"))],
     "others": [_long_tests(["tests"], without=["tests/pages", *_paths(*_LONG_TESTS)])],
-    "large-cluster": [_run("pytest", _ALONE)],
+    "large-cluster": [_run("pytest", ALONE)],
     "released-tests": [_run("tests.compatibility.released_tests")],
     "program": [["make", "--no-print-directory", "program-check"]],
     "pythons": [_run("tests.systems.pythons")],
