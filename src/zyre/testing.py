@@ -34,7 +34,7 @@ from zyre.sim.tasks import Task
 from zyre.sim.world import SimNode, World
 from zyre.support.deadline import require_seconds
 
-__all__ = ["LAN", "LOSSY_WIFI", "PERFECT", "WIFI", "Conditions", "Lan", "Task"]
+__all__ = ["LAN", "LOSSY_WIFI", "PERFECT", "WIFI", "Conditions", "Lan", "Task", "simulated"]
 
 
 def _require_conditions(conditions: object) -> Conditions:
