@@ -20,6 +20,12 @@ RACES = [
         "mia, other = browser.open(site.url), browser.open(site.url)\n        wall =",
         "mia, _, other = browser.open(site.url), until(lambda: node.peers), browser.open(site.url)\n        wall =",
     ),
+    Race(
+        "the notes are read-only until their text has arrived, and the test may type before that",
+        "tests/pages/hosting/test_devices.py",
+        'laptop.fill("textarea", "Milk")',
+        """laptop.until("!document.querySelector('textarea').readOnly"); laptop.fill("textarea", "Milk")""",
+    ),
 ]
 
 
