@@ -92,9 +92,9 @@ class SimHost(Host):
         self._scheduler = scheduler
         self._on_events = on_events
         self._error: type[NodeStopped] = NodeStopped
-        self._files: list[WeakMethod[Callable[[], None]]] = []
         """The exception that the node's methods raise after the node has ended: NodeStopped, or NodeKilled after a
         kill."""
+        self._files: list[WeakMethod[Callable[[], None]]] = []
         self.doubted_at = {}
         self.event_queue = self.event_reader = SimEventQueue(
             config.limits, scheduler.agenda.now, scheduler.new_parker, self._on_pressure, self._on_taken
