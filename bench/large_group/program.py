@@ -8,7 +8,7 @@ from typing import Any, Final
 
 import zyre
 
-KINDS: Final = ("counter", "log", "agreed", "document", "timeline")
+KINDS: Final = ("counter", "keys", "log", "agreed", "document", "timeline")
 VOTERS: Final = 3
 _MOST_IN_A_PART: Final = 10_000
 
@@ -27,6 +27,7 @@ class Member:
         node, size = self.node, VOTERS if self.number < VOTERS else 0
         openers: dict[str, Callable[[], Any]] = {
             "counter": lambda: node.state("ALL").counter("votes"),
+            "keys": lambda: node.state("ALL").map("keys"),
             "log": lambda: node.eventlog("ALL"),
             "agreed": lambda: node.eventlog("ORDERS", order="agreed", size=size),
             "document": lambda: node.document("notes")["text"],
@@ -43,6 +44,8 @@ class Member:
         opened = self.objects[kind]
         if kind == "counter":
             opened.add(1)
+        elif kind == "keys":  # all members also race for one key
+            opened[f"{self.number} {position}"] = self.node.state("ALL")["last"] = self.number
         elif kind == "document":
             opened.insert(0, "x")
         elif kind == "timeline":
@@ -57,7 +60,9 @@ class Member:
         if kind in self._records:
             self._records[kind] += len(list(self._readings[kind].at_hand()))
             return self._records[kind]
-        return len(opened) if kind == "document" else int(opened.value if kind == "counter" else opened.position)
+        if kind in ("keys", "document"):
+            return len(opened)
+        return int(opened.value if kind == "counter" else opened.position)
 
 
 class Tenth:
