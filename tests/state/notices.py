@@ -8,18 +8,27 @@ class Notices:
 
     def __init__(self, monkeypatch):
         self._ancestors, self._built_on, self._replaced = {}, set(), []
-        put = Replica._put
+        put, drop_deleted = Replica._put, Replica.drop_deleted
 
         def watch(replica, slot, item, lost=None):
             before = replica.get(slot)
             if item.life == replica.life:
-                self._ancestors[item.value] = {before.value, *self._ancestors[before.value]} if before else set()
+                last = replica.last_write(slot)
+                self._ancestors[slot, item] = {last.value, *self._ancestors.get((slot, last), ())} if last else set()
                 self._built_on.add(before and before.value)
-            elif before and before.life == replica.life:
-                self._replaced.append((before.value, item.value, lost))
+            elif before and replica.life and before.life in {replica.life, *replica.former}:
+                self._replaced.append((before.value, (slot, item), lost))
             put(replica, slot, item, lost)
 
+        def watch_dropped(replica, known, digests):
+            before, told = dict(replica.items()), len(replica.updates)
+            drop_deleted(replica, known, digests)
+            for slot, _, lost in replica.updates[told:]:
+                if before[slot].life in {replica.life, *replica.former}:
+                    self._replaced.append((before[slot].value, None, lost))
+
         monkeypatch.setattr(Replica, "_put", watch)
+        monkeypatch.setattr(Replica, "drop_deleted", watch_dropped)
 
     @property
     def given(self):
@@ -33,4 +42,4 @@ class Notices:
     @property
     def wrong(self):
         """The values that were called lost, although their successor descends from them."""
-        return [own for own, winner, lost in self._replaced if lost and own in self._ancestors[winner]]
+        return [own for own, winner, lost in self._replaced if lost and own in self._ancestors.get(winner, ())]

@@ -1,13 +1,17 @@
 """A writer learns that its value has lost, also if a third member brings the winner."""
 
 from contextlib import suppress
+from random import Random
 
 import pytest
 
+from tests.services.tree.history import Group, State
 from tests.state.network import StateNetwork
 from tests.state.notices import Notices
 from zyre.errors import WouldBlock
 from zyre.state.file_format import read_content
+from zyre.state.guest_access import GuestAccess
+from zyre.state.guest_writes import Room
 from zyre.state.wire import Changes, Item, Lines, decode_lines, encode_line, encode_lines
 from zyre.testing import simulated
 
@@ -84,6 +88,120 @@ def test_writers_that_race_are_told_of_each_loss_and_of_no_other(monkeypatch, se
     assert (notices.missing, notices.wrong) == ([], [])
 
 
+TIGHT_LIMITS = {
+    "writers": {"lineage._MOST_WRITERS": 1},
+    "keys": {"lineage._MOST_LINES": 0},
+    "losers": {"lineage._MOST_WRITERS": 1, "conflicts._MOST_LOSERS": 2},
+    "deletions": {"replica._LEAST_DELETED": 1},
+}
+
+
+def tighten(monkeypatch, obstacle):
+    for name, value in TIGHT_LIMITS.get(obstacle, {}).items():
+        monkeypatch.setattr(f"zyre.state.{name}", value)
+
+
+@pytest.mark.parametrize("obstacle", [*TIGHT_LIMITS, "stores"])
+@pytest.mark.parametrize(("loss", "pause"), [(0, 0.002), (0.1, 0.05), (0.05, 1)])
+@pytest.mark.parametrize("seed", [0, *(pytest.param(seed, marks=pytest.mark.full) for seed in range(1, 8))])
+def test_no_loss_is_silent_beyond_the_limits(monkeypatch, seed, loss, pause, obstacle):
+    tighten(monkeypatch, obstacle)
+    notices, network = Notices(monkeypatch), StateNetwork(seed, writers=6, loss=loss)
+    random = network.random
+    network.run_for(3)
+    for turn in range(120):
+        if pause >= 1 and turn % 10 == 0:
+            network.heal()
+            network.separate(*random.sample(network.writers, random.randint(1, 3)))
+        writer, slot = random.choice(network.writers), ("", random.choice("abc"))
+        if obstacle == "stores" and turn % 4 == 0:
+            network.begin_again(writer, writer.store())
+        elif obstacle == "deletions" and turn % 4 == 0:
+            writer.put(dict.fromkeys([slot, *(("", key) for key in "wxyz")]))
+        else:
+            writer.put({slot: b"%d" % turn})
+        network.run_for(random.random() * pause)
+    network.rest()
+    network.check(is_complete=False)
+    assert notices.given
+    assert notices.missing == []
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("obstacle", TIGHT_LIMITS)
+def test_no_loss_is_silent_in_a_tree(monkeypatch, obstacle):
+    tighten(monkeypatch, obstacle)
+    notices, random = Notices(monkeypatch), Random(4)
+    with simulated(4) as lan:
+        group = Group(lan, State)
+        for _ in range(14):
+            group.start()
+        lan.run_for(6)
+        states = [copy.shared for copy in group.copies.values()]
+        for turn in range(120):
+            if obstacle == "deletions" and turn % 4 == 0:
+                random.choice(states).clear()
+            else:
+                random.choice(states)[random.choice("abcd")] = turn
+            lan.run_for(random.random() * 0.002)
+        lan.run_for(5)
+        assert [state.copy() for state in states] == [states[0].copy()] * 14
+    assert notices.given
+    assert notices.missing == []
+
+
+@pytest.mark.parametrize("members", [2, 4])
+def test_a_write_that_crosses_many_deletions_is_the_only_loss_and_all_agree(members):
+    with simulated(1) as lan:
+        states = [lan.node(f"node{number}").state("SHOW") for number in range(members)]
+        lan.run_for(3)
+        states[0].update({str(number): "seen" for number in range(3000)})
+        lan.run_for(60)
+        changes = states[0].changes()
+        states[0]["7"] = "unseen"
+        lan.run_for(0.0001)
+        states[1].clear()
+        lan.run_for(3)
+        assert [state.copy() for state in states] == [{}] * members
+        assert losses_in(changes) == {"7": "unseen"}
+
+
+def test_members_agree_on_a_default_if_only_one_remembers_the_deletion_of_its_key():
+    network = StateNetwork(writers=2)
+    alice, bob = network.writers
+    network.run_for(60)
+    alice.put({KEY: None})
+    bob.put({("", str(number)): None for number in range(1000)})
+    network.run_for(60)
+    assert (KEY in alice.replica.deleted, KEY in bob.replica.deleted) == (False, True)
+    alice.sync.add_defaults({KEY: b"1"}, alice.member.now(), is_last=True)
+    network.run_for(3)
+    assert alice.content() == bob.content()
+
+
+@pytest.mark.parametrize("reads_late", [False, True])
+def test_a_conflict_is_told_after_all_members_have_restarted(tmp_path, reads_late):
+    """The laptop's value has reached the other member, but the winner has not reached the laptop."""
+    with simulated(1) as lan:
+        laptop, home = lan.node("laptop"), lan.node("home")
+        own, theirs = (node.state("SHOW", store=tmp_path / node.name) for node in (laptop, home))
+        own["seen"] = "mine"
+        lan.run_for(3)
+        own["unseen"] = "mine"
+        lan.run_for(0.0001)
+        lan.stall(laptop, 10)
+        theirs.update(seen="theirs", unseen="theirs")
+        lan.run_for(3)
+        lan.kill(laptop)
+        assert list(theirs._content._sync.replica.conflicts)
+        theirs.close()
+        home.state("SHOW", store=tmp_path / "home")
+        laptop = lan.node("laptop")
+        laptop.state("SHOW", store=None if reads_late else tmp_path / "laptop")
+        lan.run_for(3)
+        assert losses_in(laptop.state("SHOW", store=tmp_path / "laptop").changes()) == {"unseen": "mine"}
+
+
 @pytest.mark.parametrize("obstacle", ["a store", "many writers", "many keys"])
 @pytest.mark.parametrize("seed", range(5))
 def test_a_conflict_is_told_where_the_line_of_its_key_ends(monkeypatch, seed, obstacle):
@@ -122,11 +240,12 @@ def test_a_value_whose_deletion_is_forgotten_is_not_lost_and_leaves_no_line():
     assert not bob.replica.lineage._lines
 
 
-def test_a_reader_that_skips_a_change_still_learns_of_its_loss():
+def test_a_reader_or_gateway_that_skips_a_change_still_learns_of_its_loss():
     with simulated(1) as lan:
         alice, bob = (lan.node(name).state("SHOW") for name in ("alice", "bob"))
         lan.run_for(3)
-        changes = alice.changes()
+        changes, gateway = alice.changes(), GuestAccess(alice, Room(100, 10_000), lambda: None)
+        gateway.take()
         alice["key"] = "mine"
         lan.run_for(0.0001)
         for value in "theirs", "later":
@@ -134,6 +253,7 @@ def test_a_reader_that_skips_a_change_still_learns_of_its_loss():
             lan.run_for(1)
         change = changes.get_nowait()
         assert (change.value, change.lost) == ("later", "mine")
+        assert [(entry.value, entry.was_unseen) for entry in gateway.take()] == [("later", True)]
 
 
 def test_a_frame_with_another_layout_is_not_taken_for_lines():

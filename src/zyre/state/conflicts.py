@@ -1,83 +1,80 @@
 """Remembers lost values, for the cases that ``Lineage`` cannot judge, such as a winner that comes from a store.
 
 Their writer may fetch the winner from a member that already has both writes. ``Head.seen`` then hides the conflict. So
-the member at which the two meet notes the loser, and adds a *report* of it to its messages.
+the member at which the two meet notes the loser, and adds a *report* of it to its messages and to its store.
 """
 
 from __future__ import annotations
 
 from collections import OrderedDict
-from collections.abc import Iterable, Mapping
-from typing import Final
+from collections.abc import Iterable, Iterator
+from typing import Final, NamedTuple
 
 from zyre.errors import DecodeError
-from zyre.state.replica import COUNTER, Replica, Slot
-from zyre.state.wire import Changes, Item, Writer, decode_changes, decode_known, encode_body, encode_known
+from zyre.state.wire import Changes, Item, Slot, Writer, decode_changes, encode_body
 
-__all__ = ["Conflicts", "encode_report"]
+__all__ = ["Conflicts", "Loser"]
 
 #: Number of the latest losers that are remembered, at some 300 bytes each.
 _MOST_LOSERS: Final = 10_000
 
 
+class Loser(NamedTuple):
+    """A write that another one has replaced without knowing it."""
+
+    slot: Slot
+    time: int
+    life: int
+
+
 class Conflicts:
     """The losers that one replica knows of."""
 
-    def __init__(self, replica: Replica) -> None:
-        self._replica = replica
-        self._losers: OrderedDict[tuple[Slot, int], int] = OrderedDict()
+    def __init__(self) -> None:
+        self.unsaved: list[Loser] = []
+        """New losers for the file. ``Content`` takes them from this list."""
+        self._times: OrderedDict[tuple[Slot, int], int] = OrderedDict()
         """For each key and writer, the time of its last write that has lost."""
+        self._forgotten = 0
+        """Time of the latest loser that this replica, or a member that reported to it, has forgotten."""
 
-    def note(self, losers: Iterable[tuple[Slot, Item]]) -> None:
-        for slot, loser in losers:
-            self._losers[slot, loser.life] = max(loser.time, self._losers.pop((slot, loser.life), 0))
-            if len(self._losers) > _MOST_LOSERS:
-                self._losers.popitem(last=False)
+    def __iter__(self) -> Iterator[Loser]:
+        return (Loser(slot, time, life) for (slot, life), time in self._times.items())
 
-    def frames_for(self, known: Mapping[int, int], answer: Changes) -> tuple[bytes, bytes]:
-        """Return the report for a member that has the writes in ``known`` and gets this answer, and the writers that
-        the answer does not name. All are needed, because the member may have got more since it has asked."""
-        own, sent = self._replica.known, dict(answer.sections)
-        report = encode_report(
-            ((name, key), Item(time, life, None))
-            for ((name, key), life), time in self._losers.items()
-            if life in own and (time > known.get(life, 0) or key in sent.get(name, ()))
-        )
-        if all(name.startswith(COUNTER) for name in sent):  # each part of a counter has only one writer
-            return report, b""
-        named = {writer.life for writer in answer.writers}
-        return report, encode_known({life: upto for life, upto in own.items() if life not in named})
+    def may_have_lost(self, slot: Slot, item: Item) -> bool:
+        """Whether the item is a loser, or as old as a forgotten one. A needless notice is better than a silent loss."""
+        return item.time <= self._forgotten or item.time == self._times.get((slot, item.life))
 
-    def read(self, changes: Changes, report: bytes, writers: bytes = b"") -> set[Slot]:
-        """Take the further frames of a message, before that is merged. Return the keys at which its writes did not know
-        the value of this replica."""
+    def note(self, loser: Loser) -> None:
+        slot, time, life = loser
+        if time <= self._times.get((slot, life), self._forgotten):
+            return
+        self._times[slot, life] = time
+        self._times.move_to_end((slot, life))
+        self.unsaved.append(loser)
+        if len(self._times) > _MOST_LOSERS:
+            self._forgotten = max(self._forgotten, self._times.popitem(last=False)[1])
+
+    def read(self, report: bytes) -> list[Loser]:
+        """Note the losers in a report, and return them."""
+        if not report:
+            return []
         try:
-            sections = decode_changes(report).sections if report else ()
-            known = decode_known(writers) | {one.life: one.upto for one in changes.writers} if writers else None
+            forgotten, _, sections, _ = decode_changes(report)
         except DecodeError:  # like any other extra frame
-            return set()
-        self.note(((name, key), loser) for name, items in sections for key, loser in items.items())
-        return self.unseen_by(changes, self._replica.known if known is None else known)
+            return []
+        self._forgotten = max(self._forgotten, forgotten)
+        losers = [Loser((name, key), item.time, item.life) for name, items in sections for key, item in items.items()]
+        for loser in losers:
+            self.note(loser)
+        return losers
 
-    def unseen_by(self, changes: Changes, known: Mapping[int, int]) -> set[Slot]:
-        """Like ``read``, for changes from a replica with the writes in ``known``."""
-        return {
-            (name, key)
-            for name, items in changes.sections
-            if (section := self._replica.sections.get(name))
-            for key in items.keys() & section.keys()
-            if self._is_unseen((name, key), section[key], known)
-        }
-
-    def _is_unseen(self, slot: Slot, item: Item, known: Mapping[int, int]) -> bool:
-        return item.time > known.get(item.life, 0) or item.time == self._losers.get((slot, item.life))
-
-
-def encode_report(losers: Iterable[tuple[Slot, Item]]) -> bytes:
-    sections: dict[tuple[str, int], dict[str, Item]] = {}
-    for (name, key), (time, life, _) in losers:
-        sections.setdefault((name, life), {})[key] = Item(time, life, None)
-    if not sections:
-        return b""
-    writers = [Writer(life, 0, 0, "") for life in sorted({life for _, life in sections})]
-    return encode_body(Changes(0, writers, [(name, items) for (name, _), items in sections.items()]))
+    def report(self, losers: Iterable[Loser]) -> bytes:
+        """Encode losers for ``read``. The result is empty if there is nothing to tell."""
+        sections: dict[tuple[str, int], dict[str, Item]] = {}
+        for (name, key), time, life in sorted(losers):  # the last write of each writer remains
+            sections.setdefault((name, life), {})[key] = Item(time, life, None)
+        if not (sections or self._forgotten):
+            return b""
+        writers = [Writer(life, 0, 0, "") for life in sorted({life for _, life in sections})]
+        return encode_body(Changes(self._forgotten, writers, [(name, items) for (name, _), items in sections.items()]))

@@ -410,10 +410,11 @@ class Content:
         updates, replica.updates = replica.updates, []
         writers, replica.heard = replica.heard, set()
         if self._file is not None:
-            if (updates or writers) and not is_stored:
+            if ((updates or writers) and not is_stored) or replica.conflicts.unsaved:
                 self._file.write(encode_change(replica, updates, writers))
             if self._file_life != replica.life:  # the clock was wrong, and the times of many items were corrected
                 self._file.rewrite()
+        replica.conflicts.unsaved.clear()
         if updates:
             for watch in self._watches:
                 if found := [update for update in updates if update[0][0] == watch.section]:

@@ -33,6 +33,8 @@ VERSION: Final = 1
 _PART: Final = 100
 #: As ``Writer.after``, which no version reads from a file otherwise: the writer is a run of the file's own node.
 _OWN: Final = (1 << 64) - 1
+#: Section and key of a report; see ``Conflicts``. Its writer is 0, so earlier versions just remove this unused key.
+_REPORT: Final = "!"
 
 
 def encode_change(replica: Replica, updates: Iterable[Update], writers: Iterable[int]) -> bytes:
@@ -42,6 +44,9 @@ def encode_change(replica: Replica, updates: Iterable[Update], writers: Iterable
     for (section, key), item, _ in updates:
         sections.setdefault(section, {})[key] = item
         lives.add(item.life)
+    if replica.conflicts.unsaved:
+        sections[_REPORT] = {_REPORT: Item(0, 0, replica.conflicts.report(replica.conflicts.unsaved))}
+        lives.add(0)
     known = [
         Writer(life, _mark(replica, life), replica.known.get(life, 0), replica.names.get(life, "")) for life in lives
     ]
@@ -60,6 +65,8 @@ def encode_write(replica: Replica, values: Mapping[Slot, bytes | None], time: in
 def content_of(replica: Replica) -> Changes:
     """Return a copy of the whole state, for ``encode_content``."""
     changes = replica.changes_since({}, Flag(0))
+    if report := replica.conflicts.report(replica.conflicts):
+        changes = changes._replace(sections=[*changes.sections, (_REPORT, {_REPORT: Item(0, 0, report)})])
     return changes._replace(writers=[writer._replace(after=_mark(replica, writer.life)) for writer in changes.writers])
 
 
@@ -97,6 +104,8 @@ def read_content(entries: Iterable[bytes]) -> Replica:
         changes = decode_changes(entry)
         replica.restore(changes)
         replica.former.update(writer.life for writer in changes.writers if writer.after == _OWN)
+        for item in dict(changes.sections).get(_REPORT, {}).values():
+            replica.conflicts.read(item.value or b"")
     replica.updates.clear()
     return replica
 

@@ -6,7 +6,7 @@ In a large group, it sends them to its branches, which pass them on.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from functools import reduce
 from operator import xor
 from typing import Final
@@ -17,8 +17,8 @@ from zyre.services.digest_exchange import DigestExchange, Partner
 from zyre.services.machine import Frames
 from zyre.services.meeting.transit import Transit
 from zyre.services.tree.routes import Routes, Survey
-from zyre.state.conflicts import Conflicts, encode_report
-from zyre.state.forwarding import combine, is_large, news_in
+from zyre.state.evidence import News, answer_frames, known_to_sender, news_frames, own_frames
+from zyre.state.forwarding import is_large, news_in
 from zyre.state.replica import Replica, Slot
 from zyre.state.sync_requests import SyncRequests
 from zyre.state.wire import (
@@ -29,13 +29,10 @@ from zyre.state.wire import (
     Flag,
     Have,
     Head,
-    Item,
-    Lines,
     Listing,
     decode_lines,
     encode_body,
     encode_head,
-    encode_lines,
 )
 from zyre.state.wrong_clocks import SECOND, clocks_differ
 
@@ -47,6 +44,8 @@ _RETRY: Final = 1.0
 #: Smallest number of seconds between two messages with the writes of this node. If a key is written more often, only
 #: its last value is sent.
 _FLUSH_INTERVAL: Final = 0.005
+#: Seconds in which writes that have crossed a deletion reach all members. An earlier comparison could miss them.
+_SETTLING: Final = 1.0
 _LAST_TICKET: Final = (1 << 64) - 1
 
 
@@ -92,12 +91,12 @@ class GroupSync(DigestExchange[StatePartner]):
         """Whether partners are asked to report which writes of this node they have."""
         self.stored: dict[int, int] = {}
         """Content of this node's store at the start: for each writer, the time up to which it had all writes."""
+        self._compare_at = NEVER
         self._ticket = 0
         self._survey: Survey | None = None
         """In a tree, the last call of ``sync``."""
-        self._news: dict[PeerId, list[tuple[Changes, list[tuple[Slot, Item]]]]] = {}
-        """In a tree, the writes of others that wait for each branch, with the losers that a report has shown."""
-        self._conflicts = Conflicts(replica)
+        self._news: dict[PeerId, list[News]] = {}
+        """In a tree, the writes of others that wait for each branch."""
         self._requests = SyncRequests(self._request_report, self._report)
         self._send_frames = send
         self._time = time
@@ -144,7 +143,7 @@ class GroupSync(DigestExchange[StatePartner]):
     @property
     def next_timeout(self) -> float:
         """The time at which ``handle_timeout`` must be called."""
-        return min(self._flush_at, self._asked_until, self.passing_on.due_at, self._retry_at)
+        return min(self._flush_at, self._asked_until, self.passing_on.due_at, self._retry_at, self._compare_at)
 
     def leave(self, peer: PeerId, now: float) -> None:
         """Remove a member that has left the group."""
@@ -176,6 +175,15 @@ class GroupSync(DigestExchange[StatePartner]):
             self._send(peer, Check(self.replica.digest))
         self._requests.repeat(peer)
 
+    def _compare_with_all(self, now: float) -> None:
+        self._compare_at = NEVER
+        for peer, partner in self.partners.items():
+            if self.routes.is_tree:  # a greeted node asks only one of its branches with the same digest
+                partner.has_more()
+            else:
+                self.greet(peer, now)
+        self.ask_next(now)
+
     def _request_report(self, peer: PeerId, ticket: int) -> None:
         self._send(peer, Check(self.replica.digest, Flag.REPORT), ticket)
 
@@ -191,6 +199,8 @@ class GroupSync(DigestExchange[StatePartner]):
 
     def handle_timeout(self, now: float) -> None:
         """Send the messages that are due."""
+        if now >= self._compare_at:
+            self._compare_with_all(now)
         if now >= self._flush_at:
             self.flush(now)
         super().handle_timeout(now)
@@ -260,13 +270,7 @@ class GroupSync(DigestExchange[StatePartner]):
         old store neither replaces newer values nor restores deleted keys. ``rescued`` has the writes after a damaged
         part of the store."""
         self.flush(now)
-        is_empty = not self.replica.known
-        self.replica.former |= stored.former
-        content = stored.changes_since({}, Flag(0))
-        self.replica.merge(content, 0, unseen=self._conflicts.unseen_by(content, stored.known))
-        self._conflicts.note(self.replica.beaten)
-        if not is_empty:
-            self.replica.drop_deleted(stored.known, stored.digests())
+        self.replica.add_stored(stored)
         if rescued is not None:
             self.replica.merge(rescued, 0)
         writers = {item.life for _, item in stored.items()}
@@ -318,7 +322,7 @@ class GroupSync(DigestExchange[StatePartner]):
 
     def _encode_unsent(self) -> tuple[bytes, ...]:
         changes = self.replica.own_changes(self._unsent, self._sent_upto, self._unsent_defaults)
-        return _frames_of(changes._replace(flags=self._flags), self.replica.lineage.for_own(changes))
+        return own_frames(self.replica, changes._replace(flags=self._flags))
 
     def pass_on(self, now: float) -> None:
         for peer in list(self._news):
@@ -326,10 +330,7 @@ class GroupSync(DigestExchange[StatePartner]):
 
     def _pass_to(self, peer: PeerId) -> None:
         if peer in self._news:
-            waiting = self._news.pop(peer)
-            news = combine((changes for changes, _ in waiting), self.replica.digest)
-            report = encode_report(loser for _, losers in waiting for loser in losers)
-            self._send_encoded(peer, Changes, _frames_of(news, self.replica.lineage.for_any(news), report))
+            self._send_encoded(peer, Changes, news_frames(self.replica, self._news.pop(peer)))
 
     # -- messages of partners ----------------------------------------------------------------------------------------
 
@@ -360,6 +361,7 @@ class GroupSync(DigestExchange[StatePartner]):
             partner.expected ^= digest ^ self.replica.digest
             self._on_changes(peer, partner, body, is_complete)
         else:
+            self.replica.conflicts.read(bytes(rest[0]) if rest else b"")
             self._on_listing(peer, partner, body)
         self.ask_next(now)
         self._advance_requests()
@@ -367,28 +369,29 @@ class GroupSync(DigestExchange[StatePartner]):
             self.passing_on.on_received(peer, now)
         elif self.replica.digest != digest:
             self.passing_on.on_fetched(peer, now)
-            for branch in self.branches_beside(peer) if isinstance(body, Listing) else ():
-                self.greet(branch, now)
+            for other in self.partners if isinstance(body, Listing) else ():  # they may have the deleted items, too
+                if other != peer:
+                    self.greet(other, now)
 
     def _merge(self, peer: PeerId, changes: Changes, head: Head, rest: Frames, now: float) -> bool:
         """Like ``Replica.merge``, and pass the news on to branches."""
-        unseen = self._conflicts.read(changes, *map(bytes, rest[1:3])) if len(rest) > 1 else ()
-        lines = decode_lines(bytes(rest[0]) if rest else b"", changes) if self.partners[peer].has_lines else None
+        lines_frame, report, known_frame = (*map(bytes, rest[:3]), b"", b"", b"")[:3]
+        reported = self.replica.conflicts.read(report)
+        lines = decode_lines(lines_frame, changes) if self.partners[peer].has_lines else None
+        knew = None if lines is None else known_to_sender(changes, known_frame)
         branches = self.branches_beside(peer)
         news = news_in(changes, self.replica.known) if branches else changes
-        # A branch may not know this node's life before this node has asked it. Its ``seen`` is 0 until then.
-        seen = self.replica.latest if self.routes.is_tree and Flag.ANSWER not in changes.flags else head.seen
-        if not self.replica.merge(changes, seen, lines, unseen):
+        if not self.replica.merge(changes, head.seen, lines, knew):
             return False
-        self._conflicts.note(self.replica.beaten)
         is_offered = bool(branches) and Flag.ANSWER in changes.flags and is_large(news)
         for branch in branches if news.writers else ():
             if is_offered:
                 self.greet(branch, now)
             else:
-                reported = [(slot, loser) for slot, loser in self.replica.beaten if slot in unseen]
-                self._news.setdefault(branch, []).append((news, reported))
+                self._news.setdefault(branch, []).append(News(news, reported, self.replica.succeeded))
                 self.routes.plan_passing(now)
+        if self.replica.may_differ_after(changes):
+            self._compare_at = now + _SETTLING
         return True
 
     def _on_report(self, peer: PeerId, partner: StatePartner, ticket: int | None) -> None:
@@ -408,7 +411,7 @@ class GroupSync(DigestExchange[StatePartner]):
             partner.has_more()
         if not have.flags & Flag.REPORT:
             flags = Flag.ANSWER if is_ahead else Flag.ANSWER | Flag.EVEN
-            self._answer(peer, have.known, flags)
+            self._send_encoded(peer, Changes, answer_frames(replica, have.known, flags))
             partner.is_served = True
             if self.wants_reports and not self.routes.is_tree:  # its last report does not include these changes
                 self.greet(peer, now)
@@ -426,7 +429,7 @@ class GroupSync(DigestExchange[StatePartner]):
         self.answered(peer, is_complete)
         is_explained = self.routes.is_tree and changes.digest == partner.expected
         if is_complete and changes.flags & Flag.EVEN and changes.digest != self.replica.digest and not is_explained:
-            self._send(peer, Listing(self.replica.known, self.replica.digests()))
+            self._send_listing(peer, Flag(0))
 
     def _on_listing(self, peer: PeerId, partner: StatePartner, listing: Listing) -> None:
         replica = self.replica
@@ -437,7 +440,7 @@ class GroupSync(DigestExchange[StatePartner]):
             return  # writes on their way had made the difference
         replica.drop_deleted(listing.known, listing.digests)
         if not listing.flags & Flag.ANSWER:
-            self._send(peer, Listing(replica.known, replica.digests(), Flag.ANSWER))
+            self._send_listing(peer, Flag.ANSWER)
 
     def ask(self, peer: PeerId) -> None:
         """Ask a member for the writes that this node lacks."""
@@ -450,10 +453,11 @@ class GroupSync(DigestExchange[StatePartner]):
     def _send(self, peer: PeerId, body: Body, ticket: int = 0) -> None:
         self._send_encoded(peer, type(body), (encode_body(body),), ticket)
 
-    def _answer(self, peer: PeerId, known: Mapping[int, int], flags: Flag) -> None:
-        answer = self.replica.changes_since(known, flags)
-        further = self._conflicts.frames_for(known, answer)
-        self._send_encoded(peer, Changes, _frames_of(answer, self.replica.lineage.for_any(answer), *further))
+    def _send_listing(self, peer: PeerId, flags: Flag) -> None:
+        replica = self.replica
+        report = replica.conflicts.report(replica.conflicts)
+        listing = encode_body(Listing(replica.known, replica.digests(), flags))
+        self._send_encoded(peer, Listing, (listing, report) if report else (listing,))
 
     def _send_encoded(self, peer: PeerId, kind: type[Body], frames: Frames, ticket: int = 0) -> None:
         if self._news:  # the message may build on these writes
@@ -464,10 +468,3 @@ class GroupSync(DigestExchange[StatePartner]):
             frames = frames[:1]
         head = Head(self.group, self._time(), seen, self.passing_on.audience, ticket, self.passing_on.frame_for(peer))
         self._send_frames(peer, encode_head(kind, head), *frames)
-
-
-def _frames_of(changes: Changes, lines: Lines, *further: bytes) -> tuple[bytes, ...]:
-    frames = [encode_body(changes), encode_lines(lines, changes), *further]
-    while not frames[-1]:
-        frames.pop()
-    return tuple(frames)

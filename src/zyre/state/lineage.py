@@ -6,7 +6,7 @@ Lines travel with the writes, so it does not matter which member brings a write,
 
 from __future__ import annotations
 
-from collections.abc import Container, Mapping
+from collections.abc import Iterable, Mapping
 from typing import Final
 
 from zyre.state.wire import Changes, Item, Lines, Slot, decode_line, encode_line
@@ -15,6 +15,8 @@ __all__ = ["Lineage"]
 
 #: Number of writers in a line, at 16 bytes each.
 _MOST_WRITERS: Final = 16
+#: A line in a message may be longer. One byte counts its writers.
+_MOST_SENT_WRITERS: Final = 255
 #: Number of lines in a message. More would make a newcomer's copy several times as large as the content.
 _MOST_LINES: Final = 10_000
 #: In place of a writer: the line may lack values before this time.
@@ -27,16 +29,17 @@ class Lineage:
     def __init__(self, untraced: int = 0) -> None:
         self.untraced = untraced
         """Items up to this time may have come without their lines: from a store, or from an earlier version."""
-        self.unsent: set[Slot] = set()
-        """The keys that this node has taken over from another writer since its last message."""
+        self.unsent: dict[Slot, bytes] = {}
+        """The lines of the keys that this node has taken over from another writer since its last message."""
         self._forgotten = 0
         """Time of the latest item that was dropped together with its line."""
         self._lines: dict[Slot, bytes] = {}
 
-    def is_lost(self, slot: Slot, loser: Item, winner: Item) -> bool | None:
-        """Whether no other writer has built on ``loser``. None if the line does not reach back that far."""
+    def is_lost(self, slot: Slot, loser: Item, winner: Item, received: bytes) -> bool | None:
+        """Whether no other writer has built on ``loser``. None if the line does not reach back that far.
+        ``received`` is the line in the present message, which may be longer."""
         line = decode_line(self._lines.get(slot, b""))
-        if line.get(loser.life, 0) >= loser.time:
+        if line.get(loser.life, 0) >= loser.time or decode_line(received).get(loser.life, 0) >= loser.time:
             return False
         is_traced = winner.time > self.untraced and loser.time >= max(line.get(_BEGINNING, 0), self._forgotten)
         return True if is_traced else None
@@ -44,7 +47,7 @@ class Lineage:
     def note_replaced(self, slot: Slot, item: Item) -> None:
         """Note that this node writes over the item of another writer."""
         self._extend(slot, {item.life: item.time, _BEGINNING: item.time if item.time <= self.untraced else 0})
-        self.unsent.add(slot)
+        self.unsent[slot] = self._lines[slot]
 
     def begin_at(self, slot: Slot, item: Item) -> None:
         """Note that the values before this item are unknown."""
@@ -62,21 +65,20 @@ class Lineage:
             if self._lines.setdefault(slot, line) != line:
                 self._extend(slot, decode_line(line))
 
-    def for_own(self, changes: Changes) -> Lines:
-        """Return the lines for new writes of this node. Members have those of the keys that it wrote last."""
-        return Lines(0, 0, self._lines_in(changes, self.unsent) if self.unsent else {})
-
-    def for_any(self, changes: Changes) -> Lines:
-        """Return the lines for an answer, or for writes that are passed on."""
-        lines = self._lines_in(changes, self._lines) if self._lines else {}
+    def for_any(self, changes: Changes, succeeded: Iterable[tuple[Slot, Item]] = ()) -> Lines:
+        """Return the lines for an answer, or for writes that are passed on. Beyond their limits, they name the items in
+        ``succeeded``, which the receiver would otherwise take for lost."""
+        lines = {slot: self._lines[slot] for slot in changes.slots() if slot in self._lines} if self._lines else {}
         times = (item.time for _, items in changes.sections for item in items.values())
         if len(lines) > _MOST_LINES:
-            return Lines(max(times), self._forgotten, {})
-        untraced = self.untraced and max((time for time in times if time <= self.untraced), default=0)
+            untraced, lines = max(times), {}
+        else:
+            untraced = self.untraced and max((time for time in times if time <= self.untraced), default=0)
+        for slot, item in succeeded:
+            line = decode_line(lines.get(slot, b""))
+            if line.get(item.life, 0) < item.time and len(line) < _MOST_SENT_WRITERS:
+                lines[slot] = encode_line(line | {item.life: item.time})
         return Lines(untraced, self._forgotten, lines)
-
-    def _lines_in(self, changes: Changes, wanted: Container[Slot]) -> dict[Slot, bytes]:
-        return {slot: line for slot in changes.slots() if slot in wanted and (line := self._lines.get(slot))}
 
     def _extend(self, slot: Slot, times: Mapping[int, int]) -> None:
         line = decode_line(self._lines.get(slot, b""))

@@ -16,7 +16,7 @@ history.
 from __future__ import annotations
 
 import struct
-from collections import OrderedDict
+from collections import ChainMap, OrderedDict
 from collections.abc import Container, Iterable, Iterator, Mapping
 from functools import reduce
 from hashlib import blake2b
@@ -24,6 +24,7 @@ from itertools import repeat
 from operator import xor
 from typing import Any, Final, NamedTuple
 
+from zyre.state.conflicts import Conflicts, Loser
 from zyre.state.lineage import Lineage
 from zyre.state.wire import Changes, Flag, Item, Lines, Slot, Writer
 
@@ -40,6 +41,8 @@ _LEAST_DELETED: Final = 1000
 #: Limit for the stored writers (runs of nodes) of which no item is left. Each takes some 200 bytes of memory, and 16
 #: bytes in a message.
 _MOST_SILENT: Final = 10_000
+#: Microseconds for which a deletion may be on its way. Without this bound, each default would cause a comparison.
+_ON_ITS_WAY: Final = 5_000_000
 _TIMES: Final = struct.Struct(">QQ")
 _COUNT: Final = struct.Struct(">Q")
 
@@ -75,8 +78,9 @@ class Replica:
         self.untold: dict[Slot, bytes] = {}
         """Their lost values that no reader has got. They often lose before the program can begin to read."""
         self.lineage = Lineage()
-        self.beaten: list[tuple[Slot, Item]] = []
-        """The values that have lost in the last merge; see ``Conflicts``."""
+        self.conflicts = Conflicts()
+        self.succeeded: list[tuple[Slot, Item]] = []
+        """The values that the last merge has removed because another writer had knowingly replaced them."""
         self.heard: set[int] = set()
         """Writers with new writes that ``Content`` has not processed yet."""
         self.bytes = 0
@@ -84,6 +88,8 @@ class Replica:
         self.time_sums: dict[str, int] = {}
         """For each section, the sum of the times of its items, which changes with each write to it."""
         self._digest = 0
+        self._forgotten = 0
+        """Time of the latest deletion that was dropped from ``deleted``."""
         self._forget_above = 0
         """Number of writers above which the next search for silent ones is due. A search reads all items."""
         self._defaults: dict[bool, int] = {}
@@ -152,6 +158,7 @@ class Replica:
             self.deleted[slot] = item  # added at the end, because the oldest deletion is forgotten first
             if len(self.deleted) > max(_LEAST_DELETED, self.size):
                 oldest, deletion = self.deleted.popitem(last=False)
+                self._forgotten = max(self._forgotten, deletion.time)
                 self.lineage.forget(oldest, deletion.time)
         else:
             self._add(slot, item, item.value)
@@ -212,6 +219,7 @@ class Replica:
         self._defaults.clear()
         self.known = {writer: upto for writer, upto in self.known.items() if upto <= limit}
         self.latest = max(self.known.values(), default=0)
+        self._forgotten = min(self._forgotten, now)
         self.lineage = Lineage(untraced=max(now, self.latest + 1))  # the lines have times in the future, too
         self.write({slot: item.value for slot, item in future}, now)
         del self.updates[told:]  # only times have changed, so programs need not be told
@@ -248,23 +256,28 @@ class Replica:
             item = self.last_write(slot)
             if item is None:  # deleted together with so many others that the record of it was dropped
                 item = Item(self.known[self.life], self.life, None)
+                self._forgotten = max(self._forgotten, item.time)
             if item.life == self.life or item.life in defaults:
                 sections.setdefault(slot[0], {})[slot[1]] = item
                 lives.setdefault(item.life, 0)
         writers = [Writer(life, first, self.known[life], self.names[life]) for life, first in lives.items()]
         return Changes(self.digest, writers, list(sections.items()))
 
-    def merge(self, changes: Changes, seen: int, lines: Lines | None = None, unseen: Container[Slot] = ()) -> bool:
+    def merge(
+        self, changes: Changes, seen: int, lines: Lines | None = None, knew: Mapping[int, int] | None = None
+    ) -> bool:
         """Add changes from a peer. If earlier changes of the peer are missing, add nothing and return False.
 
-        ``lines`` tell which values are lost. Where they cannot, those at the keys ``unseen`` are lost, and those of
-        this node after the time ``seen``, up to which the peer had its writes.
+        ``lines`` tell which values are lost. Where they cannot, a value is lost unless the peer ``knew`` it, and
+        has not reported it. Earlier versions give only the time ``seen``, up to which they had this node's writes.
         """
-        self.beaten.clear()
+        self.succeeded = []
         if any(self.known.get(writer.life, 0) < writer.after for writer in changes.writers):
             return False
         if lines is None:
             lines = Lines(max((writer.upto for writer in changes.writers), default=0), 0, {})
+        if knew is None:
+            knew = ChainMap({self.life: seen}, self.known)
         self.lineage.add(lines)
         known = self.known.get
         for section, items in changes.sections:
@@ -272,7 +285,7 @@ class Replica:
             if self._are_new(section, new):
                 new = self._add_all(section, new)
             for key, item in new.items():
-                self._take((section, key), item, seen, unseen)
+                self._take((section, key), item, lines, knew)
         for slot in lines.of_keys:
             if self.last_write(slot) is None:  # the item was old, and its deletion is forgotten
                 self.lineage.forget(slot, 0)
@@ -284,6 +297,21 @@ class Replica:
         if len(self.known) > max(_MOST_SILENT, self._forget_above):
             self._forget_writers()
         return True
+
+    def may_differ_after(self, changes: Changes) -> bool:
+        """Whether a merged value may be older than a deletion of its key that only some members still remember. Those
+        have dropped the value, and the others keep it."""
+        if len(self.deleted) < _LEAST_DELETED and not self._forgotten:
+            return False
+        sent = max((writer.upto for writer in changes.writers), default=0)
+        may_have_crossed = Flag.ANSWER in changes.flags or sent <= self._forgotten + _ON_ITS_WAY
+        for name, items in changes.sections:
+            for key, item in items.items():
+                deletion = self.deleted.get((name, key))
+                is_dropped = deletion is not None and item.time + _ON_ITS_WAY < deletion.time  # such as a default
+                if item.value is not None and (is_dropped or (may_have_crossed and item.time <= self._forgotten)):
+                    return True
+        return False
 
     def restore(self, changes: Changes) -> None:
         """Add changes that were read from a file. They must come in their original order."""
@@ -298,28 +326,53 @@ class Replica:
                 self.names[life], self.known[life] = name, upto
                 self.latest = max(self.latest, upto)
 
-    def _take(self, slot: Slot, item: Item, seen: int, unseen: Container[Slot]) -> None:
+    def add_stored(self, stored: Replica) -> None:
+        """Add the content of this node's store, like the state of a member that was disconnected."""
+        is_empty = not self.known
+        self.former |= stored.former
+        self.conflicts.read(stored.conflicts.report(stored.conflicts))
+        for slot, item in () if is_empty else stored.items():
+            present = self.last_write(slot) or Item(item.time, 0, None)
+            # The merge skips values that members have replaced before the store was read.
+            is_replaced = item.time <= self.known.get(item.life, 0) and present.life != item.life
+            if is_replaced and self.conflicts.may_have_lost(slot, item) and (lost := self._lose(slot, item)):
+                self.updates.append(Update(slot, present, lost))
+        self.merge(stored.changes_since({}, Flag(0)), 0, knew=stored.known)
+        if not is_empty:
+            self.drop_deleted(stored.known, stored.digests())
+
+    def _take(self, slot: Slot, item: Item, lines: Lines, knew: Mapping[int, int]) -> None:
         current = self.last_write(slot)
         if current is None:
             self._put(slot, item)
             return
         wins = beats(slot, item, current)
         loser, winner = (current, item) if wins else (item, current)
-        is_own = loser.life == self.life
-        is_lost = loser.life != winner.life and loser.value is not None and self.lineage.is_lost(slot, loser, winner)
-        if is_lost is None:
-            is_lost = not wins or slot in unseen or (is_own and loser.time > seen)
-        if is_lost:
-            self.beaten.append((slot, loser))
+        lost = None
+        if loser.life != winner.life and loser.value is not None:
+            is_lost = self.lineage.is_lost(slot, loser, winner, lines.of_keys.get(slot, b""))
+            if is_lost is None:
+                is_lost = not wins or loser.time > knew.get(loser.life, 0) or self.conflicts.may_have_lost(slot, loser)
+            if is_lost:
+                lost = self._lose(slot, loser)
+            else:
+                self.succeeded.append((slot, loser))
         if loser.time <= self.lineage.untraced < winner.time:
             self.lineage.begin_at(slot, loser)
-        lost = loser.value if is_lost and (is_own or loser.life in self.former) else None
-        if lost and not is_own:
-            self.untold[slot] = lost
         if wins:
             self._put(slot, item, lost)
         elif lost:  # the winner has arrived before the store was read
             self.updates.append(Update(slot, current, lost))
+
+    def _lose(self, slot: Slot, loser: Item) -> bytes | None:
+        """Note that a value has lost. Return it if this node had written it."""
+        self.conflicts.note(Loser(slot, loser.time, loser.life))
+        if loser.life == self.life:
+            return loser.value
+        if loser.life in self.former and loser.value is not None:
+            self.untold[slot] = loser.value
+            return loser.value
+        return None
 
     def _forget_writers(self) -> None:
         """Forget old runs of nodes of which no written value is left, beginning with those that ended first."""
@@ -351,7 +404,8 @@ class Replica:
         for slot, item in gone:
             self._remove(slot)
             self.lineage.forget(slot, item.time)
-            self.updates.append(Update(slot, Item(item.time, 0, None)))
+            lost = self._lose(slot, item) if self.conflicts.may_have_lost(slot, item) else None
+            self.updates.append(Update(slot, Item(item.time, 0, None), lost))
 
 
 def _default_life(life: int, former: int, now: int) -> int:
