@@ -176,7 +176,29 @@ def test_members_agree_on_a_default_if_only_one_remembers_the_deletion_of_its_ke
     assert (KEY in alice.replica.deleted, KEY in bob.replica.deleted) == (False, True)
     alice.sync.add_defaults({KEY: b"1"}, alice.member.now(), is_last=True)
     network.run_for(3)
-    assert alice.content() == bob.content()
+    assert [writer.replica.get(KEY).value for writer in network.writers] == [b"1"] * 2
+
+
+@pytest.mark.parametrize("mesh", [2, 200])
+def test_the_defaults_of_a_newcomer_fill_a_large_state_that_was_cleared(mesh):
+    """The newcomer remembers fewer of the deletions than the others."""
+    defaults = {str(number): 0 for number in range(2400)}
+    with simulated(1) as lan:
+        group = Group(lan, State, mesh)
+        for _ in range(3):
+            group.start()
+        lan.run_for(6)
+        first = group.copies[group.nodes[0]].shared
+        first.update(dict.fromkeys(defaults, 1))
+        lan.run_for(6)
+        first.clear()
+        lan.run_for(10)
+        group.start()
+        lan.run_for(6)
+        for key in defaults:
+            group.copies[group.nodes[-1]].shared.setdefault(key, 0)
+        lan.run_for(5)
+        assert [len(copy.shared) for copy in group.copies.values()] == [len(defaults)] * 4
 
 
 @pytest.mark.parametrize("reads_late", [False, True])

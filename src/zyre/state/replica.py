@@ -43,6 +43,8 @@ _LEAST_DELETED: Final = 1000
 _MOST_SILENT: Final = 10_000
 #: Microseconds for which a deletion may be on its way. Without this bound, each default would cause a comparison.
 _ON_ITS_WAY: Final = 5_000_000
+#: Only defaults for new keys have earlier times; see ``write_default``.
+_FIRST_WRITE: Final = 1_000_000
 _TIMES: Final = struct.Struct(">QQ")
 _COUNT: Final = struct.Struct(">Q")
 
@@ -90,6 +92,8 @@ class Replica:
         self._digest = 0
         self._forgotten = 0
         """Time of the latest deletion that was dropped from ``deleted``."""
+        self._has_yielded = False
+        """Whether a deletion has yielded to a default in the last merge."""
         self._forget_above = 0
         """Number of writers above which the next search for silent ones is due. A search reads all items."""
         self._defaults: dict[bool, int] = {}
@@ -271,7 +275,7 @@ class Replica:
         ``lines`` tell which values are lost. Where they cannot, a value is lost unless the peer ``knew`` it, and
         has not reported it. Earlier versions give only the time ``seen``, up to which they had this node's writes.
         """
-        self.succeeded = []
+        self.succeeded, self._has_yielded = [], False
         if any(self.known.get(writer.life, 0) < writer.after for writer in changes.writers):
             return False
         if lines is None:
@@ -301,17 +305,13 @@ class Replica:
     def may_differ_after(self, changes: Changes) -> bool:
         """Whether a merged value may be older than a deletion of its key that only some members still remember. Those
         have dropped the value, and the others keep it."""
-        if len(self.deleted) < _LEAST_DELETED and not self._forgotten:
-            return False
+        if self._has_yielded or not self._forgotten:
+            return self._has_yielded
         sent = max((writer.upto for writer in changes.writers), default=0)
-        may_have_crossed = Flag.ANSWER in changes.flags or sent <= self._forgotten + _ON_ITS_WAY
-        for name, items in changes.sections:
-            for key, item in items.items():
-                deletion = self.deleted.get((name, key))
-                is_dropped = deletion is not None and item.time + _ON_ITS_WAY < deletion.time  # such as a default
-                if item.value is not None and (is_dropped or (may_have_crossed and item.time <= self._forgotten)):
-                    return True
-        return False
+        if sent > self._forgotten + _ON_ITS_WAY and Flag.ANSWER not in changes.flags:
+            return False
+        items = (item for _, section in changes.sections for item in section.values())
+        return any(item.value is not None and item.time <= self._forgotten for item in items)
 
     def restore(self, changes: Changes) -> None:
         """Add changes that were read from a file. They must come in their original order."""
@@ -343,7 +343,7 @@ class Replica:
 
     def _take(self, slot: Slot, item: Item, lines: Lines, knew: Mapping[int, int]) -> None:
         current = self.last_write(slot)
-        if current is None:
+        if current is None or (current.value is None and self._yields(current, item)):
             self._put(slot, item)
             return
         wins = beats(slot, item, current)
@@ -363,6 +363,14 @@ class Replica:
             self._put(slot, item, lost)
         elif lost:  # the winner has arrived before the store was read
             self.updates.append(Update(slot, current, lost))
+
+    def _yields(self, deletion: Item, item: Item) -> bool:
+        """Forget a deletion if the item is a default, and its writer may have forgotten the deletion, too."""
+        is_default = item.value is not None and item.time < _FIRST_WRITE <= deletion.time
+        if not (is_default and (self._forgotten or len(self.deleted) >= _LEAST_DELETED)):
+            return False
+        self._forgotten, self._has_yielded = max(self._forgotten, deletion.time), True
+        return True
 
     def _lose(self, slot: Slot, loser: Item) -> bytes | None:
         """Note that a value has lost. Return it if this node had written it."""
