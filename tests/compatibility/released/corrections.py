@@ -1,72 +1,176 @@
-"""The only programs and tests of a release that may fail with today's package, each with the wrong result that it
-relied on. They still run, and an entry fails if its program passes or does not exist.
+"""The only tests of a release that do not run as they were, each with the wrong result that it relied on.
 
-A key is a commit and a name: a test as pytest prints it, a page of the manual, or a line with a command.
+An entry puts the corrected result into the copy that runs, so the rest of the test still has to pass.
 """
 
-import pytest
+from typing import NamedTuple
 
-#: Begins the reason of a test that fails only now and then, also with its own release. Such a test may pass.
-RACE = "a race: "
-_SILENT_DROP = "a full event queue dropped messages without a Gap"
+
+class Correction(NamedTuple):
+    commit: str
+    test: str
+    reason: str
+    #: Texts that occur once in the file, and their replacements.
+    edits: dict
+    #: The example that the test runs, if the texts are there.
+    example: str = ""
+
+    @property
+    def file(self):
+        return self.example or self.test.partition("::")[0]
+
+
 _LARGE_GROUP = "it expects the error for a group above Limits.mesh, in which these calls work now"
 
-CORRECTED = {
-    **{
-        ("8a5a45de", f"tests/services/test_large_groups.py::test_{name}"): _LARGE_GROUP
-        for name in (
-            "large_group_is_refused",
-            "document_is_refused_in_a_large_cluster",
-            "group_that_outgrows_the_limit_refuses_writes_and_resumes",
-            "timeline_reaches_waiting_peers_when_the_cluster_shrinks",
-        )
-    },
-    ("eb1b977c", "tests/examples/test_wishes.py::test_votes_from_both_sides_of_a_cut_count_once"): (
-        "a folder was open to the whole network without a word. The example works, but this test allows no warning"
+CORRECTIONS = [
+    Correction(
+        "8a5a45de",
+        "tests/services/test_large_groups.py::test_large_group_is_refused",
+        _LARGE_GROUP,
+        {
+            "for name, call in calls.items():": "for name, call in list(calls.items())[5:]:",
+            'for call in (lambda: group.contest(size=31), group.lock("door").acquire, '
+            'lambda: group.barrier("go", 31)):': (
+                "for call in list(calls.values())[:5]: call()\n    for call in [lambda: group.barrier('go', 31)]:"
+            ),
+        },
     ),
-    ("8a5a45de", "tests/pages/door/test_fence.py::test_the_fence_follows_the_routes"): (
-        "guests of a door reached the private address of the router on their way to the Internet"
+    Correction(
+        "8a5a45de",
+        "tests/services/test_large_groups.py::test_document_is_refused_in_a_large_cluster",
+        _LARGE_GROUP,
+        {
+            'with pytest.raises(zyre.UsageError, match="the cluster has 24 other nodes"):\n'
+            '        cluster(lan, 25)[0].document("notes")': (
+                'assert str(cluster(lan, 25)[0].document("notes")["text"]) == ""'
+            )
+        },
     ),
-    (
+    Correction(
+        "8a5a45de",
+        "tests/services/test_large_groups.py::test_group_that_outgrows_the_limit_refuses_writes_and_resumes",
+        _LARGE_GROUP,
+        {
+            "for message in caplog.messages) == len(nodes)": "for message in caplog.messages) == 0",
+            """with pytest.raises(zyre.UsageError, match="'ALL' has 49 other nodes"):\n            write()""": (
+                "write()"
+            ),
+            '"1 records"': '"2 records"',
+        },
+    ),
+    Correction(
+        "8a5a45de",
+        "tests/services/test_large_groups.py::test_timeline_reaches_waiting_peers_when_the_cluster_shrinks",
+        _LARGE_GROUP,
+        {'with pytest.raises(zyre.UsageError, match="the cluster has 27 other nodes"):\n        ': ""},
+    ),
+    Correction(
+        "eb1b977c",
+        "tests/examples/test_wishes.py::test_votes_from_both_sides_of_a_cut_count_once",
+        "a folder was open to the whole network without a word. The example works, but this test allows no warning",
+        {
+            'assert done.stderr == ""': (
+                'assert {"is open: any computer" in line for line in done.stderr.splitlines()} == '
+                '({True} if name == "vote" else set()), done.stderr'
+            )
+        },
+    ),
+    Correction(
+        "8a5a45de",
+        "tests/pages/door/test_fence.py::test_the_fence_follows_the_routes",
+        "guests of a door reached the private address of the router on their way to the Internet",
+        {'table 7", False, True)': 'table 7", False, False)'},
+    ),
+    Correction(
         "8a5a45de",
         "tests/pages/door/test_obstacles.py::test_the_host_is_told_of_its_home_network_and_the_manual_closes_it",
-    ): "guests of a door reached the devices in the network of its uplink",
-    ("8a5a45de", "tests/newest/test_real_nodes.py::test_a_full_queue_keeps_the_newest_frame"): _SILENT_DROP,
-    ("8a5a45de", "tests/engine/test_node_host.py::TestSlowPeer::test_stopped_and_continued"): (
-        "a paused reader lost 201 messages without a Gap"
+        "guests of a door reached the devices in the network of its uplink",
+        {
+            '    assert door.record("reachable")["networks"] == ["192.168.1.0/24"]\n': "",
+            'assert phone.passes(server="192.168.1.50")': 'assert not phone.passes(server="192.168.1.50")',
+        },
     ),
-    ("8a5a45de", "tests/core/overlay/test_losses.py::test_a_reliable_shout_that_a_paused_node_has_missed_is_a_gap"): (
-        "a reliable shout skipped a member that was cut off, although the manual promised to keep it"
+    Correction(
+        "8a5a45de",
+        "tests/newest/test_real_nodes.py::test_a_full_queue_keeps_the_newest_frame",
+        "a full event queue dropped messages without a Gap",
+        {
+            "assert frame(4) in contents(reader)": (
+                "assert frame(4) in [event.content[0] for event in drain(reader) if not isinstance(event, zyre.Gap)]"
+            )
+        },
     ),
-    (
+    Correction(
+        "8a5a45de",
+        "tests/engine/test_node_host.py::TestSlowPeer::test_stopped_and_continued",
+        "a paused reader lost 201 messages without a Gap",
+        {'frozen.never("GAP", within=0)': 'frozen.wait_for("GAP")'},
+    ),
+    Correction(
+        "8a5a45de",
+        "tests/core/overlay/test_losses.py::test_a_reliable_shout_that_a_paused_node_has_missed_is_a_gap",
+        "a reliable shout skipped a member that was cut off, although the manual promised to keep it",
+        {
+            "assert missed(*lan.sims([receiver, sender])) == 1": (
+                "pair = lan.sims([receiver, sender]); assert (missed(*pair), texts(*pair)) == (0, [b'missed'])"
+            )
+        },
+    ),
+    Correction(
         "8a5a45de",
         "tests/eventlog/test_nodes.py::test_readers_of_the_latest_records_begin_after_two_seconds_without_new_ones",
-    ): "`at_hand()` gave no records of a log that had five",
-    ("0dfd30be", "tests/examples/test_wishes.py::test_photos_reach_the_cloud_when_the_computer_at_home_wakes_up"): (
-        "the inbox demanded a name that it does not need. This example types into that dialog, which 8a5a45de removed"
+        "`at_hand()` gave no records of a log that had five",
+        {'order="time"))) == (False, [])': 'order="time"))) == (False, list("01234"))'},
     ),
-    (
-        "8a5a45de",
-        "tests/lan/doctor/test_doctor.py::test_a_firewall"
-        "[here-iifname eth0 tcp flags & (syn | ack) == syn drop-peer-silent]",
-    ): f"{RACE}it expects an error for two nodes that meet by connecting back, unless the examination ends before that",
-    (
-        "8a5a45de",
-        "tests/engine/doctor/test_extra_check.py::test_the_cost_and_the_command_are_named"
-        "[correct horse battery staple-warning]",
-    ): ("`zyre doctor` ended with 1 for a secured node that works without the extra; 0dfd30be ended with 0"),
-    ("8a5a45de", "tests/web/stores/test_any_text.py::test_stores_inherit_no_keys_and_programs_get_valid_text"): (
-        "the `data` of a state was no plain object, which broke pages of 0dfd30be"
+    Correction(
+        "0dfd30be",
+        "tests/examples/test_wishes.py::test_photos_reach_the_cloud_when_the_computer_at_home_wakes_up",
+        "the inbox demanded a name that it does not need. This example types into that dialog, which 8a5a45de removed",
+        {
+            'demo.open(inbox.url, name="Mia")': 'demo.open(inbox.url); phone.says("No photo yet")',
+            '"Mia" / first': '"Phone" / first',
+            "On the computer: {PHOTOS} files": "{PHOTOS + 1} photos on the computer",
+            'before = len(digests(home / "Mia"))': 'before = len(digests(home / "Phone"))',
+            '"Mia")) > PHOTOS': '"Phone")) > PHOTOS',
+            'album(cloud / "Mia")': 'album(cloud / "Phone")',
+            'digests(cloud / "Mia")': 'digests(cloud / "Phone")',
+        },
+        example="examples/wishes/home.py",
     ),
-    (
+    Correction(
+        "8a5a45de",
+        "tests/lan/doctor/test_doctor.py::test_a_firewall",
+        "it expects an error for two nodes that meet by connecting back, and fails now and then with its own release",
+        {'== syn drop", "peer-silent")': '== syn drop", None)', "ward.check({code})": "ward.check({code} - {None})"},
+    ),
+    Correction(
+        "8a5a45de",
+        "tests/engine/doctor/test_extra_check.py::test_the_cost_and_the_command_are_named",
+        "`zyre doctor` ended with 1 for a secured node that works without the extra; 0dfd30be ended with 0",
+        {'staple", "warning")': 'staple", "note")'},
+    ),
+    Correction(
+        "8a5a45de",
+        "tests/web/stores/test_any_text.py::test_stores_inherit_no_keys_and_programs_get_valid_text",
+        "the `data` of a state was no plain object, which broke pages of 0dfd30be",
+        {"one[t] || t in one": "Object.hasOwn(one, t)"},
+    ),
+    Correction(
         "8a5a45de",
         "tests/web/stores/test_people.py::test_fields_of_two_tabs_merge_through_cuts_a_sleep_a_reload_and_the_limit",
-    ): "the fields of `room.show()` outlived their page, which broke pages of 0dfd30be",
-    (
+        "the fields of `room.show()` outlived their page, which broke pages of 0dfd30be",
+        {
+            'assert second.run("room.show({ x: 5 }), room.me.team") == "blue"': 'second.run("room.show({ x: 5 })")',
+            'team="blue", x=5, y=4)': "x=5)",
+        },
+    ),
+    Correction(
         "8a5a45de",
         "tests/web/stores/test_unsent_writes.py::test_snapshots_of_a_large_map_stay_as_they_were_and_inherit_no_key",
-    ): "the `data` of a large map was no plain object, which broke pages of 0dfd30be",
-}
+        "the `data` of a large map was no plain object, which broke pages of 0dfd30be",
+        {"!all[3].constructor": "all[3].constructor === Object"},
+    ),
+]
 
 #: The wording of messages is not promised. Pages of b47053c show these parts in their output, which is compared.
 REWORDED = {
@@ -80,10 +184,3 @@ REWORDED = {
     "linger is a number": "linger must be a number",
     "is for req sockets": "is only for req sockets",
 }
-
-
-def case(commit, name, *values):
-    """The parameters of a test that runs a part of a release's manual."""
-    reason = CORRECTED.get((commit, name))
-    marks = [pytest.mark.xfail(reason=reason, strict=True)] if reason else []
-    return pytest.param(*values, id=f"{commit} {name}", marks=marks)

@@ -42,12 +42,9 @@ def names_of(item):
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(items):
-    wanted, corrected = set(PLAN["tests"]), PLAN["corrected"]
+    wanted = set(PLAN["tests"])
     files = {item.nodeid.partition("::")[0] for item in items}  # the others have skipped themselves, or failed
     items[:] = [item for item in items if names_of(item) & wanted]
-    missing = (wanted | corrected.keys()).difference(*map(names_of, items))
+    missing = wanted.difference(*map(names_of, items))
     if unknown := sorted(name for name in missing if name.partition("::")[0] in files):
         raise pytest.UsageError(f"the release has no such tests: {unknown}")
-    for item in items:
-        for name in names_of(item) & corrected.keys():
-            item.add_marker(pytest.mark.xfail(reason=corrected[name], strict=name not in PLAN["races"]))

@@ -27,10 +27,3 @@ RACES = [
         """laptop.until("!document.querySelector('textarea').readOnly"); laptop.fill("textarea", "Milk")""",
     ),
 ]
-
-
-def mend_races(folder):
-    for race in RACES:
-        source = (folder / race.file).read_text("utf-8")
-        assert source.count(race.text) == 1, f"the release has changed: remove the race in {race.file}"
-        (folder / race.file).write_text(source.replace(race.text, race.mended), "utf-8")

@@ -8,18 +8,27 @@ import sys
 import tempfile
 from pathlib import Path
 
-from tests.compatibility.released.corrections import CORRECTED, RACE
-from tests.compatibility.released.races import mend_races
+from tests.compatibility.released.corrections import CORRECTIONS
+from tests.compatibility.released.races import RACES
 from tests.compatibility.released.selection import public_names
 from tests.support.conda import CACHE
 from tests.support.releases import LAST, ROOT, released
+
+
+def edit(file, replacements):
+    source = file.read_text("utf-8")
+    for text, replacement in replacements.items():
+        assert source.count(text) == 1, f"{file.name} of the release does not have this text once: {text}"
+        source = source.replace(text, replacement)
+    file.write_text(source, "utf-8")
 
 
 def copy_release(folder):
     """Copy the last release, but with today's source and installed tools."""
     source = released(LAST)
     shutil.copytree(source, folder, ignore=lambda parent, _: ["src", ".cache"] if Path(parent) == source else [])
-    mend_races(folder)
+    for race in RACES:
+        edit(folder / race.file, {race.text: race.mended})
     for name in ("src", "node_modules"):
         (folder / name).symlink_to(ROOT / name)
     for tool in CACHE.iterdir():
@@ -31,19 +40,16 @@ def copy_release(folder):
 
 def run_tests(tests, *options, commit=LAST, files=()):
     """Return the exit code of pytest. The ``files`` of ``commit`` take the place of those of the last release."""
-    corrected = {
-        name: reason
-        for (release, name), reason in CORRECTED.items()
-        if release == commit and (name in tests or name.partition("[")[0] in tests)
-    }
-    races = [name for name, reason in corrected.items() if reason.startswith(RACE)]
     with tempfile.TemporaryDirectory() as scratch:
         copy_release(folder := Path(scratch, commit))
         for file in files:
             (folder / file).parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(released(commit) / file, folder / file)
+        for correction in CORRECTIONS:
+            if correction.commit == commit and correction.test in tests:
+                edit(folder / correction.file, correction.edits)
         shutil.copy(Path(__file__).with_name("plugin.py"), folder / "released_plugin.py")
-        plan = {"tests": tests, "corrected": corrected, "races": races, "public": sorted(public_names())}
+        plan = {"tests": tests, "public": sorted(public_names())}
         (folder / "plan.json").write_text(json.dumps(plan))
         modules = sorted({test.partition("::")[0] for test in tests})
         command = [sys.executable, "-m", "pytest", "-p", "released_plugin", "-ra", *modules, *options]

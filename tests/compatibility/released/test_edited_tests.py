@@ -1,11 +1,10 @@
 """A test that was adapted to a change cannot hide a break: it also runs as it was in the last release."""
 
 import pytest
-from tests.compatibility.released.corrections import CORRECTED
+from tests.compatibility.released.corrections import CORRECTIONS
 from tests.compatibility.released.running import run_tests
 from tests.compatibility.released.selection import is_edited, is_full, is_public, public_tests, wording
 from tests.compatibility.released.test_released_examples import plans
-from tests.compatibility.released.test_released_manual import CASES
 from tests.compatibility.released_tests import is_wanted
 from tests.support.patience import patience
 from tests.support.releases import LAST, released
@@ -16,17 +15,13 @@ pytestmark = [pytest.mark.slow, pytest.mark.lan]
 @pytest.mark.timeout(patience(600))
 def test_edited_and_deleted_tests_pass_as_they_were():
     tests = public_tests(lambda test: is_edited(test) and not is_full(released(LAST), test))
-    # A corrected test may fail only at its deadline, so released_tests.py checks these.
-    tests = [test for test in tests if (LAST, test) not in CORRECTED]
     code = run_tests(tests, "-m", "not full") if tests else pytest.ExitCode.NO_TESTS_COLLECTED
     assert code in (0, pytest.ExitCode.NO_TESTS_COLLECTED), "undo the break, or name the wrong result in corrections.py"
 
 
 def test_each_correction_names_something_that_runs():
-    listed = {f"{commit} {name.partition('[')[0] if '::' in name else name}" for commit, name in CORRECTED}
-    running = {case.id for case in CASES} | {
-        f"{commit} {test}" for (commit, _), plan in plans().items() for test in plan.tests
-    }
+    listed = {f"{correction.commit} {correction.test}" for correction in CORRECTIONS}
+    running = {f"{commit} {test}" for (commit, _), plan in plans().items() for test in plan.tests}
     running |= {f"{LAST} {test}" for test in public_tests(lambda test: f"{LAST} {test}" in listed and is_wanted(test))}
     assert listed - running == set()
 

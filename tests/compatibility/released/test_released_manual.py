@@ -16,7 +16,7 @@ import pytest
 from PIL import Image
 from tests.cli.command import Command
 from tests.compatibility.interface import command_line
-from tests.compatibility.released.corrections import REWORDED, case
+from tests.compatibility.released.corrections import REWORDED
 from tests.compatibility.released.selection import code_of, is_full
 from tests.devices.boards import compile_module, start_board
 from tests.docs import test_docs as manual
@@ -57,7 +57,7 @@ def cases(code_in, running_today=()):
     for commit, name, page in pages():
         if (code := code_in(page)) and code not in seen:
             seen.add(code)
-            yield case(commit, name, page)
+            yield pytest.param(page, id=f"{commit} {name}")
 
 
 # -- Python ------------------------------------------------------------------------------------------------------------
@@ -174,7 +174,7 @@ def commands():
             words = list(takewhile(lambda word: word not in ("|", "&", "&&", ">"), shlex.split(line, comments=True)))
             if (name := shlex.join(words)) not in seen:
                 seen.add(name)
-                yield case(commit, name, words[1:])
+                yield pytest.param(words[1:], id=f"{commit} {name}")
 
 
 COMMANDS = list(commands())
@@ -228,6 +228,3 @@ def test_a_command_ends_well_or_begins_its_work(words, files, home, monkeypatch)
         code, error = command.end()
     assert code in (0, 1, 130), error  # 1: the peer that the line names is not here
     assert "Traceback" not in error
-
-
-CASES = [*PYTHON, *MICROPYTHON, *SCRIPTS, *COMMANDS]
