@@ -48,7 +48,8 @@ def refusal_to_open(data: str | os.PathLike[str]) -> InvalidConfig:
     """Return the error for data with a mark."""
     return InvalidConfig(
         f"{data} was used in a secured cluster, and would now be open to every computer in this network. Start it "
-        "with the same secret or keys as before ('zyre private on'), or open it for good with Node(secret=False)"
+        "with the same secret or keys as before ('zyre private on', or --encrypt for pages), "
+        "or open it for good with Node(secret=False)"
     )
 
 
