@@ -64,6 +64,7 @@ class AsyncBulk(Sends, ABC):
         sent = 0
         for contents in batches(messages, self._modes.limits.chunk_window, encode):
             await checkpoint()
+            self._node_runtime.last_messages.before_sending(group, may_be_kept=True)
             now_sent, behind = self._sending.shout_many_nowait(group, contents)
             sent += now_sent
             for peer, settled in behind:

@@ -130,6 +130,7 @@ class Bulk(Sends):
             return sum(self._assured_to_all(self._sending.post, group, content, chosen, None) for content in each)
         sent = 0
         for contents in batches(messages, self._modes.limits.chunk_window, encode):
+            self._node_runtime.last_messages.before_sending(group, may_be_kept=True)
             now_sent, behind = self._sending.shout_many_nowait(group, contents)
             sent += now_sent
             for peer, settled in behind:

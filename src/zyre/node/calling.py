@@ -235,6 +235,7 @@ class Caller(_Requesting["Reply"]):
 
         self._require_running("ask")
         content = readable(self._host, frames, encode_content(frames, codec), None, check_group(group))
+        self._node_runtime.last_messages.before_sending(group)
         return Answers(
             self._node_runtime.calls,
             check_group(group),
@@ -310,6 +311,7 @@ class AsyncCaller(_Requesting[Coroutine[Any, Any, "Reply"]]):
 
         self._require_running("ask")
         content = readable(self._host, frames, encode_content(frames, codec), None, check_group(group))
+        self._node_runtime.last_messages.before_sending(group)
         seconds = self._request_timeout(timeout)
         return AsyncAnswers(
             self._node_runtime.calls, check_group(group), check_service(service), content, quorum, seconds

@@ -21,6 +21,7 @@ from zyre.waiting.receipts import REFUSED, TAKEN, Receipt, Receipts, taken_by
 
 if TYPE_CHECKING:
     from zyre.core.driver import Sink
+    from zyre.services.runtime import Runtime
 
 __all__ = ["Sends"]
 
@@ -37,6 +38,7 @@ class Sends:
     """The methods of a node that send without waiting."""
 
     _host: Host
+    _node_runtime: Runtime
     _sending: Sender
     _best_effort = True
     """Whether messages to one peer are best-effort by default. These can be sent in a faster way."""
@@ -124,6 +126,7 @@ class Sends:
         the message at once, best-effort. It also keeps the message for members that were cut off.
         """
         require_ttl(mode, ttl)
+        self._node_runtime.last_messages.before_sending(group)
         members = self._host.begin_shout(group)
         nodes = members.nodes
         able = [peer.uuid for peer in nodes if mode in peer.extensions]
@@ -183,6 +186,7 @@ class Sends:
         group = check_group(group)
         content = self._encode(frames, codec, NOBODY, group, mode)
         if ttl is None and self._mode(mode, group) == "best_effort":
+            self._node_runtime.last_messages.before_sending(group, may_be_kept=True)
             count, blocked = self._sending.shout_nowait(group, content)
             sent = taken_by(count)
         else:

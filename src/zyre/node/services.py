@@ -153,6 +153,8 @@ class Services:
         """
         if any(setting is not None for setting in settings):
             raise UsageError("a message with at= is sent once: leave out mode= and ttl=")
+        if group:
+            self._node_runtime.last_messages.before_sending(group)
         return self.clock.send(peers, group, content, at)
 
     @overload

@@ -41,6 +41,8 @@ class LastMessages:
         """File and line of each place where the program has found no peers in its new node, at its last look."""
         self._unheard: str | None = ""
         """The last group that had no members when the program sent it a message. None after a message had receivers."""
+        self._too_early: str | None = ""
+        """The same for ``before_sending``, which looks only at a new node. None once no warning can be due."""
         self.kept_groups: set[str] = set()
         """The groups in which a message without receivers waits for members that join later."""
 
@@ -55,9 +57,18 @@ class LastMessages:
     def count_receivers(self, group: str, receivers: int) -> None:
         """Remember whether a message to a group had receivers."""
         if receivers:
-            self._unheard = None
+            self._unheard = self._too_early = None
         elif self._unheard is not None and group not in self.kept_groups:
             self._unheard = group
+
+    def before_sending(self, group: str, *, may_be_kept: bool = False) -> None:
+        """Remember if a new node sends to a group before it has met a member, in another way than by a plain shout."""
+        if self._too_early is None or (may_be_kept and group in self.kept_groups):
+            return
+        if self._host.roster.in_group(group):
+            self._too_early = None
+        elif not self._too_early and self._host.life is Life.RUNNING:
+            self._too_early = group if self._host.is_new else None
 
     def seen(self, peers: Roster) -> Roster:
         """Return the peers to the caller of a public method. Only the program's own calls are remembered."""
@@ -76,11 +87,11 @@ class LastMessages:
 
     def _warn(self) -> None:
         """Warn if the program has found no peers or receivers, probably because it looked right after the start."""
-        if self._unheard:
+        if group := self._unheard or self._too_early:
             _log.warning(
                 "%r sent messages to the group %r, but no other node was in it. A new node finds others within about a "
                 "second: node.group(%r).wait_for(1, timeout=10) waits for one",
-                *(self._host.machine.name, self._unheard, self._unheard),
+                *(self._host.machine.name, group, group),
             )
         elif self._found_no_peers and self._host.is_new:
             _log.warning(
