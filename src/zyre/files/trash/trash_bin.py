@@ -18,7 +18,7 @@ from typing import Final
 from zyre.files.trash import space
 from zyre.files.trash.batches import LIST, PLAIN, Batch, TrashedFile, batches_in, encode_line
 from zyre.services.storage.lived_time import LivedTime
-from zyre.support.disk.busy_files import FileBusy, is_busy, remove_file, rename_file
+from zyre.support.disk.busy_files import FileBusy, link_file, remove_file, rename_file
 from zyre.support.disk.syncing import sync
 from zyre.support.folders.names import OWN
 
@@ -85,9 +85,15 @@ class TrashBin:
                 raise
 
     def note_rename(self, file: str, about: os.stat_result) -> None:
-        """Keep the name of a file that is about to get another one, if the disk has hard links."""
-        with self._guard, suppress(OSError):  # the content stays in the folder anyway
-            self._store(file, "renamed", "", about)
+        """Keep the name of a file that is about to get another one, if the disk has hard links. Raises FileBusy:
+        then the file must keep its name, or go into the trash."""
+        try:
+            with self._guard:
+                self._store(file, "renamed", "", about)
+        except FileBusy:
+            raise
+        except OSError:  # the content stays in the folder anyway
+            pass
 
     def _take(self, file: str, kind: str, by: str) -> str:
         """Return the new path of a file, or an empty text if it is missing, or if the disk is full."""
@@ -119,10 +125,10 @@ class TrashBin:
         finally:
             os.close(lines)  # an open file would keep the drive from being ejected
         kept = f"{self._batch}{os.sep}{OWN}{self._number}"
-        is_linked = kind != "deleted" and _link(file, kept)
         if kind == "renamed":
+            link_file(file, kept)
             return kept
-        if not is_linked:
+        if kind == "deleted" or not _link(file, kept):
             _move(file, kept, may_stay=kind == "replaced")
         if self._size is not None:
             self._size += space.weight(about.st_size)
@@ -237,11 +243,9 @@ class TrashBin:
 
 
 def _link(file: str, kept: str) -> bool:
-    """Give a file a second name. Returns False if the disk has no hard links."""
-    if is_busy(file):  # Windows would not remove that name again
-        return False
+    """Give a file a second name. Returns False if the disk has no hard links, or if the file is busy."""
     try:
-        os.link(file, kept)
+        link_file(file, kept)
     except OSError:
         return False
     return True

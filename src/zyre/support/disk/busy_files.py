@@ -16,7 +16,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import Final, TypeAlias
 
-__all__ = ["FileBusy", "is_busy", "remove_file", "rename_file", "replace_file"]
+__all__ = ["FileBusy", "is_busy", "link_file", "remove_file", "rename_file", "replace_file"]
 
 _Path: TypeAlias = "str | os.PathLike[str]"
 
@@ -43,6 +43,18 @@ def is_busy(path: _Path) -> bool:
         except OSError as error:
             return _code(error) == _SHARING_VIOLATION
     return False
+
+
+def link_file(source: _Path, target: _Path) -> None:
+    """Like ``os.link``. Raises FileBusy without a second try, and OSError."""
+    if is_busy(source):  # Windows would not remove the new name again
+        raise FileBusy.at(source)
+    try:
+        os.link(source, target)
+    except PermissionError as error:
+        if _code(error) == _SHARING_VIOLATION:
+            raise FileBusy.at(source) from error
+        raise
 
 
 def rename_file(source: _Path, target: _Path) -> None:
