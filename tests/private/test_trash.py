@@ -16,7 +16,7 @@ import pytest
 
 import zyre.filemq
 from tests.cli.command import Command, run
-from tests.share.hall import content, fill
+from tests.share.hall import SteppedHall, content, fill
 from tests.support.nodes import until
 from tests.systems.left_out import only_on_linux
 from zyre.files import Trash
@@ -24,6 +24,7 @@ from zyre.files.landing import hidden_name, take_name
 from zyre.files.trash.batches import LIST, encode_line
 from zyre.files.trash.trash_bin import TrashBin
 from zyre.files.wire import Entry
+from zyre.support.disk.busy_files import rename_file
 
 MIB = 1 << 20
 
@@ -73,6 +74,25 @@ def test_a_restore_as_of_a_time_undoes_renames_and_swaps_of_files_and_folders(ha
     hall.until(lambda: content(bob) == content(ann))
 
 
+def test_the_former_name_is_kept_of_a_file_that_is_open_at_the_moment_of_its_rename(hall, monkeypatch):
+    def link(source, target, call=os.link, **options):
+        if Path(source).name == "old":
+            error = PermissionError(errno.EACCES, "a virus scanner reads it")
+            error.winerror = 32
+            raise error
+        call(source, target, **options)
+
+    ann, bob = hall.share("ann", {"old": b"text"}), hall.share("bob")
+    hall.until(lambda: content(bob) == {"old": b"text"})
+    before = time.time()
+    monkeypatch.setattr(os, "link", link)
+    rename_file(bob / "old", bob / "new")
+    hall.until(lambda: content(ann) == {"new": b"text"})
+    assert Trash(ann).restore(as_of=before).problems == {}
+    assert content(ann) == {"old": b"text", "new": b"text"}
+
+
+@pytest.mark.parametrize("hall", ["threads", "stepped"], indirect=True)
 def test_a_restore_holds_although_a_crash_has_kept_the_change_out_of_the_index(hall, monkeypatch):
     files = {"gone": b"gone", "plan": b"plan"}
     ann, bob = hall.share("ann", files), hall.share("bob")
@@ -87,6 +107,9 @@ def test_a_restore_holds_although_a_crash_has_kept_the_change_out_of_the_index(h
     hall.folders[0].close()
     Trash(ann).restore(as_of=before)
     hall.share("ann")
+    if isinstance(hall, SteppedHall):  # it acts before its first scan, on a disk that shows no trace of the restore
+        hall.folders[-1]._keeper.disk.has_inodes = False
+        hall.folders[-1]._turn()
     hall.until(lambda: content(ann) == content(bob) == files)
 
 

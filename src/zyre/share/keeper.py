@@ -166,6 +166,7 @@ class Keeper:
             self.replica.restore(path, record, present)
             if present is not None:
                 self.disk.places.remember(path, place or path)
+        self.replica.restored = self.disk.restored()
         # The clock may be wrong now, or may have been wrong in the last run.
         self.disk.clean(min(time.time(), self.index.written) - _LEFTOVER)
         self._rewrite()
@@ -414,6 +415,8 @@ class Keeper:
         while not self.held:
             with self._guard:
                 tasks = list(self.replica.tasks(self.disk.rules.ignores))
+                if self._is_first:  # the index may say that a restored file must go; see ``_expect_restored``
+                    tasks = [task for task in tasks if not (task.replaces and task.path in self.replica.restored)]
                 if any(task.replaces for task in tasks):  # even after a crash, a restore must outdate these versions
                     self.save()
             waiting.clear()
