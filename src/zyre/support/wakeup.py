@@ -7,7 +7,7 @@ import os
 import socket
 from typing import Final
 
-from zyre.support.system.socket_options import tune
+from zyre.support.system.socket_options import free_port_on_close, tune
 
 __all__ = ["Signal"]
 
@@ -30,6 +30,7 @@ class Signal:
     def __init__(self) -> None:
         self.is_set = False
         """Whether the descriptor is readable."""
+        self._fd = -1  # for ``__del__``, if Ctrl-C interrupts the next lines
         if _HAS_EVENTFD:
             self._fd = os.eventfd(0, os.EFD_CLOEXEC | os.EFD_NONBLOCK)
         else:
@@ -37,6 +38,7 @@ class Signal:
             self._pair[0].settimeout(_DELIVERY)
             self._pair[1].setblocking(False)
             tune(self._pair[1], TCP_NODELAY=1)  # or a byte would wait for the acknowledgement of the one before
+            free_port_on_close(self._pair[0])  # a program may need a new pair for each message that it waits for
             self._fd = self._pair[0].fileno()
 
     def fileno(self) -> int:

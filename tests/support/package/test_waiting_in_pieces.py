@@ -28,6 +28,8 @@ def short_pieces(monkeypatch, tmp_path):
     monkeypatch.chdir(tmp_path)
 
 
+# On Windows, Ctrl-C can interrupt ``socket.socketpair`` itself. Python then closes its sockets, with this warning.
+@pytest.mark.filterwarnings("ignore:unclosed <socket:ResourceWarning")
 @pytest.mark.parametrize("name", WAITS)
 def test_ctrl_c_ends_a_wait_before_its_timeout(name):
     with ExitStack() as stack:

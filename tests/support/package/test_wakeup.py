@@ -2,6 +2,7 @@
 
 import os
 import select
+import socket
 import threading
 
 import pytest
@@ -36,6 +37,14 @@ def test_readable_while_set():
         signal.clear()
         signal.clear()
         assert not readable(signal)
+
+
+@pytest.mark.parametrize("descriptors", [2], indirect=True)
+def test_a_pair_of_tcp_sockets_ends_with_a_reset_which_frees_its_port(descriptors):
+    signal = Signal()
+    first_closed = signal._pair[0]
+    is_on, *seconds = first_closed.getsockopt(socket.SOL_SOCKET, socket.SO_LINGER, 8)
+    assert (bool(is_on), any(seconds)) == (first_closed.family == socket.AF_INET, False)
 
 
 @needs_proc

@@ -7,11 +7,12 @@ macOS refuses all of them on a connection that has just been reset.
 from __future__ import annotations
 
 import socket
+import struct
 import sys
 from contextlib import suppress
 from typing import Final
 
-__all__ = ["TCP_INFO", "can_limit_resends", "probe_when_idle", "share_port", "tune"]
+__all__ = ["TCP_INFO", "can_limit_resends", "free_port_on_close", "probe_when_idle", "share_port", "tune"]
 
 #: The option of Linux for ``struct tcp_info``. Python has no name for it on some other systems.
 TCP_INFO: Final = 11
@@ -31,6 +32,14 @@ def probe_when_idle(tcp: socket.socket, idle: int, interval: int, probes: int) -
     """Let the system probe a connection after ``idle`` seconds, and close it after ``probes`` without an answer."""
     # TCP_KEEPALIVE is the name of TCP_KEEPIDLE on macOS.
     tune(tcp, SO_KEEPALIVE=1, TCP_KEEPIDLE=idle, TCP_KEEPALIVE=idle, TCP_KEEPINTVL=interval, TCP_KEEPCNT=probes)
+
+
+def free_port_on_close(end: socket.socket) -> None:
+    """Let ``close`` reset the TCP connection that ``socketpair`` makes on Windows, as libzmq does (signaler.cpp).
+    Otherwise its port stays in the state TIME_WAIT for minutes, and the computer can run out of ports."""
+    if sys.platform == "win32":
+        with suppress(OSError):
+            end.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("HH", 1, 0))
 
 
 def share_port(udp: socket.socket) -> None:
