@@ -74,6 +74,7 @@ def test_the_bulb_goes_on_at_a_second_host(running, library, end):
     until(lambda: [peer.via for peer in laptop.peers.named("bulb")] == [second])
     assert laptop.request("bulb", "toggle", timeout=PATIENCE).json() is False
     bulb.expect("light off")
+    until(lambda: not laptop.peers.named("first"))  # until then, the group has a member that can read any dict
     with pytest.raises(zyre.InvalidPayload, match="'bulb' reads only JSON"):
         laptop.shout("HOME", {"level": float("nan")})
     if end == "SIGKILL":  # a host that stops waits only briefly, which a busy machine may miss
