@@ -55,6 +55,13 @@ def test_a_kept_shout_is_no_loss(lan, caplog, way, is_lost):
     assert (WARNING in caplog.text) == is_lost
 
 
+def test_a_durable_shout_gets_the_warning(lan, caplog):
+    node = lan.node("short", store=True)
+    node.shout("CREW", "go", mode="durable")
+    node.stop()
+    assert caplog.text.count(WARNING) == 1
+
+
 def test_a_node_that_knows_the_cluster_may_ask_an_empty_group(lan, caplog):
     node = lan.node("lasting")
     lan.run_for(3)
