@@ -20,7 +20,7 @@ TCP_INFO: Final = 11
 _TCP_MAXRT: Final = 5
 
 
-def tune(tuned: socket.socket, **options: int) -> None:
+def tune(tuned: socket.socket, **options: int | bytes) -> None:
     """Set each option that this system has and accepts. The names are ``SO_...`` and ``TCP_...`` of ``socket``."""
     for name, value in options.items():
         if (option := getattr(socket, name, None)) is not None:
@@ -38,8 +38,7 @@ def free_port_on_close(end: socket.socket) -> None:
     """Let ``close`` reset the TCP connection that ``socketpair`` makes on Windows, as libzmq does (signaler.cpp).
     Otherwise its port stays in the state TIME_WAIT for minutes, and the computer can run out of ports."""
     if sys.platform == "win32":
-        with suppress(OSError):
-            end.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("HH", 1, 0))
+        tune(end, SO_LINGER=struct.pack("HH", 1, 0))
 
 
 def share_port(udp: socket.socket) -> None:
