@@ -134,7 +134,7 @@ def test_a_refused_message_is_counted_and_told_and_blocks_no_other(way, setting,
     node.shout("lab-1", "next")
     until(lambda: device.messages and bridge.statistics()[:3] == (1, 0, 1), "one is sent, and one is dropped")
     assert device.payloads(broker.topic_of_lab) == [b"next"]
-    assert f"refuses a message on {bridge._topics.group(group)[:50]}" in caplog.text
+    until(lambda: f"refuses a message on {bridge._topics.group(group)[:50]}" in caplog.text)  # after the count
 
 
 @pytest.mark.parametrize("way", BRIDGES)
