@@ -387,6 +387,7 @@ class NodeHost(Host):
             if (was := self.life) is not Life.FORKED:
                 self.sending.life, self.stopped_at = Life.STOPPED, self.unadjusted_time()
             overtaking = was is Life.RUNNING and self.machine.has_plain_peers
+            linger = self._direct.linger() if was is Life.RUNNING and self._direct is not None else None
             if was is Life.RUNNING:
                 self.sending.send_batches.give_up()
                 self.transport.flush_within(drain)
@@ -402,6 +403,8 @@ class NodeHost(Host):
             try:
                 self._engine.call(self._unwatch, deadline - time.monotonic())
                 self.event_reader.finish(self._stopper, max(0.0, deadline - time.monotonic()))
+                if linger is not None:
+                    linger((deadline - time.monotonic()) / 2)  # the other half is for closing sockets and files
                 if overtaking:
                     time.sleep(min(max(0.0, deadline - time.monotonic()), _HEAD_START))
             finally:  # stop the node even if Ctrl-C has interrupted the wait

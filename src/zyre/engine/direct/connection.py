@@ -24,8 +24,8 @@ __all__ = ["PUSH_TIMEOUT", "Connection"]
 
 #: Seconds for which ``push`` waits while the peer reads nothing. After that, the engine's thread writes the rest.
 PUSH_TIMEOUT: Final = 0.01
-#: Unconfirmed bytes that a stopping node does not wait for. They fit into a usual TCP window, and heartbeats to a lost
-#: peer must not delay the end.
+#: Unconfirmed bytes that a stopping node waits for only briefly, after its goodbye; see lingering.py. Heartbeats to a
+#: lost peer must not delay the end for the whole timeout.
 _FEW_BYTES: Final = 65536
 _HEADER_SIZE: Final = HEADER.size
 _WHOLE: Final = zre.pack_beginning(chunk.WHOLE)
@@ -42,7 +42,7 @@ class Connection:
     __slots__ = (
         "_ask_at", "_bytes", "_kept", "_most_bytes", "_most_messages", "_on_unsent", "ask_after", "channel",
         "confirmed", "has_asked", "is_awaited", "life", "link", "reader", "received", "socket", "window", "writer",
-        "_whole_bytes", "stalled_at", "_asked_up_to", "_ask_every",
+        "_whole_bytes", "stalled_at", "_asked_up_to", "_ask_every", "lingers",
     )  # fmt: skip
 
     def __init__(
@@ -61,6 +61,8 @@ class Connection:
         """Moves large frames through shared memory, if both nodes can use that."""
         self.life: Life = UNWATCHED
         self.window: Window = ACCEPTING
+        self.lingers = False
+        """Whether the socket still accepts the peer's bytes after ``close``; see lingering.py."""
         self.received = 0
         """Number of received messages that were passed to the node's protocol code."""
         self.confirmed = 0
@@ -108,10 +110,10 @@ class Connection:
         self.reader.discard_unread()
 
     def close(self) -> None:
-        """End the connection in both directions. This also wakes a thread in ``push``."""
+        """End the connection. This also wakes a thread in ``push``."""
         self.life = self.life.to(CLOSED)
         try:
-            self.socket.shutdown(socket.SHUT_RDWR)
+            self.socket.shutdown(socket.SHUT_WR if self.lingers else socket.SHUT_RDWR)
         except OSError:  # the peer has already closed the connection
             pass
 

@@ -38,6 +38,7 @@ from zyre.engine.direct.ciphers import fastest_cipher
 from zyre.engine.direct.connection import Connection
 from zyre.engine.direct.factory import new_connection
 from zyre.engine.direct.handshakes import Accepting, Keys, Offering, Parties, SecuredAccepting, SecuredOffering
+from zyre.engine.direct.lingering import await_ends
 from zyre.engine.direct.opening import FEATURE, Meeting
 from zyre.engine.direct.readiness import Readiness
 from zyre.engine.direct.states import ACKNOWLEDGE, ALTERED, INTACT, REFUSED, WATCHED
@@ -214,6 +215,14 @@ class DirectLinks:
             self._watcher.unwatch()
         self._meeting.close()
         self._readiness.close()
+
+    def linger(self) -> Callable[[float], None]:
+        """Prepare for the node's goodbye, with the lock held. Returns a function that then waits up to some seconds
+        until the peers have read it. A Unix domain socket needs no wait, because its bytes are at the peer at once."""
+        over_tcp = [one for one in self.connections.values() if one.is_open and not is_unix(one.socket)]
+        for connection in over_tcp:
+            connection.lingers = True
+        return partial(await_ends, over_tcp)
 
     def close_all(self) -> None:
         """Close all connections. Call this only when no thread reads them any more."""

@@ -1,0 +1,47 @@
+"""Keeps the TCP connections of a stopping node open until its peers have read the last messages.
+
+A byte that reaches a closed TCP socket resets the connection (RFC 1122, 4.2.2.13), and the messages that are still on
+their way are lost. So the node first ends only its own direction. A peer ends the other one when it has read all."""
+
+from __future__ import annotations
+
+import selectors
+import socket
+import time
+from collections.abc import Sequence
+from typing import Final
+
+from zyre.engine.direct.connection import Connection
+from zyre.engine.direct.streams import unsent_in_kernel, wait_for
+
+__all__ = ["await_ends"]
+
+#: Seconds without progress after which a long wait ends, because a peer may be lost. Only Linux shows progress. In this
+#: time, the 64 KiB that may be left at the goodbye cross a link of 128 kbit/s.
+_PATIENCE: Final = 5.0
+_READ: Final = 65536
+
+
+def await_ends(connections: Sequence[Connection], seconds: float) -> None:
+    """Wait up to ``seconds`` until the peers have closed their ends. Bytes that they still send are discarded."""
+    deadline = time.monotonic() + seconds
+    waiting = {connection.socket for connection in connections}
+    while waiting and (now := time.monotonic()) < deadline:
+        unsent, end = _unsent(waiting), min(deadline, now + _PATIENCE)
+        while waiting and (left := end - time.monotonic()) > 0:
+            waiting -= {one for one in wait_for(waiting, selectors.EVENT_READ, left) if _has_ended(one)}
+        if _unsent(waiting) >= unsent:
+            return
+
+
+def _unsent(sockets: set[socket.socket]) -> int:
+    return sum(unsent_in_kernel(one) or 0 for one in sockets)
+
+
+def _has_ended(readable: socket.socket) -> bool:
+    try:
+        return not readable.recv(_READ)
+    except BlockingIOError:
+        return False
+    except OSError:
+        return True
