@@ -141,6 +141,15 @@ def test_of_two_offers_that_of_the_lower_identity_counts(pair):
     assert pair.effects() == [CloseDirect(pair.link), DialDirect(pair.link, b"theirs")]
 
 
+def test_a_withdrawn_offer_is_made_again_if_the_other_one_fails(pair):
+    pair.offer()
+    pair.tell(Step.OFFER, 2, b"theirs")
+    pair.report(DirectClosed(pair.link, 0))
+    pair.effects()
+    pair.report(DirectFailed(pair.link))
+    assert pair.has_offered()
+
+
 def test_a_node_that_cannot_connect_makes_an_offer_itself(pair):
     pair.tell(Step.OFFER, 2, b"theirs")
     assert pair.effects() == [DialDirect(pair.link, b"theirs")]

@@ -392,6 +392,7 @@ class DirectLinks(Part):
             return
         if direct.phase is Phase.OFFERED and self._identity > record.peer:
             self._delivery.effects.append(CloseDirect(record.link))
+            direct.has_offered = False  # the peer has not tried that offer, which may be the only way
         elif direct.phase is not Phase.IDLE:
             return
         direct.begin(Phase.DIALLING, message.attempt)
