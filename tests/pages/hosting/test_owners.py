@@ -1,5 +1,6 @@
 """Two people run the same commands in one network, beside a program that has no link."""
 
+import asyncio
 import json
 import os
 import ssl
@@ -7,8 +8,8 @@ from contextlib import suppress
 
 import httpx
 import pytest
+from websockets.asyncio.client import connect
 from websockets.exceptions import ConnectionClosed
-from websockets.sync.client import connect
 
 import zyre
 import zyre.web
@@ -284,14 +285,15 @@ def test_a_household_needs_the_link_and_keeps_its_secret_from_guests_and_neighbo
     trust.load_verify_locations(home / ".zyre-pages/household/authority.pem")
     base, _, key = host.url.replace("http", "ws", 1).partition("#")
 
-    def welcome(key):
-        with connect(f"{base}zyre.ws", ssl=trust, proxy=None) as socket:
-            socket.send(json.dumps({"type": "hello", "guest": "1" * 32, "key": key}))
-            return socket.recv(PATIENCE)
+    # The blocking client of websockets sometimes hangs with TLS 1.3: see tests/web/proxies/servers.py.
+    async def welcome(key):
+        async with connect(f"{base}zyre.ws", ssl=trust, proxy=None, open_timeout=PATIENCE) as socket:
+            await socket.send(json.dumps({"type": "hello", "guest": "1" * 32, "key": key}))
+            return await asyncio.wait_for(socket.recv(), PATIENCE)
 
-    assert Authority().secret not in welcome(key)
+    assert Authority().secret not in asyncio.run(welcome(key))
     with pytest.raises(ConnectionClosed, match="not valid"):
-        welcome("guess")
+        asyncio.run(welcome("guess"))
     with zyre.Node("neighbour", interface="lo", port=port) as neighbour:
         host.record("refused")
         assert not neighbour.peers
