@@ -1,6 +1,8 @@
 """The last messages arrive over a slow TCP connection, although their receiver still sends."""
 
+import _thread
 import socket
+import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from types import SimpleNamespace
@@ -11,6 +13,7 @@ import zyre
 from tests.engine.direct.helpers import connected
 from tests.support.patience import PATIENCE
 from zyre.engine.direct import lingering, links
+from zyre.support import deadline
 
 pytestmark = pytest.mark.lan
 SO_MAX_PACING_RATE = 47
@@ -51,5 +54,16 @@ def test_the_wait_for_a_silent_peer_ends_before_the_timeout(monkeypatch):
     own, other = socket.socketpair()
     end = time.monotonic() + PATIENCE
     with own, other:
+        lingering.await_ends([SimpleNamespace(socket=own)], PATIENCE)
+    assert time.monotonic() < end
+
+
+def test_ctrl_c_ends_the_wait_as_on_windows(monkeypatch):
+    monkeypatch.setattr(lingering, "_PATIENCE", PATIENCE)
+    monkeypatch.setattr(deadline, "_MAIN_PIECE", 0.01)
+    own, other = socket.socketpair()
+    end = time.monotonic() + PATIENCE
+    with own, other, pytest.raises(KeyboardInterrupt):  # noqa: PT012, the timer may be quick
+        threading.Timer(0.05, _thread.interrupt_main).start()
         lingering.await_ends([SimpleNamespace(socket=own)], PATIENCE)
     assert time.monotonic() < end

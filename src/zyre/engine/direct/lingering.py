@@ -13,6 +13,7 @@ from typing import Final
 
 from zyre.engine.direct.connection import Connection
 from zyre.engine.direct.streams import unsent_in_kernel, wait_for
+from zyre.support.deadline import piece_of
 
 __all__ = ["await_ends"]
 
@@ -29,7 +30,7 @@ def await_ends(connections: Sequence[Connection], seconds: float) -> None:
     while waiting and (now := time.monotonic()) < deadline:
         unsent, end = _unsent(waiting), min(deadline, now + _PATIENCE)
         while waiting and (left := end - time.monotonic()) > 0:
-            waiting -= {one for one in wait_for(waiting, selectors.EVENT_READ, left) if _has_ended(one)}
+            waiting -= {one for one in wait_for(waiting, selectors.EVENT_READ, piece_of(left)) if _has_ended(one)}
         if _unsent(waiting) >= unsent:
             return
 
