@@ -7,6 +7,7 @@ import { Monitor } from "./monitor.js";
 import { enter, explain, find, t } from "./page.js";
 import { Pieces, samplesOf } from "./pieces.js";
 import { Sender } from "./sender.js";
+import { realHash } from "./zyre-alias.js";
 import { countAsCamera, countAsPerson, persons } from "./zyre-devices.js";
 import { trying, write } from "./zyre-kit.js";
 import { reported } from "./zyre-safari.js";
@@ -15,7 +16,7 @@ import { reported } from "./zyre-safari.js";
 const UPDATE = 150;
 
 // The secret never leaves this device, so there is no code for it on the page.
-const [, key, secret = ""] = /^#?(.*?)(?:\.([a-z2-9]{20}))?$/.exec(location.hash) ?? [];
+const [, key, secret = ""] = /^#?(.*?)(?:\.([a-z2-9]{20}))?$/.exec(realHash()) ?? [];
 const room = await enter({ asks: false, key, invites: !secret });
 const state = await reported(room.state());
 const canvas = /** @type {HTMLCanvasElement} */ (find("canvas"));

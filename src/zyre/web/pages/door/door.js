@@ -2,6 +2,7 @@
 import { showDevices, showGuests } from "./lists.js";
 import { caveats, enter, explain, find, make, remembered, t } from "./page.js";
 import { offerText, outcomeOf } from "./words.js";
+import { realHash } from "./zyre-alias.js";
 import { showCodes, sleep, trying, write } from "./zyre-kit.js";
 import { reported } from "./zyre-safari.js";
 
@@ -115,7 +116,7 @@ function sendName() {
   const name = find("#guest").value;
   if (name.trim()) {
     remembered("zyre-name", name);
-    remembered("zyre-entered", location.hash);
+    remembered("zyre-entered", realHash());
   }
   return room.call("enter", { name });
 }

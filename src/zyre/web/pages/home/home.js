@@ -1,5 +1,6 @@
 // The home page: the tiles of all pages, under headings that say what people want to do.
 import { each, enter, explain, find, format, make, remembered, t } from "./page.js";
+import { realHash } from "./zyre-alias.js";
 import { borrowTexts, showCodes, sleep, write } from "./zyre-kit.js";
 
 /**
@@ -54,10 +55,10 @@ function inOwnLanguage(tile) {
 }
 
 /** @param {Tile} tile */
-function makeTile({ name, icon }) {
+function makeTile({ icon }) {
   const link = make(
     "a",
-    { href: `${encodeURIComponent(name)}/${location.hash}` },
+    {},
     make("i", { ariaHidden: true }, icon),
     make("div", {}, make("b", { dir: "auto" }), make("small", { dir: "auto" })),
     make("span", { className: "soft", dir: "auto" }),
@@ -69,7 +70,9 @@ function makeTile({ name, icon }) {
  * @param {HTMLElement} item
  * @param {Tile} tile
  */
-function updateTile(item, { title, about, status, obstacle }) {
+function updateTile(item, { name, author, title, about, status, obstacle }) {
+  const hash = author === "zyre" ? location.hash : realHash(); // only the ready pages are sure to know an alias
+  item.querySelector("a")?.setAttribute("href", `${encodeURIComponent(name)}/${hash}`);
   write(item.querySelector("b"), title);
   item.classList.toggle("hindered", Boolean(obstacle));
   write(item.querySelector("small"), obstacle ? t("not-ready") : status);
@@ -130,5 +133,5 @@ addEventListener("zyre-language", () => {
 const joining = enter({ asks: false, crowd: true });
 if (navigator.serviceWorker?.controller) drawStoredTiles();
 follow(await joining);
-remembered("zyre-home", location.href);
+remembered("zyre-home", location.href.split("#")[0] + realHash());
 showCodes(find("aside"));

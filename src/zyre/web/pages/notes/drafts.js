@@ -1,5 +1,7 @@
 // The edits that the computer has not confirmed yet. They are stored as they are typed, and any tab may send them:
 // the computer counts the edits of each page, see receipts.py.
+
+import { realHash } from "./zyre-alias.js";
 import { attempt, random } from "./zyre-connection.js";
 import { failed, load, localItems, store } from "./zyre-storage.js";
 
@@ -25,10 +27,10 @@ const wellFormed = (text) => text.replace(/\p{Surrogate}/gu, "\ufffd");
 
 /** @param {Room} room */
 const placeOf = (room) =>
-  `notes ${JSON.stringify([new URL(".", location.href).pathname, room.groups[0], location.hash])} `;
+  `notes ${JSON.stringify([new URL(".", location.href).pathname, room.groups[0], realHash()])} `;
 
 /** The beginning that the places of all links have in common. @param {string} place */
-const withoutLink = (place) => place.slice(0, place.lastIndexOf(`,${JSON.stringify(location.hash)}`) + 1);
+const withoutLink = (place) => place.slice(0, place.lastIndexOf(`,${JSON.stringify(realHash())}`) + 1);
 
 /** @param {any} edit */
 const isEdit = ([start, end, text]) => start <= end && typeof text === "string";
@@ -156,7 +158,7 @@ export const isFull = ({ code }) => code === "notes-full";
  * @returns {Leftover[]}
  */
 function earlierForm(room) {
-  const key = `zyre-notes ${room.groups[0]} ${location.hash}`;
+  const key = `zyre-notes ${room.groups[0]} ${realHash()}`;
   const item = attempt(() => localStorage.getItem(key));
   if (!item) return [];
   const forget = () => localStorage.getItem(key) === item && localStorage.removeItem(key);
@@ -182,7 +184,7 @@ export async function ofOtherLinks(room) {
     return { key, text: attempt(() => applied(base, edits)) ?? item, forget: () => store(key, null) };
   });
   const earlier = localItems(`zyre-notes ${room.groups[0]} #`)
-    .filter(([key]) => !key.endsWith(` ${location.hash}`))
+    .filter(([key]) => !key.endsWith(` ${realHash()}`))
     .map(([key, item]) => ({
       key,
       text: attempt(() => JSON.parse(item).text) ?? item,

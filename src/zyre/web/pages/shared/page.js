@@ -212,6 +212,7 @@ export async function enter({ asks = true, invites = true, groups = [], ...optio
     const room = await join(groups, { name, waits: true, ...options });
     say("");
     if (room.page) classifyDevice(room, asks);
+    if (room.page?.hidesKey) import("./zyre-host-key.js").then(({ hideKey }) => hideKey(room.key, home), () => {}); // fails without the computer
     if (asks) inviting.before(nameButton(room));
     if (room.page?.hasHome) find("header").prepend(home);
     if (room.page?.isHousehold) keepOffline().catch(() => {}); // a private window has no storage for it

@@ -1,4 +1,5 @@
 // Finds out why a WebSocket or a request fails, and says so: see setup_check.py, and docs/reference/proxies.md.
+import { realHash } from "./zyre-alias.js";
 import { isFromGateway, SIGN_IN, seemsLogin, watchLogin } from "./zyre-login.js";
 import { codeOfClose, explain } from "./zyre-refusals.js";
 import { format, needTexts, readsEnglish, t } from "./zyre-texts.js";
@@ -115,6 +116,7 @@ function linkByName(problem) {
     textContent: t("zyre-open-name", { name }, `Open ${name}`),
   });
   link.hostname = name;
+  link.hash = realHash();
   link.style.cssText = LINK_STYLE;
   return [link];
 }

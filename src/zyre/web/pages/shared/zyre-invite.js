@@ -61,9 +61,11 @@ export function copyButton(label, text) {
 const byApp = () => t("zyre-tag-by-app", {}, "For an NFC tag: copy the link, and write it as a URL with any NFC app.");
 
 export async function invite() {
-  const [element, url] = await codes().catch((error) => [make("p", {}, error instanceof LoginNeeded ? explain(error) : t("zyre-no-code", {}, "The computer does not answer, so there is no code.")), `${location.href.split("#")[0]}#${room?.key ?? pageKeys()[0]}`]);
+  // Only the computer knows the link for guests, and a host must not pass on its own.
+  const spareLink = room?.page?.isHost ? "" : `${location.href.split("#")[0]}#${room?.key ?? pageKeys()[0]}`;
+  const [element, url] = await codes().catch((error) => [make("p", {}, error instanceof LoginNeeded ? explain(error) : t("zyre-no-code", {}, "The computer does not answer, so there is no code.")), spareLink]);
   const close = make("button", { className: "main", textContent: t("zyre-close", {}, "Close"), autofocus: true, onclick: () => dialog.close() });
-  const said = make("p", { className: "soft", role: "status" }, byApp()), end = new AbortController();
+  const said = make("p", { className: "soft", role: "status", hidden: !url }, byApp()), end = new AbortController();
   const tag = make("button", { textContent: t("zyre-write-tag", {}, "Write on an NFC tag"), hidden: !globalThis.NDEFReader });
   tag.onclick = async () => {
     said.textContent = t("zyre-hold-tag", {}, "Hold the tag to the back of this phone.");
@@ -75,7 +77,7 @@ export async function invite() {
     }
   };
   const warning = location.protocol === "http:" ? [make("p", { className: "soft" }, t("zyre-invite-unencrypted", {}, "This page is not encrypted: others in this Wi\u2011Fi can read along."))] : [];
-  const buttons = make("div", { className: "row" }, copyButton(t("zyre-copy-link", {}, "Copy the link"), url), tag, close);
+  const buttons = make("div", { className: "row" }, ...(url ? [copyButton(t("zyre-copy-link", {}, "Copy the link"), url), tag] : []), close);
   const dialog = make("dialog", { ...ownLanguage(), className: "stays", ariaLabel: t("zyre-invite-others", {}, "Invite others") }, element, buttons, said, ...warning);
   dialog.onclose = () => (end.abort(), dialog.remove());
   document.body.append(dialog);

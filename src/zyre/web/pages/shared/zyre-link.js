@@ -1,5 +1,6 @@
 // Finds the two parts of a page's link: the address of the site, and the key behind "#". A bundler moves this module
 // away from the site's address, and a router replaces the key. See docs/reference/bundlers.md.
+import { realHash } from "./zyre-alias.js";
 import { attempt } from "./zyre-connection.js";
 
 const NO_KEY =
@@ -12,7 +13,7 @@ const isHttp = (url) => /^https?:\/\//.test(url ?? "");
 
 /** Returns the text behind "#", unless it is the path of a router.
  * @param {{hash: string}} url */
-export const keyIn = ({ hash }) => (/^#!?\//.test(hash) ? "" : hash.slice(1));
+export const keyIn = (url) => (/^#!?\//.test(url.hash) ? "" : realHash(url).slice(1));
 
 /** Stores the key before a router drops it. The plugin for Vite copies the source of this function into the page, so
  * it must use nothing else of this module.
@@ -72,7 +73,7 @@ export function pageKeys() {
     !isApp() || [script, siteUrl().href].some((url) => url.startsWith(loaded.origin + loaded.pathname));
   const isNewLink = navigation?.type === "navigate" && isFirstPage && openedKey;
   const keys = [...given, ...(isNewLink ? [] : accepted)].filter(Boolean);
-  return [...new Set([...keys, location.hash.slice(1)])];
+  return [...new Set([...keys, realHash().slice(1)])];
 }
 
 /** Keeps an accepted key for the next load of this tab. An app also keeps it for the tabs that its links open.
