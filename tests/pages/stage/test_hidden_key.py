@@ -42,6 +42,25 @@ def test_each_ready_page_opens_with_the_alias_and_links_to_no_key(web, browser):
         screen.until(f"{HAS_JOINED} && {has_no_key}")
 
 
+def test_the_hosts_link_takes_over_the_tab_of_a_guest(web, browser):
+    host = web("talk")
+    screen = browser.open(host.url, PROJECTOR)
+    screen.until(HAS_JOINED)
+    screen.run(f"location.href = {host.host_url!r}")
+    screen.until(f"{IS_HIDDEN} && {IS_SPEAKER}")
+
+
+def test_the_key_is_hidden_beside_the_question_for_a_name(web, browser):
+    host = web("--only", "chat,vote")
+    other, screen = (browser.open(below(url, "chat"), PROJECTOR) for url in (host.url, host.host_url))
+    screen.says("Your name")
+    screen.until(IS_HIDDEN)
+    screen.fill("#name", "Mia")
+    screen.click("Join")
+    screen.until(HAS_JOINED)
+    assert not other.run(IS_HIDDEN)
+
+
 def test_phones_and_guests_keep_their_links(web, browser):
     host = web("vote", "Where?", "Here", "There")
     phone, screen = browser.open(host.host_url), browser.open(host.url, PROJECTOR)

@@ -45,7 +45,8 @@ def is_in_library(name: str) -> bool:
 
 def linked_page(page: Path, request: Request) -> bytes:
     """Return a ready page that names the library's files with their version. Reads the disk."""
-    return _current_bundles().link(page.read_text("utf-8")).encode()
+    marked = page.read_text("utf-8").replace("<html", "<html data-zyre-ready", 1)  # for zyre-host-key.js
+    return _current_bundles().link(marked).encode()
 
 
 def _current_bundles() -> Bundles:

@@ -25,7 +25,7 @@ _DEVELOPMENT: Final = "zyre-development"
 
 
 class InviteDialog:
-    """Answers the requests of ``zyre-invite.js``."""
+    """Answers the requests of ``zyre-invite.js`` and ``zyre-host-key.js``."""
 
     def __init__(self, access: Access, proxy: Proxy) -> None:
         self._access, self._proxy = access, proxy
@@ -48,7 +48,8 @@ class InviteDialog:
             fragment=quote(self._key_for_guests(right) if right and right.invitation.is_private else key)
         )
         url = self._for_others(link._replace(netloc=link.netloc.rpartition("@")[2]), request, host).geturl()
-        return JSONResponse({"url": url, "svg": qr_svg(url), "wifi": self._wifi_for(right, wifi), "problem": problem})
+        codes = {"url": url, "svg": qr_svg(url), "wifi": self._wifi_for(right, wifi), "problem": problem}
+        return JSONResponse({**codes, "isHost": right is not None and right.invitation.is_host})
 
     def _for_others(self, link: SplitResult, request: Request, host: str) -> SplitResult:
         """Return the address of a page at this gateway. The page may have been loaded from another one."""

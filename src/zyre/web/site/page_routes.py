@@ -98,8 +98,6 @@ class _Mounted:
     def welcome(self, uuid: str, grant: Grant) -> Mapping[str, Any]:
         invitation = self._app.gateway.access.right(grant).invitation
         about = {**self._about, "isHost": invitation.is_host, "token": self._calls.token(uuid, grant)}
-        if invitation.is_host and self._page.source.parent == PAGES:  # a user's page may read ``location.hash``
-            about["hidesKey"] = True
         return {"rights": invitation.rights_in(self.group), "page": about}
 
     def _on_file(self, name: str, query: Mapping[str, str]) -> None:

@@ -7,9 +7,8 @@ import { Monitor } from "./monitor.js";
 import { enter, explain, find, t } from "./page.js";
 import { Pieces, samplesOf } from "./pieces.js";
 import { Sender } from "./sender.js";
-import { realHash } from "./zyre-alias.js";
 import { countAsCamera, countAsPerson, persons } from "./zyre-devices.js";
-import { trying, write } from "./zyre-kit.js";
+import { realHash, trying, write } from "./zyre-kit.js";
 import { reported } from "./zyre-safari.js";
 
 /** Milliseconds between two updates, often enough for the noise meter. */

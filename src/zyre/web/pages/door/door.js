@@ -2,8 +2,7 @@
 import { showDevices, showGuests } from "./lists.js";
 import { caveats, enter, explain, find, make, remembered, t } from "./page.js";
 import { offerText, outcomeOf } from "./words.js";
-import { realHash } from "./zyre-alias.js";
-import { showCodes, sleep, trying, write } from "./zyre-kit.js";
+import { realHash, showCodes, sleep, trying, write } from "./zyre-kit.js";
 import { reported } from "./zyre-safari.js";
 
 /** Seconds between two questions for the remaining time and for obstacles. */

@@ -1,7 +1,6 @@
 // The home page: the tiles of all pages, under headings that say what people want to do.
 import { each, enter, explain, find, format, make, remembered, t } from "./page.js";
-import { realHash } from "./zyre-alias.js";
-import { borrowTexts, showCodes, sleep, write } from "./zyre-kit.js";
+import { borrowTexts, realHash, showCodes, sleep, write } from "./zyre-kit.js";
 
 /**
  * @typedef {object} Tile

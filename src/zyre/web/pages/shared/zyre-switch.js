@@ -30,7 +30,7 @@ function isInUse(element) {
   return !["checkbox", "radio", "range"].includes(element.type) && element.value !== element.defaultValue;
 }
 
-function mayReload() {
+export function mayReload() {
   if (room && (!room.online || room.unsent || room.unstored)) return false;
   if ([...document.querySelectorAll("input, textarea, [contenteditable], audio, video")].some(isInUse)) return false;
   return ["zyre-reload", "beforeunload"].every((type) => dispatchEvent(new Event(type, { cancelable: true })));
