@@ -12,6 +12,27 @@ pytestmark = pytest.mark.full
 IS_HIDDEN = "location.hash.startsWith('#host-')"
 IS_SPEAKER = "document.body?.classList.contains('is-host')"
 HAS_JOINED = "!!document.querySelector('.notice') && !document.body.classList.contains('entering')"
+OWN_PAGE = """<!doctype html><meta name="viewport" content="width=device-width"><title>Scores</title>
+<link rel="stylesheet" href="zyre.css"><main></main>
+<script type="module">
+  import { enter, find } from "./page.js";
+  const room = await enter({ asks: false, hidesKey: location.search ? true : undefined });
+  find("main").textContent = `first version, rights: ${room.rights}`;
+</script>"""
+
+
+@pytest.fixture
+def own_page(tmp_path):
+    page = tmp_path / "scores/index.html"
+    page.parent.mkdir()
+    page.write_text(OWN_PAGE)
+    return page
+
+
+def offers_link(page):
+    page.tap("Invite")
+    page.says("there is no code")
+    return "Copy the link" in page.run("document.body.innerText")
 
 
 @in_engines()
@@ -75,7 +96,55 @@ def test_without_the_computer_only_a_guest_can_copy_its_link(web, browser):
     for page in pages:
         page.says("There")
     host.stop()
+    assert [offers_link(page) for page in pages] == [False, True]
+
+
+def test_a_page_that_has_not_joined_offers_no_link_without_the_computer(web, browser):
+    host = web("--only", "chat,vote")
+    phone = browser.open(below(host.host_url, "chat"))
+    phone.says("Your name")
+    phone.tap("Invite")
+    phone.tap("Close")
+    host.stop()
+    assert not offers_link(phone)
+
+
+def test_the_link_with_all_rights_is_not_passed_on(web, browser, own_page):
+    host = web(own_page, "--rights", "own")
+    pages = [browser.open(url) for url in (host.host_url, host.url)]
     for page in pages:
-        page.tap("Invite")
-        page.says("there is no code")
-    assert ["Copy the link" in page.run("document.body.innerText") for page in pages] == [False, True]
+        page.says("first version")
+    host.stop()
+    assert [offers_link(page) for page in pages] == [False, True]
+
+
+def test_another_site_at_the_same_port_makes_no_code_of_the_hosts_link(web, browser):
+    host = web("vote", "Where?", "Here", "There")
+    phone = browser.open(host.host_url)
+    phone.says("There")
+    host.stop()
+    web("chat", "--http", host.http)
+    assert not offers_link(phone)
+
+
+@in_engines()
+def test_an_own_page_hides_the_key_if_it_asks_for_that(web, browser, own_page):
+    host = web(own_page, "--rights", "own")
+    screen = browser.open(host.host_url, PROJECTOR)
+    screen.says("first version, rights: all")
+    assert screen.run("location.href") == host.host_url
+    screen.go(host.host_url.replace("#", "?hides#"))
+    screen.until(IS_HIDDEN)
+    for version in ("second", "third"):
+        own_page.write_text(OWN_PAGE.replace("first", version))
+        screen.says(f"{version} version, rights: all")
+    assert screen.run(IS_HIDDEN)
+
+
+def test_the_tile_of_an_own_page_has_the_key_only_after_a_click(web, browser, own_page):
+    host = web("--only", "vote", "--add", own_page.parent)
+    screen = browser.open(host.host_url, PROJECTOR)
+    screen.until("document.querySelector('a[href^=scores]')?.hash.startsWith('#host-')")
+    screen.run("document.querySelector('a[href^=scores]').click()")
+    screen.says("first version")
+    assert screen.run("location.href") == below(host.host_url, "scores")

@@ -122,6 +122,7 @@ class Session:
                 "groups": sorted(self.guest.groups, key=lambda group: (group != self.invitation.main, group)),
                 "read_only": self.invitation.read_only,
                 "rights": self.invitation.rights,
+                **({"is_private": True} if self.invitation.is_private else {}),
                 "gateway": self._gateway,
                 **self._gateways(),
                 **self._places,

@@ -54,7 +54,7 @@ function inOwnLanguage(tile) {
 }
 
 /** @param {Tile} tile */
-function makeTile({ icon }) {
+function makeTile({ icon, author }) {
   const link = make(
     "a",
     {},
@@ -62,6 +62,11 @@ function makeTile({ icon }) {
     make("div", {}, make("b", { dir: "auto" }), make("small", { dir: "auto" })),
     make("span", { className: "soft", dir: "auto" }),
   );
+  // Only the ready pages are sure to know an alias. The key comes late, as a browser shows the link under the mouse.
+  const useKey = () => {
+    link.hash = realHash();
+  };
+  if (author !== "zyre") for (const type of ["click", "auxclick", "contextmenu"]) link.addEventListener(type, useKey);
   return make("li", {}, link);
 }
 
@@ -69,9 +74,8 @@ function makeTile({ icon }) {
  * @param {HTMLElement} item
  * @param {Tile} tile
  */
-function updateTile(item, { name, author, title, about, status, obstacle }) {
-  const hash = author === "zyre" ? location.hash : realHash(); // only the ready pages are sure to know an alias
-  item.querySelector("a")?.setAttribute("href", `${encodeURIComponent(name)}/${hash}`);
+function updateTile(item, { name, title, about, status, obstacle }) {
+  item.querySelector("a")?.setAttribute("href", `${encodeURIComponent(name)}/${location.hash}`);
   write(item.querySelector("b"), title);
   item.classList.toggle("hindered", Boolean(obstacle));
   write(item.querySelector("small"), obstacle ? t("not-ready") : status);

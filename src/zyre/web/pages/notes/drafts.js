@@ -1,6 +1,5 @@
 // The edits that the computer has not confirmed yet. They are stored as they are typed, and any tab may send them:
 // the computer counts the edits of each page, see receipts.py.
-
 import { attempt, random } from "./zyre-connection.js";
 import { realHash } from "./zyre-kit.js";
 import { failed, load, localItems, store } from "./zyre-storage.js";

@@ -3,7 +3,7 @@ import type { JoinOptions, Room } from "./zyre.js";
 
 /** Asks for a name, joins the groups of the link, and shows interruptions and refused writes over the header. */
 export function enter<Shown = Record<string, any>>(
-  options?: JoinOptions & { asks?: boolean; invites?: boolean; groups?: string | string[] },
+  options?: JoinOptions & { asks?: boolean; invites?: boolean; hidesKey?: boolean; groups?: string | string[] },
 ): Promise<Room<Shown>>;
 
 /** Returns the first element that matches a selector. */

@@ -1,7 +1,7 @@
 // What most pages need: a name for the guest, the state of the connection, and the code for further guests.
 import { join, RoomError } from "./zyre.js";
 import { classifyDevice } from "./zyre-devices.js";
-import { guardAddress, hideKey } from "./zyre-host-key.js";
+import { guardAddress, hideKey, isReadyPage } from "./zyre-host-key.js";
 import { ownLanguage, translated } from "./zyre-labels.js";
 import { keyIn, pageKeys, siteUrl } from "./zyre-link.js";
 import { explain } from "./zyre-refusals.js";
@@ -188,7 +188,7 @@ const renewFallback = async () => {
 
 /** Asks for a name, once for each phone and link, and joins the groups of the link. Until then, the rest of `main` is
  * hidden. Interruptions and refused writes are shown over the header, so that nothing moves. */
-export async function enter({ asks = true, invites = true, groups = [], ...options } = {}) {
+export async function enter({ asks = true, invites = true, hidesKey = isReadyPage(), groups = [], ...options } = {}) {
   if (!find("header")) document.body.prepend(make("header", {}, make("h1", {}, document.title)));
   const codes = import("./zyre-invite.js"); // now, because this server may die
   const inviting = make("button", { textContent: "Invite", onclick: async () => (await codes).invite(), hidden: !invites });
@@ -206,7 +206,7 @@ export async function enter({ asks = true, invites = true, groups = [], ...optio
   translated(home, "zyre-all-pages", {}, "aria-label");
   Object.assign(notice, ownLanguage());
   const isKnown = remembered("zyre-name") && remembered("zyre-entered") === linkHash();
-  guardAddress(home, asks && !isKnown);
+  if (hidesKey) guardAddress(home, asks && !isKnown);
   const name = isKnown ? remembered("zyre-name") : asks ? await askName() : "guest";
   say(explain(CONNECTING));
   const timer = setTimeout(() => find("#zyre-problem") || say(explain(FAR)), 8000);
@@ -214,7 +214,7 @@ export async function enter({ asks = true, invites = true, groups = [], ...optio
     const room = await join(groups, { name, waits: true, ...options });
     say("");
     if (room.page) classifyDevice(room, asks);
-    if (room.page?.isHost) hideKey(`#${room.key}`, home);
+    if (hidesKey && room.is_private) hideKey(`#${room.key}`, home);
     if (asks) inviting.before(nameButton(room));
     if (room.page?.hasHome) find("header").prepend(home);
     if (room.page?.isHousehold) keepOffline().catch(() => {}); // a private window has no storage for it

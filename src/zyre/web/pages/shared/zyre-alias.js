@@ -1,4 +1,4 @@
-// Reads the alias that zyre-host-key.js puts into the address bar.
+// Reads the alias that zyre-host-key.js puts into the address bar. So does zyre-develop.js, which cannot import.
 
 /** The start of its name in `localStorage`. */
 export const HIDDEN = "zyre-hidden ";

@@ -28,6 +28,7 @@
     const keys = [loadedAt.hash.slice(1)];
     const place = `zyre-key ${site.pathname}`;
     try {
+      keys[0] = localStorage[`zyre-hidden ${loadedAt.hash}`]?.slice(1) ?? keys[0]; // see zyre-alias.js
       keys.push(...[sessionStorage[place], sessionStorage["zyre-opened"], localStorage[place]].filter(Boolean));
     } catch {}
     return keys[refusals % keys.length];

@@ -9,8 +9,10 @@ import { mayReload } from "./zyre-switch.js";
 /** Phones and tablets keep the key, because an icon on their home screen may not share the browser's storage. */
 const WATCHED = "(pointer: fine), (pointer: none), (min-width: 1400px)";
 
-/** A user's own page keeps the key, because it may read `location.hash`. library.py marks the ready pages. */
-const hides = () => "zyreReady" in document.documentElement.dataset && (matchMedia(WATCHED).matches || isTV());
+const isWatched = () => matchMedia(WATCHED).matches || isTV();
+
+/** A user's own page must ask for the alias, because it may read `location.hash`. library.py marks the ready pages. */
+export const isReadyPage = () => "zyreReady" in document.documentElement.dataset;
 
 /** @param {string} hash */
 const itemOf = (hash) =>
@@ -20,7 +22,7 @@ const itemOf = (hash) =>
  * @param {string} hash the part of the host's link from "#"
  * @param {HTMLAnchorElement} home a link, whose address a browser shows under the mouse */
 export function hideKey(hash, home) {
-  if (!hides()) return;
+  if (!isWatched()) return;
   const item = itemOf(hash) ?? `${HIDDEN}#host-${random(4)}`;
   const alias = item.slice(HIDDEN.length);
   attempt(() => {
@@ -31,19 +33,19 @@ export function hideKey(hash, home) {
 }
 
 /** @returns {Promise<boolean>} */
-const askIfHost = () =>
+const askIfPrivate = () =>
   fetch(new URL("zyre.qr", siteUrl()), { method: "POST", body: location.href })
-    .then(async (answer) => (await answer.json()).isHost)
+    .then(async (answer) => (await answer.json()).isPrivate)
     .catch(() => false);
 
 /** Hides a host's key with which the page has not connected.
  * @param {HTMLAnchorElement} home @param {boolean} waitsForName */
 export function guardAddress(home, waitsForName) {
-  if (!hides()) return;
+  if (!isWatched()) return;
   const opened = realHash();
   const check = async () => {
     const hash = realHash();
-    if (!itemOf(hash) && !(await askIfHost())) return;
+    if (!itemOf(hash) && !(await askIfPrivate())) return;
     hideKey(hash, home);
     if (hash !== opened && mayReload()) location.reload(); // a link that differs only behind "#" loads no page
   };
