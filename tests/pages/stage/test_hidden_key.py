@@ -16,7 +16,7 @@ OWN_PAGE = """<!doctype html><meta name="viewport" content="width=device-width">
 <link rel="stylesheet" href="zyre.css"><main></main>
 <script type="module">
   import { enter, find } from "./page.js";
-  const room = await enter({ asks: false, hidesKey: location.search ? true : undefined });
+  const room = await enter({ asks: false, ...(location.search && { hidesKey: true, url: location.href }) });
   find("main").textContent = `first version, rights: ${room.rights}`;
 </script>"""
 
@@ -99,13 +99,16 @@ def test_without_the_computer_only_a_guest_can_copy_its_link(web, browser):
     assert [offers_link(page) for page in pages] == [False, True]
 
 
-def test_a_page_that_has_not_joined_offers_no_link_without_the_computer(web, browser):
+def test_a_page_that_has_not_joined_offers_no_link_without_its_site(web, browser):
     host = web("--only", "chat,vote")
     phone = browser.open(below(host.host_url, "chat"))
     phone.says("Your name")
     phone.tap("Invite")
     phone.tap("Close")
     host.stop()
+    assert not offers_link(phone)
+    phone.tap("Close")
+    web("--only", "chat,vote", "--http", host.http, "--for", 3600)  # with new keys
     assert not offers_link(phone)
 
 
@@ -148,3 +151,24 @@ def test_the_tile_of_an_own_page_has_the_key_only_after_a_click(web, browser, ow
     screen.run("document.querySelector('a[href^=scores]').click()")
     screen.says("first version")
     assert screen.run("location.href") == below(host.host_url, "scores")
+
+
+def test_the_key_is_hidden_if_the_page_cannot_connect(web, browser):
+    host, screen = web("talk"), browser.open("about:blank", PROJECTOR)
+    screen.before_load("WebSocket = class extends WebSocket { send() {} }")
+    screen.go(host.host_url)
+    screen.until(IS_HIDDEN)
+    assert not screen.run(HAS_JOINED)
+
+
+def test_the_secret_of_a_camera_is_not_sent_with_a_pasted_link(web, browser):
+    link, _, secret = web("camera").url.rpartition(".")
+    screen = browser.open(link, PROJECTOR)
+    screen.until(HAS_JOINED)
+    screen.run("""{
+        const send = fetch;
+        window.fetch = (url, options) => (`${url}`.endsWith(".qr") && (window.sent = options.body), send(url, options));
+    }""")
+    screen.run(f"location.hash += '.{secret}'")
+    screen.until("window.sent")
+    assert screen.run("sent") == link

@@ -49,7 +49,8 @@ class InviteDialog:
         )
         url = self._for_others(link._replace(netloc=link.netloc.rpartition("@")[2]), request, host).geturl()
         codes = {"url": url, "svg": qr_svg(url), "wifi": self._wifi_for(right, wifi), "problem": problem}
-        return JSONResponse({**codes, "isPrivate": right is not None and right.invitation.is_private})
+        is_private = right is not None and right.invitation.is_private
+        return JSONResponse({**codes, "isPrivate": is_private, "isUnknown": bool(key) and right is None})
 
     def _for_others(self, link: SplitResult, request: Request, host: str) -> SplitResult:
         """Return the address of a page at this gateway. The page may have been loaded from another one."""

@@ -1,6 +1,6 @@
 // The home page: the tiles of all pages, under headings that say what people want to do.
 import { each, enter, explain, find, format, make, remembered, t } from "./page.js";
-import { borrowTexts, realHash, showCodes, sleep, write } from "./zyre-kit.js";
+import { addKeyOnClick, borrowTexts, realHash, showCodes, sleep, write } from "./zyre-kit.js";
 
 /**
  * @typedef {object} Tile
@@ -62,11 +62,7 @@ function makeTile({ icon, author }) {
     make("div", {}, make("b", { dir: "auto" }), make("small", { dir: "auto" })),
     make("span", { className: "soft", dir: "auto" }),
   );
-  // Only the ready pages are sure to know an alias. The key comes late, as a browser shows the link under the mouse.
-  const useKey = () => {
-    link.hash = realHash();
-  };
-  if (author !== "zyre") for (const type of ["click", "auxclick", "contextmenu"]) link.addEventListener(type, useKey);
+  if (author !== "zyre") addKeyOnClick(link);
   return make("li", {}, link);
 }
 

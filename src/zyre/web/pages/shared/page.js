@@ -1,7 +1,7 @@
 // What most pages need: a name for the guest, the state of the connection, and the code for further guests.
 import { join, RoomError } from "./zyre.js";
 import { classifyDevice } from "./zyre-devices.js";
-import { guardAddress, hideKey, isReadyPage } from "./zyre-host-key.js";
+import { guardAddress, hideIfPrivate, hideKey, isReadyPage } from "./zyre-host-key.js";
 import { ownLanguage, translated } from "./zyre-labels.js";
 import { keyIn, pageKeys, siteUrl } from "./zyre-link.js";
 import { explain } from "./zyre-refusals.js";
@@ -209,7 +209,10 @@ export async function enter({ asks = true, invites = true, hidesKey = isReadyPag
   if (hidesKey) guardAddress(home, asks && !isKnown);
   const name = isKnown ? remembered("zyre-name") : asks ? await askName() : "guest";
   say(explain(CONNECTING));
-  const timer = setTimeout(() => find("#zyre-problem") || say(explain(FAR)), 8000);
+  const timer = setTimeout(() => {
+    if (!find("#zyre-problem")) say(explain(FAR));
+    if (hidesKey) hideIfPrivate(home);
+  }, 8000);
   try {
     const room = await join(groups, { name, waits: true, ...options });
     say("");
@@ -234,6 +237,7 @@ export async function enter({ asks = true, invites = true, hidesKey = isReadyPag
   } catch (error) {
     say(explain(error));
     inviting.hidden = isOver = true;
+    if (hidesKey && error.code !== "link-invalid") hideIfPrivate(home);
     throw error;
   } finally {
     clearTimeout(timer);

@@ -11,3 +11,14 @@ export function realHash({ hash } = location) {
     return hash;
   }
 }
+
+/** Gives a link the key only while it is followed, because a browser shows the address of the link under the mouse.
+ * @param {HTMLAnchorElement} link leads to a page that may not know the alias */
+export function addKeyOnClick(link) {
+  for (const type of ["click", "auxclick", "contextmenu"]) {
+    link.addEventListener(type, () => {
+      link.hash = realHash();
+      setTimeout(() => Object.assign(link, { hash: location.hash }), 500);
+    });
+  }
+}

@@ -1,5 +1,5 @@
 // Finds out why a WebSocket or a request fails, and says so: see setup_check.py, and docs/reference/proxies.md.
-import { realHash } from "./zyre-alias.js";
+import { addKeyOnClick } from "./zyre-alias.js";
 import { isFromGateway, SIGN_IN, seemsLogin, watchLogin } from "./zyre-login.js";
 import { codeOfClose, explain } from "./zyre-refusals.js";
 import { format, needTexts, readsEnglish, t } from "./zyre-texts.js";
@@ -116,7 +116,7 @@ function linkByName(problem) {
     textContent: t("zyre-open-name", { name }, `Open ${name}`),
   });
   link.hostname = name;
-  link.hash = realHash();
+  addKeyOnClick(link);
   link.style.cssText = LINK_STYLE;
   return [link];
 }

@@ -3,7 +3,7 @@
 import { HIDDEN, realHash } from "./zyre-alias.js";
 import { attempt, random } from "./zyre-connection.js";
 import { isTV } from "./zyre-devices.js";
-import { siteUrl } from "./zyre-link.js";
+import { keyIn, siteUrl } from "./zyre-link.js";
 import { mayReload } from "./zyre-switch.js";
 
 /** Phones and tablets keep the key, because an icon on their home screen may not share the browser's storage. */
@@ -32,22 +32,29 @@ export function hideKey(hash, home) {
   });
 }
 
-/** @returns {Promise<boolean>} */
-const askIfPrivate = () =>
-  fetch(new URL("zyre.qr", siteUrl()), { method: "POST", body: location.href })
+/** The text behind a dot is the secret of a camera, which no page sends.
+ * @param {string} hash @returns {Promise<boolean>} */
+const askIfPrivate = (hash) =>
+  fetch(new URL("zyre.qr", siteUrl()), { method: "POST", body: `${siteUrl()}${hash.split(".")[0]}` })
     .then(async (answer) => (await answer.json()).isPrivate)
     .catch(() => false);
 
-/** Hides a host's key with which the page has not connected.
+/** Hides a key with which the page has not connected. Returns whether it is a host's.
+ * @param {HTMLAnchorElement} home */
+export async function hideIfPrivate(home) {
+  const hash = realHash();
+  if (!isWatched() || !keyIn(location) || !(itemOf(hash) || (await askIfPrivate(hash)))) return false;
+  hideKey(hash, home);
+  return true;
+}
+
+/** Checks the key of a page that cannot connect yet, and each key that is entered later.
  * @param {HTMLAnchorElement} home @param {boolean} waitsForName */
 export function guardAddress(home, waitsForName) {
-  if (!isWatched()) return;
   const opened = realHash();
   const check = async () => {
-    const hash = realHash();
-    if (!itemOf(hash) && !(await askIfPrivate())) return;
-    hideKey(hash, home);
-    if (hash !== opened && mayReload()) location.reload(); // a link that differs only behind "#" loads no page
+    if (!(await hideIfPrivate(home))) return;
+    if (realHash() !== opened && mayReload()) location.reload(); // a link that differs only behind "#" loads no page
   };
   addEventListener("hashchange", check);
   if (waitsForName || itemOf(opened)) check();

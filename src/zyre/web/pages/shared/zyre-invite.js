@@ -1,8 +1,7 @@
 // The codes with which further phones come in: for the Wi-Fi, for the page, and on an NFC tag.
 import { explain, make, t } from "./page.js";
-import { realHash } from "./zyre-alias.js";
 import { ownLanguage } from "./zyre-labels.js";
-import { pageKeys, siteUrl } from "./zyre-link.js";
+import { hasPrivateKey, pageKeys, siteUrl } from "./zyre-link.js";
 import { fetchSignedIn, LoginNeeded } from "./zyre-login.js";
 
 let room;
@@ -17,14 +16,13 @@ export function useRoom(joined) {
 }
 
 const ownLink = () => `${location.href.split("#")[0]}#${room ? room.places.key : pageKeys()[0]}`; // no other gateway gets the key
-/** An earlier gateway sends only `isHost`. Before the page has joined, only an alias tells. */
-const isPrivate = () => room?.is_private || room?.page?.isHost || realHash() !== location.hash;
+const isPrivate = () => (room ? room.is_private || room.page?.isHost : hasPrivateKey()); // an earlier gateway sends only `isHost`
+const isGuest = () => room && !isPrivate(); // a page that has not joined may have the host's link
 
-async function ask() {
-  const link = ownLink();
-  const answer = await (await fetchSignedIn(room?.places.code ?? new URL("zyre.qr", siteUrl()), { method: "POST", body: link })).json();
+async function ask(mayRepeatKey) {
+  const answer = await (await fetchSignedIn(room?.places.code ?? new URL("zyre.qr", siteUrl()), { method: "POST", body: ownLink() })).json();
   // A site repeats a key that it does not know, as when it has taken the port of the page's own site.
-  if (isPrivate() && answer.url.endsWith(new URL(link).hash)) throw new Error("The computer has no link for guests.");
+  if (answer.isUnknown && !mayRepeatKey) throw new Error("The computer has no link for guests.");
   return answer;
 }
 
@@ -33,13 +31,13 @@ const picture = (svg, alt) => make("img", { alt, src: "data:image/svg+xml," + en
 const address = (url) => make("code", {}, ...url.split(/(?=#)/).flatMap((part) => [part, make("wbr")])); // the key stays whole
 
 export async function pageCode() {
-  const { url, svg } = await ask();
+  const { url, svg } = await ask(!isPrivate());
   return [picture(svg, t("zyre-page-code", {}, "QR code of this page")), address(url)];
 }
 
 /** Returns an element with the codes that a new guest scans, and the link. */
 async function codes() {
-  const { url, svg, wifi, problem } = await ask();
+  const { url, svg, wifi, problem } = await ask(isGuest());
   const step = (words, ...content) => make("div", {}, make("p", {}, make("b", {}, words)), ...content);
   const page = step(wifi ? t("zyre-step-page", {}, "2. Open this page") : t("zyre-scan", {}, "Scan this with a phone in this Wi\u2011Fi"), picture(svg, t("zyre-page-code", {}, "QR code of this page")), address(url));
   if (problem) page.append(make("p", { className: "soft" }, explain(problem)));
@@ -72,8 +70,8 @@ export function copyButton(label, text) {
 const byApp = () => t("zyre-tag-by-app", {}, "For an NFC tag: copy the link, and write it as a URL with any NFC app.");
 
 export async function invite() {
-  // Only the computer knows the link for guests, and a page that has not joined may have the host's link.
-  const spareLink = room && !isPrivate() ? `${location.href.split("#")[0]}#${room.key}` : "";
+  // Only the computer knows the link for guests, and a host must not pass on its own.
+  const spareLink = isGuest() ? `${location.href.split("#")[0]}#${room.key}` : "";
   const [element, url] = await codes().catch((error) => [make("p", {}, error instanceof LoginNeeded ? explain(error) : t("zyre-no-code", {}, "The computer does not answer, so there is no code.")), spareLink]);
   const close = make("button", { className: "main", textContent: t("zyre-close", {}, "Close"), autofocus: true, onclick: () => dialog.close() });
   const said = make("p", { className: "soft", role: "status", hidden: !url }, byApp()), end = new AbortController();

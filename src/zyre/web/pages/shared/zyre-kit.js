@@ -2,7 +2,7 @@
 import { STAGE } from "./zyre-devices.js";
 import { explain, make } from "./page.js";
 
-export { realHash } from "./zyre-alias.js";
+export { addKeyOnClick, realHash } from "./zyre-alias.js";
 export { showCodes } from "./zyre-invite.js";
 export { recognize } from "./zyre-refusals.js";
 export { sendFiles } from "./zyre-sending.js";

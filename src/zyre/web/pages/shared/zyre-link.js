@@ -86,6 +86,11 @@ function keepKey(key) {
   });
 }
 
+let isPrivate = false;
+
+/** Whether the page has joined with its own key, and must not pass that on. */
+export const hasPrivateKey = () => isPrivate;
+
 /** Calls `open` with the address of the site, and with each possible key until the gateway knows one.
  * @template Room
  * @param {{url?: string, key?: string}} options
@@ -94,7 +99,7 @@ function keepKey(key) {
 export async function withLink({ url, key }, open) {
   if (url && !(declaredSite() && url === location.href)) {
     if (!isHttp(url)) throw new Error(NO_URL);
-    return open(new URL(url), key ?? new URL(url).hash.slice(1));
+    return open(new URL(url), key ?? realHash(new URL(url)).slice(1));
   }
   const site = siteUrl();
   if (typeof key === "string") return open(site, key);
@@ -103,6 +108,7 @@ export async function withLink({ url, key }, open) {
     try {
       const room = await open(site, candidate);
       keepKey(candidate);
+      isPrivate = "is_private" in Object(room);
       return room;
     } catch (error) {
       if (!(error instanceof Error && "code" in error && error.code === "link-invalid")) throw error;
