@@ -71,10 +71,20 @@ def require(*kinds):
             pytest.skip(reason)
 
 
-#: Ports outside the range that systems assign, so that no other program takes one between its choice and its binding.
-#: Each is used once, so that late packets of one test do not reach the next.
-#: A node uses one of the 64 TCP ports from the number of its UDP port on, so the ports are further apart than that.
-_PORTS = (10_000 + number * 67 % 22_700 for number in itertools.count())
+def ports_of(environment):
+    """Ports outside the range that systems assign, so that no other program takes one before it is bound.
+
+    They are used in turn, so that late packets of one test do not reach the next. A node uses one of the 64 TCP ports
+    from the number of its UDP port on, so the ports are further apart than that. Each process of a parallel run has its
+    own range: without private networks, two of them would find the same port unused, and their nodes would meet.
+    """
+    workers = int(environment.get("PYTEST_XDIST_WORKER_COUNT", 1))
+    worker = int(environment.get("PYTEST_XDIST_WORKER", "gw0").removeprefix("gw")) % workers
+    size = 22_700 // workers
+    return (10_000 + worker * size + number * 67 % size for number in itertools.count())
+
+
+_PORTS = ports_of(os.environ)
 
 
 def unused_port():
