@@ -61,7 +61,7 @@ def test_a_search_leaves_the_sockets_of_the_program_blocking():
         assert os.get_blocking(client.fileno())
 
 
-@only_on_linux
+@pytest.mark.only_on_linux("has no counters of resends")
 def test_the_nodes_of_a_process_share_the_pause_after_a_long_search(monkeypatch):
     monkeypatch.setattr(black_holes, "_last_look", black_holes._LastLook())
     monkeypatch.setattr(black_holes, "time", SimpleNamespace(thread_time=count().__next__))
