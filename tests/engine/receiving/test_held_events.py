@@ -136,7 +136,10 @@ def test_the_descriptor_is_readable_at_the_moment():
     queue.hold(moment, whisper("now"))
     assert not select.select([descriptor], [], [], 0)[0]
     if (patience := queue.release()) < float("inf"):  # otherwise this thread was late, and the event is due already
-        time.sleep(patience)
+        # Windows' clock ticks in steps. After one sleep it may lag, or miss the moment by a rounding error.
+        wake_at = time.monotonic() + patience + 1e-6
+        while (left := wake_at - time.monotonic()) > 0:
+            time.sleep(left)
     queue.release()
     assert select.select([descriptor], [], [], 0)[0]
     assert take_all(queue) == ["now"]
