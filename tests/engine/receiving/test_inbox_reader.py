@@ -34,10 +34,17 @@ def test_the_waiting_thread_reads_the_inbox(alice, bob):
     readers = []
     take_in = alice._host.event_reader._take_in
     alice._host.event_reader._take_in = lambda limit: readers.append(threading.current_thread()) or take_in(limit)
-    for _ in range(100):  # the engine reads messages that arrive before a thread waits
+
+    def send():  # the engine reads messages that arrive before a thread waits
+        until(lambda: alice._host.event_queue.is_waited_for or alice._host.event_queue.leader, "the thread waits")
         bob.whisper(alice, "hello")
+
+    for _ in range(20):
+        sending = threading.Thread(target=send)
+        sending.start()
         while not isinstance(alice.recv(PATIENCE), zyre.Whisper):
             pass
+        sending.join(PATIENCE)
     assert threading.current_thread() in readers
 
 

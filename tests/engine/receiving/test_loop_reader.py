@@ -47,6 +47,7 @@ class TestLoops:
 
             def ask():
                 for _ in range(20):
+                    until(lambda: bob._host.event_queue.leader is not None, "the task waits")
                     alice.whisper(bob, "again")
                     expect(alice, Whisper)
 
