@@ -119,8 +119,8 @@ class SharedDoc(pycrdt.Doc[Any], SharedData):
         super().__init__(client_id=client_id)
 
     def __getitem__(self, key: str) -> Any:
-        if self._first_copy is not None:
-            self._first_copy.warn_if_early()
+        if (first_copy := self._first_copy) is not None:
+            first_copy.warn_if_early()
         shared = self._shared.get(key)
         return super().__getitem__(key) if shared is None else shared  # None if only peers have given it a type
 

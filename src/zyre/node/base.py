@@ -160,8 +160,8 @@ class BaseNode(Offering, Registering, Sends, Services):
         self._finalizer.atexit = False  # at exit, the engine's background thread says goodbye for all nodes together
 
     def _note(self, step: Callable[[BaseNode], object]) -> None:
-        if self._blueprint is not None:
-            self._blueprint.steps.append(step)
+        if (blueprint := self._blueprint) is not None:
+            blueprint.steps.append(step)
 
     def _start(self) -> None:
         """Start the node. If a copy of it has started in another process, first give it a new identity."""

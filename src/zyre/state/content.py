@@ -364,7 +364,7 @@ class Content:
     @property
     def store_error(self) -> str:
         """The reason why the latest changes are not in the store, or an empty text."""
-        return "" if self._file is None else self._file.failure
+        return "" if (file := self._file) is None else file.failure
 
     # -- waiting -----------------------------------------------------------------------------------------------------
 
@@ -409,11 +409,11 @@ class Content:
         replica = self._sync.replica
         updates, replica.updates = replica.updates, []
         writers, replica.heard = replica.heard, set()
-        if self._file is not None:
+        if (file := self._file) is not None:
             if ((updates or writers) and not is_stored) or replica.conflicts.unsaved:
-                self._file.write(encode_change(replica, updates, writers))
+                file.write(encode_change(replica, updates, writers))
             if self._file_life != replica.life:  # the clock was wrong, and the times of many items were corrected
-                self._file.rewrite()
+                file.rewrite()
         replica.conflicts.unsaved.clear()
         if updates:
             for watch in self._watches:
@@ -439,15 +439,15 @@ class Content:
             wait.close(why)
         for watch in self._watches:
             watch.feed.close(why)
-        if self._file is not None:
-            self._file.close()
+        if (file := self._file) is not None:
+            file.close()
 
     # -- closing -----------------------------------------------------------------------------------------------------
 
     @property
     def writes(self) -> list[Writes]:
         """The program's writes, if it has made any."""
-        is_kept = (self._file is not None and not self._file.failure) or self.is_for_guests
+        is_kept = ((file := self._file) is not None and not file.failure) or self.is_for_guests
         return [Writes(self._subject, self._last_answers, is_kept)] if self._has_written else []
 
     def close(self) -> None:
@@ -459,8 +459,8 @@ class Content:
                 self._runner.send_rest(ANSWER_TIME, sync.has_undelivered)
             self._handover.wait(self.writes)
             self._remove(self)
-        if self._file is not None:
-            self._file.wait()
+        if (file := self._file) is not None:
+            file.wait()
 
     def removed(self) -> None:
         """Called when the state does not take part in the exchange any more. The caller must hold the lock of the state

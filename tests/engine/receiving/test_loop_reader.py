@@ -5,6 +5,7 @@ import os
 import signal
 import threading
 from functools import partial
+from unittest.mock import Mock
 
 import pytest
 
@@ -16,6 +17,7 @@ from tests.support.nodes import expect, until
 from tests.support.patience import PATIENCE
 from zyre import AsyncNode, Enter, Event, Whisper
 from zyre.engine.receiving import loop_reader
+from zyre.engine.receiving.inbox_reader import InboxReader
 from zyre.engine.receiving.loop_reader import is_loop_running, watch_in_running_loop
 
 pytestmark = pytest.mark.lan
@@ -245,3 +247,18 @@ async def test_the_loop_reads_again_if_there_is_more():
 
 def test_a_thread_without_an_event_loop_is_recognised():
     assert not is_loop_running()
+
+
+def test_the_engine_may_stop_the_loop_reader_while_the_loop_looks_at_it():
+    """Without the GIL, the engine's thread can clear the attribute between any two looks."""
+    looks = iter([Mock(is_here=True)])
+
+    class Stopped(InboxReader):
+        _loop_reader = property(lambda self: next(looks, None), lambda self, reader: None)
+
+    reader = Stopped(Mock(full=False), Mock(), Mock(), 1, before_wait=Mock())
+    read = Mock(return_value=False)
+    reader.open(Mock(), -1, read)
+    assert not reader._on_loop_readable()
+    assert not reader._on_loop_readable()
+    read.assert_called_once_with()

@@ -125,8 +125,8 @@ class NodeCircuits:
 
     def wait_closed(self, timeout: float) -> None:
         """Wait until the node's last messages have left the process, which may end next."""
-        if self.door is not None:
-            self.door.wait_closed(timeout)
+        if (door := self.door) is not None:
+            door.wait_closed(timeout)
 
     def abandon(self) -> None:
         self.door = None  # its ``LoopThread`` gives up the sockets

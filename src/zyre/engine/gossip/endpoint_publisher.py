@@ -154,15 +154,15 @@ class NodeGossip:
     def _on_connect(self, hub: str, address: str) -> None:
         if is_reachable_address(address) and self._hub_addresses.get(hub) != address:
             self._hub_addresses[hub] = address
-            if self._host is not None and not self._closed:
+            if (service := self._host) is not None and not self._closed:
                 with suppress(GossipClosed):  # the node is stopping
-                    self._publish(self._host)
+                    self._publish(service)
 
     def _on_keys(self) -> None:
         """Use the node's new keys for its gossip hub, and publish its new public key."""
-        if self._host is not None and not self._closed:
-            self._host.listen_anew()
-            self._publish(self._host)
+        if (service := self._host) is not None and not self._closed:
+            service.listen_anew()
+            self._publish(service)
 
     def _on_delivered(self, deliveries: list[Delivery]) -> None:
         for delivery in deliveries:

@@ -289,7 +289,8 @@ class InboxReader:
 
     def _on_loop_readable(self) -> bool:
         """Read the socket in the program's event loop. Returns whether there is more to read."""
-        if self._loop_reader is None or not self._loop_reader.is_here:  # the event loop has just been told to stop
+        loop_reader = self._loop_reader  # only once: the background thread may clear it at any moment
+        if loop_reader is None or not loop_reader.is_here:  # the event loop has just been told to stop
             return False
         if self._event_queue.full:  # nothing can be read now, and the event loop would call this again and again
             self._stop_loop_reader()
@@ -501,8 +502,8 @@ class InboxReader:
     def _wake_leader(self) -> None:
         """Wake the thread that reads the socket, from any thread."""
         with self._event_queue.mutex:
-            if self._signal is not None and self._signal.fileno() >= 0:
-                self._signal.set()
+            if (signal := self._signal) is not None and signal.fileno() >= 0:
+                signal.set()
 
     def finish(self, stopper: int, timeout: float) -> None:
         """Wait until no thread reads any more. ``stopper`` is the thread that stops the node. This can be the reading
