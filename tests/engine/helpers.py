@@ -76,3 +76,9 @@ class VirtualTime:
 def instant_engine():
     """An engine without a thread. It makes all calls at once, and records the descriptors to watch."""
     return Mock(Engine, call_soon=operator.call, run_soon=operator.call)
+
+
+def has_waiting_reader(node):
+    """Whether a thread or task waits for events: at the socket, or at the queue if the engine was just reading."""
+    event_queue = node._host.event_queue
+    return event_queue.leader is not None or event_queue.is_waited_for

@@ -11,7 +11,7 @@ from unittest.mock import Mock
 import pytest
 
 import zyre
-from tests.engine.helpers import instant_engine
+from tests.engine.helpers import has_waiting_reader, instant_engine
 from tests.peers.harness import unused_port
 from tests.support.nodes import in_threads, meeting, until
 from tests.support.patience import PATIENCE, tolerance
@@ -36,7 +36,7 @@ def test_the_waiting_thread_reads_the_inbox(alice, bob):
     alice._host.event_reader._take_in = lambda limit: readers.append(threading.current_thread()) or take_in(limit)
 
     def send():  # the engine reads messages that arrive before a thread waits
-        until(lambda: alice._host.event_queue.is_waited_for or alice._host.event_queue.leader, "the thread waits")
+        until(lambda: has_waiting_reader(alice), "the thread waits")
         bob.whisper(alice, "hello")
 
     for _ in range(20):

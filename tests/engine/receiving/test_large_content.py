@@ -8,6 +8,7 @@ import threading
 import pytest
 
 import zyre
+from tests.engine.helpers import has_waiting_reader
 from tests.support.nodes import expect, meeting, until
 from zyre import large_content
 from zyre.core.journal.journal import EventDigest
@@ -135,7 +136,7 @@ def test_a_waiting_thread_gets_a_single_large_frame_as_bytes():
     with meeting("alice", "bob", extensions=()) as (alice, bob):
 
         def send():
-            until(lambda: bob._host.event_queue.leader is not None, "the wait")
+            until(lambda: has_waiting_reader(bob), "the wait")
             alice.whisper(bob, CONTENT[1])
 
         sending = threading.Thread(target=send)

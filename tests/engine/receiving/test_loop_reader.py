@@ -10,6 +10,7 @@ from unittest.mock import Mock
 import pytest
 
 import zyre
+from tests.engine.helpers import has_waiting_reader
 from tests.peers.harness import unused_port
 from tests.support import loops
 from tests.support.loops import LOOPS
@@ -49,7 +50,7 @@ class TestLoops:
 
             def ask():
                 for _ in range(20):
-                    until(lambda: bob._host.event_queue.leader is not None, "the task waits")
+                    until(lambda: has_waiting_reader(bob), "the task waits")
                     alice.whisper(bob, "again")
                     expect(alice, Whisper)
 
@@ -99,15 +100,15 @@ class TestLoops:
     async def test_a_task_that_begins_to_wait_later_displaces_no_other(self, loop):
         """When the first task has waited for a while, the engine reads. The second task then lets the loop read."""
         async with loops.meeting() as (alice, bob):
-            event_queue, event_reader = bob._host.event_queue, bob._host.event_reader
+            event_reader = bob._host.event_reader
 
             async def take_later():
-                while event_queue.leader is None or event_reader._loop_reader is not None:
+                while not has_waiting_reader(bob) or event_reader._loop_reader is not None:
                     await loop.pause(0.002)
                 return await take(bob)
 
             async def send():
-                while event_queue.leader is None or event_reader._loop_reader is not None:
+                while not has_waiting_reader(bob) or event_reader._loop_reader is not None:
                     await loop.pause(0.002)
                 await loop.pause(0.02)
                 alice.whisper(bob, "1")
@@ -120,10 +121,10 @@ class TestLoops:
     async def test_no_event_is_lost_if_the_waiting_task_is_cancelled(self, loop):
         async with loops.meeting() as (alice, bob):
             for number in range(20):
-                event_queue, taken = bob._host.event_queue, list[Event]()
+                taken = list[Event]()
 
-                def sends(text=str(number), event_queue=event_queue):
-                    waits = event_queue.leader is not None
+                def sends(text=str(number)):
+                    waits = has_waiting_reader(bob)
                     if waits:
                         alice.whisper(bob, text)
                     return waits
@@ -145,7 +146,7 @@ class TestLoops:
         async with loops.meeting() as (alice, bob):
 
             async def serve():
-                while bob._host.event_queue.leader is None:
+                while not has_waiting_reader(bob):
                     await loop.pause(0.001)
                 bob.service("double")(lambda request: 2 * request.content[0])
                 answers = []
