@@ -81,6 +81,9 @@ class _Relay(ServiceMachine):
     def peer_broke_off(self, peer: PeerId) -> None:
         self._plan(partial(self._machine.peer_broke_off, peer))
 
+    def order_restored(self, peer: PeerId, now: float) -> None:
+        self._plan(partial(self._machine.order_restored, peer, now))
+
     def peer_is_late(self, peer: PeerId, now: float) -> None:
         self._plan(partial(self._machine.peer_is_late, peer, now))
 

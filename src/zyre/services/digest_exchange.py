@@ -36,6 +36,8 @@ class Partner:
         """Whether this node knows if the partner has something new."""
         self.is_served = False
         """Whether the partner has what this node wrote before they met. Later writes are sent to it at once."""
+        self.may_ask = False
+        """Whether the partner may still ask for writes that it has refused; see ``compare_again``."""
         self.overdue: Overdue | None = None
         """The wait for its answer, from the timeout on."""
 
@@ -134,15 +136,17 @@ class DigestExchange(Copy, Generic[P]):
         """How far the exchange has come. Any thread may ask, but ``takers`` may still have messages in the outbox."""
         partners = self.partners.copy()
         answered = {peer: partner for peer, partner in partners.items() if partner.has_answered}
+        unsure = {peer for peer, partner in partners.items() if peer in self._transit.unordered or partner.may_ask}
         answers = Answers(
             silent=[peer for peer in self.members.copy() if peer not in answered and peer not in self._declined],
             has_content=any(partner.digest != self._blank for partner in answered.values()),
             is_fetching=self._asked is not None or any(partner.is_different for partner in partners.values()),
-            is_serving=not all(partner.is_served for partner in partners.values()),
-            takers=[peer for peer, partner in partners.items() if partner.is_served],
+            is_serving=bool(unsure) or not all(partner.is_served for partner in partners.values()),
+            takers=[peer for peer, partner in partners.items() if partner.is_served and peer not in unsure],
             was_taken=self.was_taken,
         )
-        return self.routes.complete(answers)
+        answers = self.routes.complete(answers)
+        return answers._replace(is_spreading=True) if unsure and self.routes.is_tree else answers
 
     def has_partner(self, peer: PeerId) -> bool:
         return peer in self.partners and self.partners[peer].has_answered
@@ -154,6 +158,14 @@ class DigestExchange(Copy, Generic[P]):
     def resume(self, peer: PeerId, now: float) -> None:
         self.enter(peer, now)
         self.ask(peer)  # a partner does not answer an equal digest
+
+    def compare_again(self, peer: PeerId, now: float) -> None:
+        """A writer also asks the partner. A question of the partner would arrive before its answer."""
+        super().compare_again(peer, now)
+        if self.has_written and self.has_partner(peer):
+            self.partners[peer].may_ask = True
+            self.partners[peer].has_more()
+            self.ask_next(now)
 
     def enter(self, peer: PeerId, now: float) -> None:
         """Add a peer, perhaps again after a restart of its program."""
@@ -204,7 +216,8 @@ class DigestExchange(Copy, Generic[P]):
     def compare(self, partner: P, digest: int, own: int) -> None:
         """Process the digest of a partner. It is 0 if nothing was ever written."""
         partner.is_served |= digest == own
-        partner.is_different = digest not in (0, own)
+        partner.may_ask &= digest != own
+        partner.is_different = digest not in (0, own) or partner.may_ask
         partner.digest = digest
         partner.has_answered = True  # last, because other threads read ``answers``
 
@@ -212,11 +225,11 @@ class DigestExchange(Copy, Generic[P]):
         """Process that a partner has sent what this node lacked. Other partners with the same digest need not be asked
         any more."""
         asked = self.partners[peer]
-        asked.overdue = None
+        asked.overdue, asked.may_ask = None, False
         if is_complete:
             for partner in self.partners.values():
                 if partner is asked or (partner.digest is not None and partner.digest == asked.digest):
-                    partner.is_different = False
+                    partner.is_different = partner.may_ask
         if self._asked == peer:
             self._forget_question()
 

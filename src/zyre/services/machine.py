@@ -107,3 +107,8 @@ class ServiceMachine:
     def messages_lost(self, peer: PeerId, now: float) -> None:
         """Called when messages from or to a peer may be lost: at most 0.1 s after a connection has broken, and about a
         second after a single loss. Nodes of earlier versions are not told."""
+
+    def order_restored(self, peer: PeerId, now: float) -> None:
+        """With ``sends_bursts``: called when no large message to a peer is unfinished any more. Such messages travel in
+        pieces, so later ones may have overtaken them. The peer may be gone."""
+        self.transit.unordered.remove(peer)

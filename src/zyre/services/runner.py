@@ -19,6 +19,7 @@ from typing import Any, Final, Generic, TypeVar
 
 from zyre.core.host import Host, Waker
 from zyre.core.messaging.send_queue import MessagesLost, PeerLate, UsesChanged
+from zyre.errors import NodeStopped
 from zyre.events import Enter, Exit, Join, Leave, Whisper, new_whisper
 from zyre.identity import PeerId
 from zyre.large_content import frames_of
@@ -93,6 +94,8 @@ class Runner(Generic[M]):
         self._arrived: deque[tuple[float, Any]] = deque()
         self._members: dict[PeerId, frozenset[str]] = {}
         self._backlogs: dict[PeerId, _Backlog] = {}
+        self._overtakable: dict[PeerId, None] = {}
+        """With ``sends_bursts``: the peers with a large message or a backlog, which delivery reports do not cover."""
         self._defective: set[PeerId] = set()
         """The connected peers with a message that was refused, and has been logged."""
         self._guard = threading.Lock()
@@ -228,7 +231,7 @@ class Runner(Generic[M]):
     def _end_use(self) -> None:
         try:
             self._finish()
-            is_sooner = self._machine.next_timeout < self._planned or bool(self._backlogs)
+            is_sooner = self._machine.next_timeout < self._planned or bool(self._backlogs or self._overtakable)
         finally:
             self._lock.__exit__()
         if is_sooner or self._arrived:
@@ -301,7 +304,7 @@ class Runner(Generic[M]):
             self._finish()
             self._planned = self._machine.next_timeout
             wait = max(0.0, self._planned - self._host.unadjusted_time())
-            return min(wait, _RETRY) if self._backlogs else wait
+            return min(wait, _RETRY) if self._backlogs or self._overtakable else wait
 
     def _wait(self, seconds: float) -> None:
         parker = self._host.new_parker()
@@ -395,6 +398,8 @@ class Runner(Generic[M]):
         if self._backlogs:
             self._retry()
         now = self._host.unadjusted_time()
+        if self._overtakable:
+            self._check_order(now)
         self._machine.before_sending(now)
         outbox = self._machine.outbox
         while outbox:
@@ -415,7 +420,24 @@ class Runner(Generic[M]):
         for peer in send_to_all(self._host, peers, content):
             backlogs.setdefault(peer, _Backlog()).add(content)
         if self._machine.sends_bursts:
-            self._machine.transit.on_sent(peers, sum(map(len, content)))
+            size = sum(map(len, content))
+            self._machine.transit.on_sent(peers, size)
+            for peer in peers if size > self._node.outgoing.large else backlogs:
+                if peer not in self._overtakable:
+                    self._overtakable[peer] = None
+                    self._machine.transit.unordered.append(peer)
+
+    def _check_order(self, now: float) -> None:
+        """Tell the machine of the peers that have got all its large messages."""
+        peers = [peer for peer in self._overtakable if peer not in self._backlogs]
+        try:
+            with self._host.calling("sync") as driver:
+                served = [peer for peer in peers if not driver.machine.transfers.is_sending(peer, self._mark)]
+        except NodeStopped:
+            return
+        for peer in served:
+            del self._overtakable[peer]
+            self._machine.order_restored(peer, now)
 
     def _retry(self) -> None:
         for peer, backlog in list(self._backlogs.items()):

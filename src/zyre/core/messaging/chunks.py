@@ -126,6 +126,10 @@ class ChunkedTransfers(Part):
         """Whether a large message from or to a peer is unfinished."""
         return peer in self._incoming or (peer in self._queues and bool(self._queues[peer].queue))
 
+    def is_sending(self, peer: PeerId, first_frame: bytes) -> bool:
+        """Whether a large message to a peer that begins with this frame is unfinished."""
+        return peer in self._queues and any(one.frames[0] == first_frame for one in self._queues[peer].queue)
+
     def unconfirmed(self, peer: PeerId) -> int:
         """Number of bytes of large messages that are on their way to a peer."""
         transfer_queue = self._queues.get(peer)

@@ -113,6 +113,8 @@ class _Wait:
             return False
 
     def _has_hope(self, answers: Answers, now: float) -> bool:
+        for peer in set(self._takers).difference(answers.takers):  # its report will not cover the next messages
+            self._copies.forget(peer)
         self._takers, self.is_sent, self._is_serving = answers.takers, bool(answers.takers), answers.is_serving
         # The second check is for the report that has just brought a confirmation, but also a loss.
         confirmed = self._trusted(self._copies.confirmed(self._trusted(answers.takers, now), now), now)

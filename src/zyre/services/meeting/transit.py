@@ -53,6 +53,9 @@ class Transit:
 
     def __init__(self) -> None:
         self.host: Host | None = None
+        self.unordered: list[PeerId] = []
+        """Peers to which messages may not arrive in order. The ``Runner`` adds an entry, and the machine removes it in
+        ``order_restored``. That may happen later in another thread, so a peer can be there twice."""
         self._unasked: dict[PeerId, int] = {}
         self._busy_until: dict[PeerId, float] = {}
 

@@ -124,6 +124,11 @@ class SharedMachine(GroupMachine[C]):
         for copy in self.groups.values():
             copy.doubt(peer)
 
+    def order_restored(self, peer: PeerId, now: float) -> None:
+        for copy in self.groups.values():
+            copy.compare_again(peer, now)
+        super().order_restored(peer, now)
+
     def peer_is_late(self, peer: PeerId, now: float) -> None:
         for copy in self.groups.values():
             copy.passing_on.on_late(peer, now)

@@ -111,6 +111,11 @@ class Copy(ABC):
     def doubt(self, peer: PeerId) -> None:
         """Do not rely on the writes that were sent to a peer."""
 
+    def compare_again(self, peer: PeerId, now: float) -> None:
+        """Let a partner fetch the writes that it has refused, because they had overtaken earlier ones."""
+        if self.has_partner(peer):
+            self.greet(peer, now)
+
     def resume(self, peer: PeerId, now: float) -> None:
         """Like ``enter``, for a former partner that was not told of the interruption."""
         self.enter(peer, now)
