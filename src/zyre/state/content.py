@@ -147,9 +147,11 @@ class Content:
         return ObjectClosed("state", self.group)
 
     def _last_answers(self) -> Answers:
-        with self._runner.use():
+        with self._runner.use() as machine:
             self._sync.routes.hand_over(self._host.unadjusted_time())
-            return self._sync.answers
+            answers = self._sync.answers
+        # The end of the block may have begun to send a large answer.
+        return self._sync.answers if machine.transit.unordered else answers
 
     @contextmanager
     def locked(self) -> Iterator[GroupSync]:
