@@ -232,6 +232,7 @@ def test_a_firewall(ward, place, rule, code):
 @pytest.mark.full
 @pytest.mark.parametrize(("relay", "codes"), [("off", {"peer-silent"}), ("auto", set())])
 def test_a_closed_port_here_is_a_problem_only_if_the_peer_cannot_connect_back(ward, relay, codes):
+    ward.seconds = 5.5 + tolerance(1.5)  # the peer connects back after the second HELLO, which takes five seconds
     ward.peer(ZYRE_RELAY=relay)
     ward.firewall(ward.here, "iifname eth0 tcp flags & (syn | ack) == syn drop")
     ward.check(codes)
