@@ -4,6 +4,7 @@ from random import Random
 
 import pytest
 
+import zyre
 from tests.services.test_slow_links import GROUP, document
 from tests.support.slow_links import SlowLinks
 from zyre.testing import Lan
@@ -54,3 +55,17 @@ def test_writes_after_a_large_one_arrive(lan, monkeypatch, caplog, service, is_n
     _, count = copies[0]
     assert count() == 4
     assert not caplog.records
+
+
+@pytest.mark.parametrize("pause", [0, 1.5, 6])
+def test_sync_waits_until_a_far_member_has_the_small_write(lan, monkeypatch, pause):
+    SlowLinks(monkeypatch, 500_000)
+    nodes = [lan.node(name, groups=[GROUP], config=zyre.NodeConfig(relay=False)) for name in "abc"]
+    lan.out_of_range(nodes[0], nodes[2])
+    (write, _), _, (_, count) = map(state, nodes)
+    lan.run_for(5)
+    write(0, LARGE)
+    lan.run_for(pause)
+    write(1, SMALL)
+    assert nodes[0].state(GROUP).sync(60)
+    assert count() == 2

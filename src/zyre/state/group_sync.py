@@ -65,6 +65,8 @@ class StatePartner(Partner):
         """Whether the partner has reported that it has all writes from this node's store."""
         self.ticket = 0
         """The last call of ``sync`` that the partner has answered."""
+        self.covered: tuple[int, ...] = ()
+        """The calls of ``sync`` that this node was passing on at its last question."""
         self.expected = 0
         """This node's digest at its last question, with only the partner's changes since. An answer with this digest
         hides no deletion, although the writes of others have arrived before it."""
@@ -427,6 +429,8 @@ class GroupSync(DigestExchange[StatePartner]):
         if not changes.flags & Flag.ANSWER:
             return
         self.answered(peer, is_complete)
+        if self._requests.open.keys() - partner.covered and is_large(changes):
+            partner.has_more()  # a later request and its writes may have overtaken this answer
         is_explained = self.routes.is_tree and changes.digest == partner.expected
         if is_complete and changes.flags & Flag.EVEN and changes.digest != self.replica.digest and not is_explained:
             self._send_listing(peer, Flag(0))
@@ -446,6 +450,7 @@ class GroupSync(DigestExchange[StatePartner]):
         """Ask a member for the writes that this node lacks."""
         if peer in self.partners:
             self.partners[peer].expected = self.replica.digest
+            self.partners[peer].covered = tuple(self._requests.open)
         self._send(peer, Have(self.replica.life, self.replica.known))
 
     # -- sending -----------------------------------------------------------------------------------------------------
