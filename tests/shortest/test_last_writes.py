@@ -193,6 +193,37 @@ def test_the_workers_of_a_pool_hand_over(port):
         until(lambda: done.value == 20)
 
 
+#: With the mask, another thread gets SIGTERM. That has the same effect as a signal just before the wait.
+IDLE_WORKER = """
+import multiprocessing, signal, sys, time, zyre
+context = multiprocessing.get_context("fork")
+ready, task = context.Semaphore(0), context.Semaphore(0)
+def work():
+    node = zyre.Node(port=int(sys.argv[1]), interface="lo")
+    node.start()
+    signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
+    ready.release()
+    with task:
+        pass
+worker = context.Process(target=work, name="ForkPoolWorker-1")
+worker.start()
+ready.acquire()
+time.sleep(0.3)
+worker.terminate()
+worker.join(float(sys.argv[2]))
+worker.kill()
+assert worker.exitcode == -signal.SIGTERM
+"""
+
+
+@pytest.mark.slow
+@pytest.mark.not_on_windows("has no fork")
+def test_an_idle_worker_does_not_miss_the_end_of_its_pool(port):
+    command = [sys.executable, "-c", IDLE_WORKER, str(port), str(PATIENCE)]
+    result = subprocess.run(command, capture_output=True, timeout=2 * PATIENCE)
+    assert (result.returncode, result.stderr) == (0, b"")
+
+
 @pytest.mark.parametrize("heals", [True, False])
 @pytest.mark.parametrize("is_stopping", [True, False])
 def test_a_new_connection_does_not_confirm_a_lost_write(lan, kind, is_stopping, heals, caplog):  # noqa: F811

@@ -7,7 +7,9 @@ from __future__ import annotations
 import atexit
 import os
 import signal
+import sys
 import threading
+import time
 import weakref
 from contextlib import suppress
 from typing import Protocol
@@ -19,6 +21,7 @@ import zmq.utils.garbage  # noqa: F401
 
 from zyre.engine.background_thread import shared_engine
 from zyre.engine.context import destroy_context, terminate_context
+from zyre.engine.threads import spawn
 from zyre.support.disk.file_threads import wait_for_file_threads
 from zyre.support.event_loop import ask_if_loaded
 from zyre.support.inherited import close_inherited
@@ -34,6 +37,8 @@ _STOP_TIMEOUT = 2.0
 _LIBZMQ_TIMEOUT = 5.0
 #: Seconds to wait for the last changes of files. Only a very slow disk needs more than a moment.
 _FILES_TIMEOUT = 5.0
+#: Seconds between two interruptions of an idle worker of a pool.
+_WAKE_INTERVAL = 1.0
 
 
 class _Stoppable(Protocol):
@@ -60,11 +65,37 @@ def register(host: _Stoppable) -> None:
     if _is_pool_worker() and signal.getsignal(signal.SIGTERM) is signal.SIG_DFL:
         with suppress(ValueError):  # only the main thread may set a handler
             signal.signal(signal.SIGTERM, _end_pool_worker)
+            _keep_awake()
 
 
 def _is_pool_worker() -> bool:
     """Whether this is a worker of ``multiprocessing.Pool``. The end of its ``with`` block sends SIGTERM to all."""
     return "PoolWorker-" in getattr(ask_if_loaded("multiprocessing", "current_process"), "name", "")
+
+
+def _keep_awake() -> None:
+    """Interrupt a worker's wait for tasks regularly, with a signal that is ignored by default. If SIGTERM arrives just
+    before that wait, Python runs its handler only afterwards, and the pool would wait for the worker forever."""
+    if sys.platform != "win32" and signal.getsignal(signal.SIGURG) is signal.SIG_DFL:
+        worker = threading.get_ident()
+
+        def ignore(number: int, frame: object) -> None:
+            """Only a signal with a handler ends a wait."""
+
+        def interrupt() -> None:
+            while signal.getsignal(signal.SIGURG) is ignore:
+                if _module_of(worker).startswith("multiprocessing."):
+                    signal.pthread_kill(worker, signal.SIGURG)
+                time.sleep(_WAKE_INTERVAL)
+
+        signal.signal(signal.SIGURG, ignore)
+        spawn(interrupt)
+
+
+def _module_of(thread: int) -> str:
+    """The name of the module whose code a thread is running."""
+    frame = sys._current_frames().get(thread)
+    return "" if frame is None else str(frame.f_globals.get("__name__"))
 
 
 def _end_pool_worker(number: int, frame: object) -> None:
