@@ -69,3 +69,21 @@ def test_sync_waits_until_a_far_member_has_the_small_write(lan, monkeypatch, pau
     write(1, SMALL)
     assert nodes[0].state(GROUP).sync(60)
     assert count() == 2
+
+
+def test_writers_come_to_rest_although_each_answer_is_large(lan, monkeypatch):
+    """Each answer of a document lists all deletions."""
+    pytest.importorskip("pycrdt", reason="the extra documents is not installed")
+    links = SlowLinks(monkeypatch, 500_000)
+    config = zyre.NodeConfig(limits=zyre.Limits(chunk_bytes=1024, chunk_window=1024))
+    one, other = (lan.node(name, config=config).document("notes")["text"] for name in "ab")
+    other.insert(0, "ab" * 600)
+    lan.run_for(5)
+    for place in range(600):
+        del one[place]
+    one.insert(0, "c" * 2000)
+    lan.run_for(10)
+    assert str(other) == "c" * 2000 + "b" * 600
+    links.bytes = 0
+    lan.run_for(5)
+    assert links.bytes < 2000

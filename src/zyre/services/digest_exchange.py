@@ -38,6 +38,8 @@ class Partner:
         """Whether the partner has what this node wrote before they met. Later writes are sent to it at once."""
         self.may_ask = False
         """Whether the partner may still ask for writes that it has refused; see ``compare_again``."""
+        self.compared_upto = -NEVER
+        """The time of this node's last write before that comparison."""
         self.overdue: Overdue | None = None
         """The wait for its answer, from the timeout on."""
 
@@ -162,9 +164,10 @@ class DigestExchange(Copy, Generic[P]):
     def compare_again(self, peer: PeerId, now: float) -> None:
         """A writer also asks the partner. A question of the partner would arrive before its answer."""
         super().compare_again(peer, now)
-        if self.has_written and self.has_partner(peer):
-            self.partners[peer].may_ask = True
-            self.partners[peer].has_more()
+        # Only after new writes: if every answer is large, two writers would otherwise ask each other forever.
+        if self.has_partner(peer) and (partner := self.partners[peer]).compared_upto < self.passing_on.wrote_at:
+            partner.may_ask, partner.compared_upto = True, self.passing_on.wrote_at
+            partner.has_more()
             self.ask_next(now)
 
     def enter(self, peer: PeerId, now: float) -> None:
