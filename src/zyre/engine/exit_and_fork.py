@@ -76,7 +76,8 @@ def _is_pool_worker() -> bool:
 def _keep_awake() -> None:
     """Interrupt a worker's wait for tasks regularly, with a signal that is ignored by default. If SIGTERM arrives just
     before that wait, Python runs its handler only afterwards, and the pool would wait for the worker forever."""
-    if sys.platform != "win32" and signal.getsignal(signal.SIGURG) is signal.SIG_DFL:
+    can_interrupt = hasattr(signal, "SIGURG") and hasattr(signal, "pthread_kill")
+    if can_interrupt and signal.getsignal(signal.SIGURG) is signal.SIG_DFL:
         worker = threading.get_ident()
 
         def ignore(number: int, frame: object) -> None:
