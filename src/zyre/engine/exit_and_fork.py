@@ -94,7 +94,7 @@ def _keep_awake() -> None:
 
 
 def _module_of(thread: int) -> str:
-    """The name of the module whose code a thread is running."""
+    """The name of the module in which a thread is running."""
     frame = sys._current_frames().get(thread)
     return "" if frame is None else str(frame.f_globals.get("__name__"))
 
