@@ -392,9 +392,9 @@ class Host(ABC):
     def stop_soon(self) -> None:
         """Stop the node in the background, without waiting."""
 
-    def has_overtime(self, peers: Sequence[PeerId] | None) -> bool:
-        """Whether the process ends, and waits because bytes still move to one of the peers. None means any peer."""
-        return False
+    def new_overtime(self) -> Callable[[Sequence[PeerId] | None], bool]:
+        """Return a function for one wait. It tells whether bytes still move to one of the peers; None means any."""
+        return lambda peers: False
 
     # -- clocks and threads --------------------------------------------------------------------------------------
 

@@ -49,7 +49,7 @@ from zyre.engine.receiving.inbox_reader import InboxReader
 from zyre.engine.receiving.intake import Intake
 from zyre.engine.receiving.loop_reader import AsyncParker
 from zyre.engine.receiving.subscribers import Subscribers
-from zyre.engine.sending.overtime import Overtime, acknowledged_bytes
+from zyre.engine.sending.overtime import Overtime, acknowledged_bytes, is_far_and_alive
 from zyre.engine.sending.sending import Calling, Sending
 from zyre.engine.sending.waiting_senders import FullLinks
 from zyre.engine.threads import ThreadParker, spawn
@@ -149,7 +149,7 @@ class NodeHost(Host):
             protection.attach(self._report_soon, lambda: self.roster.nodes, self._waiting_peers)
         self.circuits = NodeCircuits(self.transport, self._lock, report=self._report_soon, nudge=self._nudge_soon)
         self._direct = self._new_direct_links(profile)
-        self._overtime = Overtime(self._acknowledged_bytes)
+        self._is_exiting = False
         self._kept_identity = kept_identity
         self.seed_addresses = join
         """The addresses at which this node was told to find others (``join=``)."""
@@ -364,7 +364,7 @@ class NodeHost(Host):
         try:
             if self.life is Life.RUNNING:
                 self._store_link.finish(timeout)
-                deadline = self.sending.drain(drain, deadline, self._overtime.is_granted if is_exit else None)
+                deadline = self.sending.drain(drain, deadline, self._begin_overtime().is_granted if is_exit else None)
                 self._await_crash_checks(min(drain, deadline - time.monotonic()) / 2)
         finally:  # stop the node even if Ctrl-C has interrupted the wait
             self._stop(deadline, drain)
@@ -419,14 +419,23 @@ class NodeHost(Host):
         """Stop the node when the program ends. Only daemon threads can still wait for events then, and they end without
         a traceback.
         """
-        self._overtime.is_exiting = True
+        self._is_exiting = True
         self._send_last(timeout)
         self.event_queue.close(SystemExit())
         self.stop(timeout, is_exit=True)
 
-    def has_overtime(self, peers: Sequence[PeerId] | None) -> bool:
-        with self._lock:
-            return self._overtime.is_granted(self.machine.directory.by_id if peers is None else peers)
+    def new_overtime(self) -> Callable[[Sequence[PeerId] | None], bool]:
+        overtime = self._begin_overtime()
+
+        def is_granted(peers: Sequence[PeerId] | None) -> bool:
+            with self._lock:
+                is_running = self.life is Life.RUNNING
+                return is_running and overtime.is_granted(self.machine.directory.by_id if peers is None else peers)
+
+        return is_granted
+
+    def _begin_overtime(self) -> Overtime:
+        return Overtime(self._acknowledged_bytes, partial(is_far_and_alive, self.machine))
 
     def _acknowledged_bytes(self) -> Mapping[PeerId, int]:
         return acknowledged_bytes(self.machine, self.transport.dealers.endpoints, self._direct)
@@ -501,7 +510,7 @@ class NodeHost(Host):
         """Stop a node that the program has dropped, or try again later if there is something left to send. This runs in
         the engine's background thread, which must not wait, because it sends the messages.
         """
-        in_time = self.life is Life.RUNNING and (clock.now() < self._dropped_until or self._overtime.is_exiting)
+        in_time = self.life is Life.RUNNING and (clock.now() < self._dropped_until or self._is_exiting)
         if in_time and (not self._store_link.finish(_LOOK) or self.sending.has_unsent()):
             self._dropping.set(clock.now() + _LOOK)
         else:

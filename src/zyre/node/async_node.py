@@ -90,6 +90,8 @@ class AsyncNode(BaseNode, AsyncBulk, AsyncCaller):
 
         Returns within ``timeout`` seconds (default 2). Messages to slow peers are still sent during this time. If this
         task is cancelled, the stop goes on in the background.
+
+        Writes to shared data get further time; see ``Node.stop``.
         """
         seconds, drain = stop_times(timeout)
         self._finalizer.detach()

@@ -110,7 +110,8 @@ class Node(BaseNode, Bulk, Caller):
         sends the messages that it already has, in the background and for at most the same time again. An exiting
         process waits for this. A second call does nothing.
 
-        Without a ``timeout``, the call first waits up to 4 s if no other member has the writes to shared data yet.
+        Without a ``timeout``, the call first waits up to 4 s if no other member has the writes to shared data yet,
+        and up to two minutes while they cross a slow link.
         """
         seconds, drain = stop_times(timeout)
         self._finalizer.detach()

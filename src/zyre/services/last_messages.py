@@ -12,6 +12,7 @@ from typing import Final
 from zyre.core.host import Host, Life
 from zyre.errors import NodeStopped
 from zyre.roster import Roster
+from zyre.services.meeting.search import HELD_UP
 
 __all__ = ["LastMessages"]
 
@@ -127,10 +128,12 @@ class LastMessages:
                 break
             except Exception:
                 _log.exception("the last messages of a service were not sent")
+        # Ctrl-C and the cancellation of a task ask for a quick end, even if a slow link needs longer.
+        patience = math.inf if isinstance(self.reason, Exception | SystemExit | GeneratorExit | None) else HELD_UP
         self.reason = None  # its traceback would keep the program's objects in memory
         before = self._host.now()
         try:
-            self.hand_over(max(0.0, began + timeout * _SHARE - before) if is_strict else math.inf)
+            self.hand_over(max(0.0, began + timeout * _SHARE - before) if is_strict else patience)
         except Exception:
             _log.exception("the last writes may not have reached another member")
         return max(0.0, began + timeout - (self._host.now() if is_strict else before))

@@ -16,8 +16,7 @@ def test_the_wait_ends_with_the_progress(monkeypatch, rate, moves_until, ends_at
     now = 0.0
     monkeypatch.setattr(overtime, "time", SimpleNamespace(monotonic=lambda: now))
     monkeypatch.setattr(overtime, "was_told_to_end", lambda: False)
-    wait = overtime.Overtime(lambda: {"awaited": rate * min(now, moves_until), "other": 1e6 * now})
-    wait.is_exiting = True
+    wait = overtime.Overtime(lambda: {"awaited": rate * min(now, moves_until), "other": 1e6 * now}, lambda peer: True)
     while (wait.is_granted(["awaited"]) or now < 2) and now < 999:
         now += 0.125
     assert now == ends_at

@@ -52,6 +52,14 @@ def test_the_end_of_a_process_waits_for_moving_data(network, case, ending):
     receiver.wait(has_arrived)
 
 
+@pytest.mark.parametrize("case", ["large", "reliable"])
+def test_it_waits_also_where_the_system_shows_no_progress(network, case):
+    sending, has_arrived = CASES[case]
+    receiver, warnings = run(network, sending, "sys.modules['zyre.engine.sending.overtime'].each_connection = list")
+    assert "timeout" not in warnings
+    receiver.wait(has_arrived)
+
+
 @pytest.mark.parametrize(
     "ending",
     [

@@ -1,8 +1,9 @@
-"""Lets an ending process wait beyond its usual time while its last data cross a slow link.
+"""Lets an ending node wait beyond its usual time while its last data cross a slow link.
 
-``stop`` promises to return within its timeout, so only nodes that run until the end of the process get this time.
+``stop`` promises to return within its timeout, so messages get this time only at the end of the process. Writes to
+shared data also get it from ``close``, and from ``stop`` without a timeout, because their only copy would be lost.
 Progress is read from TCP, because a peer confirms only whole messages and pieces, which can take many seconds each.
-Only Linux shows it.
+Only Linux shows it, and only as far as the first relay. Elsewhere, signs of life count as progress.
 """
 
 from __future__ import annotations
@@ -16,6 +17,7 @@ from typing import Final
 
 from zyre.core.node import NodeMachine
 from zyre.core.own_addresses import without_scope
+from zyre.core.states import ALIVE
 from zyre.endpoint import Endpoint
 from zyre.engine.direct.links import DirectLinks
 from zyre.engine.network.dns_lookup import without_mapping
@@ -24,7 +26,7 @@ from zyre.engine.transport.tcp_options import each_connection, inode_of
 from zyre.identity import PeerId
 from zyre.support.signals import was_told_to_end
 
-__all__ = ["Overtime", "acknowledged_bytes"]
+__all__ = ["Overtime", "acknowledged_bytes", "is_far_and_alive"]
 
 #: Longest wait in seconds: 15 MB at 1 Mbit/s.
 _LONGEST: Final = 120.0
@@ -36,22 +38,25 @@ _LOOK, _LEAST = 0.25, 1200
 
 class Overtime:
     """Decides whether to go on waiting. A waiting thread asks it regularly, with the node's lock held.
-    ``measure`` returns the number of bytes that each peer's computer has acknowledged."""
+    ``measure`` returns the number of bytes that each peer's computer has acknowledged. For peers that it leaves out,
+    ``presume`` tells whether bytes probably move."""
 
-    def __init__(self, measure: Callable[[], Mapping[PeerId, int]]) -> None:
-        self.is_exiting = False
-        self._measure = measure
+    def __init__(self, measure: Callable[[], Mapping[PeerId, int]], presume: Callable[[PeerId], bool]) -> None:
+        self._measure, self._presume = measure, presume
         self._began, self._look_at = inf, -inf
         self._bytes: Mapping[PeerId, int] = {}
         self._until: dict[PeerId, float] = {}
 
     def is_granted(self, peers: Iterable[PeerId]) -> bool:
-        """Whether the process ends without a signal, and bytes still move to one of the peers."""
-        if not self.is_exiting or was_told_to_end():
+        """Whether no signal has told the process to end, and bytes still move to one of the peers."""
+        if was_told_to_end():
             return False
         if (now := time.monotonic()) >= self._look_at:
             self._look(now)
-        return now < self._began + _LONGEST and any(now < self._until.get(peer, now) for peer in peers)
+        return now < self._began + _LONGEST and any(self._is_moving(peer, now) for peer in peers)
+
+    def _is_moving(self, peer: PeerId, now: float) -> bool:
+        return now < self._until.get(peer, now) or (peer not in self._bytes and self._presume(peer))
 
     def _look(self, now: float) -> None:
         self._began, self._look_at = min(self._began, now), now + _LOOK
@@ -62,13 +67,20 @@ class Overtime:
                 self._until[peer] = now + min(_STALL, now - self._began)
 
 
+def is_far_and_alive(machine: NodeMachine, peer: PeerId) -> bool:
+    """Whether a peer is on another computer, and shows signs of life."""
+    record = machine.directory.by_id.get(peer)
+    return record is not None and record.is_remote and record.phase is ALIVE
+
+
 def acknowledged_bytes(
     machine: NodeMachine, endpoints: Mapping[int, str], direct: DirectLinks | None
 ) -> Mapping[PeerId, int]:
-    """For each peer on another computer, the bytes that TCP has delivered by ZeroMQ and on its direct connection."""
+    """For each peer on another computer, the bytes that TCP has delivered by ZeroMQ and on its direct connection.
+    Peers behind a relay are left out: it takes megabytes at once, however slow the rest of the way is."""
     peers: dict[object, PeerId] = {}
     for record in machine.directory.ready():
-        if record.is_remote and record.link in endpoints:
+        if record.is_remote and not record.endpoint.is_circuit and record.link in endpoints:
             place = Endpoint.parse(endpoints[record.link])
             peers[without_scope(place.host), place.port] = record.peer
             if direct is not None and record.link in direct.connections:

@@ -21,6 +21,8 @@ __all__ = ["Handover", "Writes", "handover_of"]
 _MOST_NAMED: Final = 5
 #: Seconds after its start in which a node may not have met all running members.
 _NEW: Final = 1.0
+#: Seconds after which a wait begins to measure its progress. That looks at all sockets, and most waits end earlier.
+_MEASURED_AFTER: Final = HELD_UP / 2
 
 _log = logging.getLogger("zyre")
 
@@ -45,15 +47,18 @@ class Handover:
         self._has_lost_more = False
         self._has_finished = False
 
-    def wait(self, all_writes: Iterable[Writes], timeout: float = HELD_UP) -> None:
+    def wait(self, all_writes: Iterable[Writes], timeout: float = inf) -> None:
         """Wait until a member has confirmed each of the writes, or none can be expected. ``finish`` reports losses."""
         began = self._host.unadjusted_time()
         waits = [_Wait(self._host, writes) for writes in all_writes]
+        has_overtime = self._host.new_overtime()
         while True:
             now = self._host.unadjusted_time()
             has_hope = [wait.has_hope(now) for wait in waits]
             # A program's own long timeout is for a slow link, and not for the search for a member.
-            is_patient = any(wait.is_on_its_way and (timeout < inf or wait.has_overtime()) for wait in waits)
+            is_patient = now >= began + _MEASURED_AFTER and any(
+                wait.is_on_its_way and (timeout < inf or has_overtime(wait.receivers)) for wait in waits
+            )
             if now >= began + (timeout if is_patient else min(timeout, HELD_UP)) or not any(has_hope):
                 break
             self._host.new_parker().park(check_pause(self._host, began))
@@ -100,9 +105,10 @@ class _Wait:
         """Whether a member is getting writes that are still at risk."""
         return self.is_at_risk and (self.is_sent or self._is_serving)
 
-    def has_overtime(self) -> bool:
-        """Whether the ending process waits for the link to such a member."""
-        return self._host.has_overtime(None if self._is_serving else self._takers)
+    @property
+    def receivers(self) -> Sequence[PeerId] | None:
+        """The members that are getting the writes. None if it may be any peer."""
+        return None if self._is_serving else self._takers
 
     def has_hope(self, now: float) -> bool:
         """Whether a member that needs the writes may take them soon."""

@@ -1,0 +1,106 @@
+"""Programs that stop a node, or close shared data, while their last writes cross a slow link."""
+
+import sys
+
+import pytest
+
+from tests.support.patience import PATIENCE
+
+pytestmark = [pytest.mark.slow, pytest.mark.lan, pytest.mark.full]
+
+START = """
+import asyncio, logging, os, signal, sys, time, zyre
+logging.basicConfig(stream=sys.stdout)
+
+def write(node):
+    data = {}
+    for key in range(80):
+        {}
+    return data
+
+def started():
+    node = zyre.Node("A", groups=["ALL"])
+    node.start()
+    node.wait_for("B")
+    return node
+
+async def main(is_cancelled=False):
+    async with zyre.AsyncNode("A", groups=["ALL"]) as node:
+        await node.wait_for("B")
+        write(node)
+        if is_cancelled:
+            asyncio.current_task().cancel()
+            await asyncio.sleep(1)
+"""
+#: How to open the data, a write of 60 kB, and whether all 80 have arrived. Together, they take ten seconds.
+KINDS = {
+    "state": ("node.state('ALL')", "data[str(key)] = os.urandom(60_000)", "len(data) == 80"),
+    "log": ("node.eventlog('ALL')", "data.append(os.urandom(60_000))", "' 80 records' in repr(data)"),
+    "document": (
+        "node.document('ALL')",
+        "data['text'].insert(0, os.urandom(30_000).hex())",
+        "len(str(data['text'])) == 80 * 60_000",
+    ),
+}
+STOP = "node = started(); write(node); node.stop()"
+ENDINGS = {
+    "stop": STOP,
+    "close": "node = started(); write(node).close(); node.stop()",
+    "exit": "node = started(); write(node)",
+}
+WITHOUT_LINUX = "from zyre.engine.sending import overtime; overtime.each_connection = list; "
+FREEZE = STOP.replace("node.stop", "os.kill(int(os.environ['RECEIVER']), signal.SIGSTOP); node.stop")
+
+
+def run(network, kind, ending):
+    """Return the receiver, and the writer's warnings."""
+    opening, writing, _ = KINDS[kind]
+    here, there = network.computers("AB")
+    network.lan(here, there)
+    here.cables[0].slow_down(4)
+    receiver = there.node()
+    receiver.ask(f"data = {opening}")
+    program = START.format(opening, writing) + ending
+    writer = here.start(sys.executable, "-c", program, RECEIVER=str(receiver.process.pid))
+    return receiver, writer.communicate(timeout=3 * PATIENCE)[0]
+
+
+@pytest.mark.parametrize("ending", ENDINGS)
+@pytest.mark.parametrize("kind", KINDS)
+def test_moving_writes_are_waited_for(network, kind, ending):
+    receiver, warnings = run(network, kind, ENDINGS[ending])
+    assert "lost" not in warnings
+    receiver.wait(KINDS[kind][2])
+
+
+@pytest.mark.parametrize(
+    "ending",
+    ["asyncio.run(main())", WITHOUT_LINUX + STOP, "write(started()); time.sleep(8)"],
+    ids=["async with", "without Linux", "dropped node"],
+)
+def test_other_programs_wait_too(network, ending):
+    receiver, warnings = run(network, "state", ending)
+    assert "lost" not in warnings
+    receiver.wait("len(data) == 80")
+
+
+@pytest.mark.parametrize(
+    "ending",
+    [STOP.replace("stop()", "stop(timeout=2)"), "asyncio.run(main(True))", FREEZE, WITHOUT_LINUX + FREEZE],
+    ids=["own timeout", "cancelled", "frozen member", "frozen member without Linux"],
+)
+def test_an_end_that_cannot_wait_warns(network, ending):
+    assert "so they are lost" in run(network, "state", ending)[1]
+
+
+def test_a_member_behind_a_relay_is_waited_for(network):
+    opening, writing, has_arrived = KINDS["state"]
+    network.build("chain")
+    for cable in network["B"].cables:
+        cable.slow_down(4)
+    network["B"].node()
+    receiver = network["C"].node()
+    receiver.ask(f"data = {opening}")
+    program = START.format(opening, writing) + "node = started(); node.wait_for('C'); write(node); node.stop()"
+    assert "lost" not in network["A"].start(sys.executable, "-c", program).communicate(timeout=3 * PATIENCE)[0]
+    receiver.wait(has_arrived)
