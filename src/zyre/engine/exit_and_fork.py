@@ -25,7 +25,7 @@ from zyre.engine.threads import spawn
 from zyre.support.disk.file_threads import wait_for_file_threads
 from zyre.support.event_loop import ask_if_loaded
 from zyre.support.inherited import close_inherited
-from zyre.support.signals import was_told_to_end
+from zyre.support.signals import forget_signal, was_told_to_end
 
 __all__ = ["register", "running_hosts", "unregister"]
 
@@ -101,6 +101,7 @@ def _module_of(thread: int) -> str:
 
 def _end_pool_worker(number: int, frame: object) -> None:
     signal.signal(number, signal.SIG_DFL)
+    forget_signal(number)  # this is the usual end of a worker, so its data get their time on a slow link
     try:
         _end()
     finally:

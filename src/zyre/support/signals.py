@@ -28,6 +28,7 @@ __all__ = [
     "ShieldedLock",
     "ends_program",
     "first_piece",
+    "forget_signal",
     "install",
     "interruptible",
     "last_piece",
@@ -183,8 +184,8 @@ _again: Any = _Again()
 class _Postponed:
     """A signal handler that is delayed while the main thread is inside a node or socket."""
 
-    has_ended = False
-    """Whether a handler of SIGINT or SIGTERM was called."""
+    received: frozenset[int] = frozenset()
+    """The signals for which a handler was called."""
 
     def __init__(self, handler: Callable[[int, FrameType | None], object]) -> None:
         self.handler = handler
@@ -198,13 +199,18 @@ class _Postponed:
                 _again[number]
                 return
         self._since = 0.0
-        _Postponed.has_ended |= number in (signal.SIGINT, signal.SIGTERM)
+        _Postponed.received |= {number}
         self.handler(number, frame)
 
 
 def was_told_to_end() -> bool:
     """Whether the program has got Ctrl-C or SIGTERM since ``install``. Handlers of event loops do not count."""
-    return _Postponed.has_ended
+    return bool(_Postponed.received & {signal.SIGINT, signal.SIGTERM})
+
+
+def forget_signal(number: int) -> None:
+    """Do not count a signal that has arrived in ``was_told_to_end``."""
+    _Postponed.received -= {number}
 
 
 def ends_program(error: BaseException) -> bool:

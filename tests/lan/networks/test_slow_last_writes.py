@@ -9,12 +9,12 @@ from tests.support.patience import PATIENCE
 pytestmark = [pytest.mark.slow, pytest.mark.lan, pytest.mark.full]
 
 START = """
-import asyncio, logging, os, signal, sys, time, zyre
+import asyncio, logging, multiprocessing, os, signal, sys, time, zyre
 logging.basicConfig(stream=sys.stdout)
 
-def write(node):
+def write(node, keys=range(80)):
     data = {}
-    for key in range(80):
+    for key in keys:
         {}
     return data
 
@@ -23,6 +23,13 @@ def started():
     node.start()
     node.wait_for("B")
     return node
+
+def work(keys):
+    nodes.append(started())
+    time.sleep(1.5)  # a new node is more patient
+    write(nodes[-1], keys)
+
+nodes, forks, HALVES = [], multiprocessing.get_context("fork"), (range(40), range(40, 80))
 
 async def main(is_cancelled=False):
     async with zyre.AsyncNode("A", groups=["ALL"]) as node:
@@ -47,6 +54,8 @@ ENDINGS = {
     "stop": STOP,
     "close": "node = started(); write(node).close(); node.stop()",
     "exit": "node = started(); write(node)",
+    "pool": "with forks.Pool(1) as pool: pool.map(work, [range(80)])",
+    "two writers": "for keys in HALVES: forks.Process(target=work, args=[keys]).start()",
 }
 WITHOUT_LINUX = "from zyre.engine.sending import overtime; overtime.each_connection = list; "
 FREEZE = STOP.replace("node.stop", "os.kill(int(os.environ['RECEIVER']), signal.SIGSTOP); node.stop")

@@ -12,7 +12,7 @@ from zyre.errors import NodeStopped
 from zyre.identity import PeerId
 from zyre.services.machine import ANSWER_TIME
 from zyre.services.meeting.answers import Answers
-from zyre.services.meeting.search import HELD_UP, Search, check_pause
+from zyre.services.meeting.search import HELD_UP, Search, check_pause, far_peers
 from zyre.services.runtime import ServiceNode, runtime_of, service_of
 
 __all__ = ["Handover", "Writes", "handover_of"]
@@ -23,6 +23,8 @@ _MOST_NAMED: Final = 5
 _NEW: Final = 1.0
 #: Seconds after which a wait begins to measure its progress. That looks at all sockets, and most waits end earlier.
 _MEASURED_AFTER: Final = HELD_UP / 2
+#: The same for writes that one member has already, and the seconds until which the link to another must show progress.
+_LAG_MEASURED_AFTER, _LAG_SHOWN_BY = 0.25, 1.0
 
 _log = logging.getLogger("zyre")
 
@@ -62,10 +64,25 @@ class Handover:
             if now >= began + (timeout if is_patient else min(timeout, HELD_UP)) or not any(has_hope):
                 break
             self._host.new_parker().park(check_pause(self._host, began))
+        self._wait_for_slow_members(waits, has_overtime, began + timeout)
         for wait in waits:
             # A short timeout leaves no time for a confirmation. Writes that were sent have most probably arrived.
             if wait.is_at_risk and not (wait.is_sent and timeout < ANSWER_TIME):
                 self._note_loss(wait.writes.subject)
+
+    def _wait_for_slow_members(
+        self, waits: list[_Wait], has_overtime: Callable[[Sequence[PeerId] | None], bool], deadline: float
+    ) -> None:
+        """Go on while writes move to further members. The first one may end, too, before it can pass them on."""
+        began = now = self._host.unadjusted_time()
+        least = _LAG_SHOWN_BY
+        while now < deadline and (slow := [peer for wait in waits for peer in wait.slow_members(now)]):
+            if now >= began + _LAG_MEASURED_AFTER and has_overtime(slow):
+                least = HELD_UP  # a young measurement would take a short pause of the link for its end
+            elif now >= began + least:
+                return
+            self._host.new_parker().park(check_pause(self._host, began))
+            now = self._host.unadjusted_time()
 
     def _note_loss(self, subject: str) -> None:
         if len(self._lost) < _MOST_NAMED:
@@ -92,6 +109,7 @@ class _Wait:
         self._host, self.writes = host, writes
         self.is_sent = self._is_serving = self._is_taken = self._is_closed = False
         self._takers: Sequence[PeerId] = ()
+        self._confirmed: Sequence[PeerId] = ()
         self._greetings, self._copies = Search(host), Search(host)
         self._is_new = host.unadjusted_time() < host.started_at + _NEW
 
@@ -110,6 +128,18 @@ class _Wait:
         """The members that are getting the writes. None if it may be any peer."""
         return None if self._is_serving else self._takers
 
+    def slow_members(self, now: float) -> list[PeerId]:
+        """Peers on other computers that may lack taken writes, unless an older program on such a computer has them."""
+        if not self._is_taken or self.writes.is_kept:
+            return []
+        self.has_hope(now)  # renews the answers
+        if self._is_closed or not (self._is_serving or len(self._confirmed) < len(self._takers)):
+            return []
+        far = self._host.ask(far_peers)
+        if self._copies.has_veteran([peer for peer in self._confirmed if peer in far]):
+            return []
+        return [peer for peer in far if peer not in self._confirmed and (self._is_serving or peer in self._takers)]
+
     def has_hope(self, now: float) -> bool:
         """Whether a member that needs the writes may take them soon."""
         try:
@@ -124,6 +154,7 @@ class _Wait:
         self._takers, self.is_sent, self._is_serving = answers.takers, bool(answers.takers), answers.is_serving
         # The second check is for the report that has just brought a confirmation, but also a loss.
         confirmed = self._trusted(self._copies.confirmed(self._trusted(answers.takers, now), now), now)
+        self._confirmed = confirmed
         self._is_taken |= answers.was_taken or bool(confirmed)
         if answers.is_spreading:
             return True

@@ -14,7 +14,7 @@ from zyre.services.machine import ANSWER_TIME
 if TYPE_CHECKING:
     from zyre.core.node import NodeMachine
 
-__all__ = ["HELD_UP", "Search", "check_pause", "is_connecting"]
+__all__ = ["HELD_UP", "Search", "check_pause", "far_peers", "is_connecting"]
 
 #: Longest wait in seconds for a member that is held up, for instance by a slow disk: three, and one to connect.
 HELD_UP: Final = 4.0
@@ -76,6 +76,11 @@ class Search:
 def _has_veteran(peers: Sequence[PeerId], machine: NodeMachine) -> bool:
     latest = machine.incarnation - HELD_UP * 1e9
     return any(record.incarnation < latest for record in filter(None, map(machine.directory.by_id.get, peers)))
+
+
+def far_peers(machine: NodeMachine) -> set[PeerId]:
+    """The connected peers on other computers."""
+    return {record.peer for record in machine.directory.ready() if record.is_remote}
 
 
 def is_connecting(machine: NodeMachine) -> bool:
