@@ -665,7 +665,7 @@ def test_messages_pass_in_bulk_unless_each_one_is_logged(level, caplog):
 def test_a_dropped_node_looks_for_unsent_messages_until_its_deadline(virtual, until_time, is_exiting, does_stop):
     virtual(node_host)
     host = Mock(life=Life.RUNNING, _dropped_until=until_time, _dropping=EngineAlarm(print))
-    host._overtime.is_exiting = is_exiting
+    host._is_exiting = is_exiting
     node_host.NodeHost._stop_when_sent(host)
     assert (host.stop.called, host._dropping.deadline) == (does_stop, NEVER if does_stop else 100.01)
 
