@@ -12,7 +12,6 @@ from typing import Final
 from zyre.core.host import Host, Life
 from zyre.errors import NodeStopped
 from zyre.roster import Roster
-from zyre.services.meeting.search import HELD_UP
 
 __all__ = ["LastMessages"]
 
@@ -21,6 +20,8 @@ __all__ = ["LastMessages"]
 _LONGEST: Final = 0.5
 #: Part of a program's own timeout after which it no longer waits for a member. The rest is for the goodbye.
 _SHARE: Final = 0.8
+#: Longest wait in seconds for a member when the program was interrupted.
+_HURRIED: Final = 4.0
 
 _log = logging.getLogger("zyre")
 
@@ -129,7 +130,7 @@ class LastMessages:
             except Exception:
                 _log.exception("the last messages of a service were not sent")
         # Ctrl-C and the cancellation of a task ask for a quick end, even if a slow link needs longer.
-        patience = math.inf if isinstance(self.reason, Exception | SystemExit | GeneratorExit | None) else HELD_UP
+        patience = math.inf if isinstance(self.reason, Exception | SystemExit | GeneratorExit | None) else _HURRIED
         self.reason = None  # its traceback would keep the program's objects in memory
         before = self._host.now()
         try:
