@@ -13,7 +13,7 @@ from __future__ import annotations
 import logging
 import threading
 import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager
 from functools import partial
 from typing import TYPE_CHECKING, TypeVar
@@ -49,7 +49,7 @@ from zyre.engine.receiving.inbox_reader import InboxReader
 from zyre.engine.receiving.intake import Intake
 from zyre.engine.receiving.loop_reader import AsyncParker
 from zyre.engine.receiving.subscribers import Subscribers
-from zyre.engine.sending.overtime import Overtime, acknowledged_bytes, is_far_and_alive
+from zyre.engine.sending.overtime import Overtime, Progress, is_far_and_alive, measure_progress
 from zyre.engine.sending.sending import Calling, Sending
 from zyre.engine.sending.waiting_senders import FullLinks
 from zyre.engine.threads import ThreadParker, spawn
@@ -435,10 +435,10 @@ class NodeHost(Host):
         return is_granted
 
     def _begin_overtime(self) -> Overtime:
-        return Overtime(self._acknowledged_bytes, partial(is_far_and_alive, self.machine))
+        return Overtime(self._measure_progress, partial(is_far_and_alive, self.machine))
 
-    def _acknowledged_bytes(self) -> Mapping[PeerId, int]:
-        return acknowledged_bytes(self.machine, self.transport.dealers.endpoints, self._direct)
+    def _measure_progress(self) -> Progress:
+        return measure_progress(self.machine, self.transport.dealers.endpoints, self._direct)
 
     def _send_last(self, timeout: float) -> None:
         """Call ``before_exit`` once. A node that is dropped at the end of ``main`` gets here in two threads."""

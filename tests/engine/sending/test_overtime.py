@@ -16,7 +16,20 @@ def test_the_wait_ends_with_the_progress(monkeypatch, rate, moves_until, ends_at
     now = 0.0
     monkeypatch.setattr(overtime, "time", SimpleNamespace(monotonic=lambda: now))
     monkeypatch.setattr(overtime, "was_told_to_end", lambda: False)
-    wait = overtime.Overtime(lambda: {"awaited": rate * min(now, moves_until), "other": 1e6 * now}, lambda peer: True)
+    wait = overtime.Overtime(
+        lambda: overtime.Progress({"awaited": rate * min(now, moves_until), "other": 1e6 * now}), lambda peer: True
+    )
     while (wait.is_granted(["awaited"]) or now < 2) and now < 999:
+        now += 0.125
+    assert now == ends_at
+
+
+@pytest.mark.parametrize(("lives_until", "ends_at"), [(5, 5), (999, 120)])
+def test_a_connection_that_others_push_aside_is_waited_for_while_its_peer_lives(monkeypatch, lives_until, ends_at):
+    now = 0.0
+    monkeypatch.setattr(overtime, "time", SimpleNamespace(monotonic=lambda: now))
+    monkeypatch.setattr(overtime, "was_told_to_end", lambda: False)
+    wait = overtime.Overtime(lambda: overtime.Progress({"awaited": 0}, {"awaited"}), lambda peer: now < lives_until)
+    while wait.is_granted(["awaited"]) and now < 999:
         now += 0.125
     assert now == ends_at

@@ -56,9 +56,13 @@ ENDINGS = {
     "exit": "node = started(); write(node)",
     "pool": "with forks.Pool(1) as pool: pool.map(work, [range(80)])",
     "two writers": "for keys in HALVES: forks.Process(target=work, args=[keys]).start()",
+    "eight writers": "for key in range(8): forks.Process(target=work, args=[range(key, 80, 8)]).start()",
 }
 WITHOUT_LINUX = "from zyre.engine.sending import overtime; overtime.each_connection = list; "
 FREEZE = STOP.replace("node.stop", "os.kill(int(os.environ['RECEIVER']), signal.SIGSTOP); node.stop")
+CTRL_C = STOP.replace(
+    "node.stop", "signal.signal(signal.SIGALRM, signal.default_int_handler); signal.alarm(3); node.stop"
+)
 
 
 def run(network, kind, ending):
@@ -95,11 +99,16 @@ def test_other_programs_wait_too(network, ending):
 
 @pytest.mark.parametrize(
     "ending",
-    [STOP.replace("stop()", "stop(timeout=2)"), "asyncio.run(main(True))", FREEZE, WITHOUT_LINUX + FREEZE],
-    ids=["own timeout", "cancelled", "frozen member", "frozen member without Linux"],
+    [STOP.replace("stop()", "stop(timeout=2)"), "asyncio.run(main(True))", FREEZE, WITHOUT_LINUX + FREEZE, CTRL_C],
+    ids=["own timeout", "cancelled", "frozen member", "frozen member without Linux", "Ctrl-C"],
 )
 def test_an_end_that_cannot_wait_warns(network, ending):
     assert "so they are lost" in run(network, "state", ending)[1]
+
+
+def test_writes_that_have_not_left_their_computer_are_reported(network):
+    beside = "other = started(); data = write(other, []); "
+    assert "has not confirmed the last writes" in run(network, "state", beside + STOP.replace("stop()", "stop(3)"))[1]
 
 
 def test_a_member_behind_a_relay_is_waited_for(network):

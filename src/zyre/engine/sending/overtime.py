@@ -3,14 +3,15 @@
 ``stop`` promises to return within its timeout, so messages get this time only at the end of the process. Writes to
 shared data also get it from ``close``, and from ``stop`` without a timeout, because their only copy would be lost.
 Progress is read from TCP, because a peer confirms only whole messages and pieces, which can take many seconds each.
-Only Linux shows it, and only as far as the first relay. Elsewhere, signs of life count as progress.
+Only Linux shows it, and only as far as the first relay. Elsewhere, signs of life count as progress. They also count
+while bytes wait for a busy link: other connections can push one aside for many seconds.
 """
 
 from __future__ import annotations
 
 import time
 from collections import Counter
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Container, Iterable, Mapping
 from contextlib import suppress
 from math import inf
 from typing import Final
@@ -24,9 +25,10 @@ from zyre.engine.network.dns_lookup import without_mapping
 from zyre.engine.transport.black_holes import TcpState
 from zyre.engine.transport.tcp_options import each_connection, inode_of
 from zyre.identity import PeerId
+from zyre.support.light.tuples import NamedTuple
 from zyre.support.signals import was_told_to_end
 
-__all__ = ["Overtime", "acknowledged_bytes", "is_far_and_alive"]
+__all__ = ["Overtime", "Progress", "is_far_and_alive", "measure_progress"]
 
 #: Longest wait in seconds: 15 MB at 1 Mbit/s.
 _LONGEST: Final = 120.0
@@ -36,15 +38,23 @@ _STALL: Final = 2.0
 _LOOK, _LEAST = 0.25, 1200
 
 
+class Progress(NamedTuple):
+    """One measurement of the connections to peers."""
+
+    acknowledged: Mapping[PeerId, int]
+    """The number of bytes that each peer's computer has got."""
+    congested: Container[PeerId] = ()
+    """The peers whose bytes wait for the network."""
+
+
 class Overtime:
     """Decides whether to go on waiting. A waiting thread asks it regularly, with the node's lock held.
-    ``measure`` returns the number of bytes that each peer's computer has acknowledged. For peers that it leaves out,
-    ``presume`` tells whether bytes probably move."""
+    For peers that ``measure`` leaves out or finds congested, ``presume`` tells whether bytes will probably move."""
 
-    def __init__(self, measure: Callable[[], Mapping[PeerId, int]], presume: Callable[[PeerId], bool]) -> None:
+    def __init__(self, measure: Callable[[], Progress], presume: Callable[[PeerId], bool]) -> None:
         self._measure, self._presume = measure, presume
         self._began, self._look_at = inf, -inf
-        self._bytes: Mapping[PeerId, int] = {}
+        self._progress = Progress({})
         self._until: dict[PeerId, float] = {}
 
     def is_granted(self, peers: Iterable[PeerId]) -> bool:
@@ -56,12 +66,13 @@ class Overtime:
         return now < self._began + _LONGEST and any(self._is_moving(peer, now) for peer in peers)
 
     def _is_moving(self, peer: PeerId, now: float) -> bool:
-        return now < self._until.get(peer, now) or (peer not in self._bytes and self._presume(peer))
+        is_unclear = peer in self._progress.congested or peer not in self._progress.acknowledged
+        return now < self._until.get(peer, now) or (is_unclear and self._presume(peer))
 
     def _look(self, now: float) -> None:
         self._began, self._look_at = min(self._began, now), now + _LOOK
-        before, self._bytes = self._bytes, self._measure()
-        for peer, count in self._bytes.items():
+        before, self._progress = self._progress.acknowledged, self._measure()
+        for peer, count in self._progress.acknowledged.items():
             if count >= before.get(peer, inf) + _LEAST:
                 # The first bytes earn little time, because they may only fill the socket of a frozen peer.
                 self._until[peer] = now + min(_STALL, now - self._began)
@@ -73,9 +84,7 @@ def is_far_and_alive(machine: NodeMachine, peer: PeerId) -> bool:
     return record is not None and record.is_remote and record.phase is ALIVE
 
 
-def acknowledged_bytes(
-    machine: NodeMachine, endpoints: Mapping[int, str], direct: DirectLinks | None
-) -> Mapping[PeerId, int]:
+def measure_progress(machine: NodeMachine, endpoints: Mapping[int, str], direct: DirectLinks | None) -> Progress:
     """For each peer on another computer, the bytes that TCP has delivered by ZeroMQ and on its direct connection.
     Peers behind a relay are left out: it takes megabytes at once, however slow the rest of the way is."""
     peers: dict[object, PeerId] = {}
@@ -86,8 +95,12 @@ def acknowledged_bytes(
             if direct is not None and record.link in direct.connections:
                 peers[inode_of(direct.connections[record.link].fileno())] = record.peer
     counts: Counter[PeerId] = Counter()
+    congested: set[PeerId] = set()
     for inode, connection, (host, port) in each_connection() if peers else ():
         if peer := peers.get(inode) or peers.get((without_mapping(host), port)):
             with suppress(OSError):  # the connection has just ended
-                counts[peer] += TcpState.of(connection).acknowledged
-    return counts
+                state = TcpState.of(connection)
+                counts[peer] += state.acknowledged
+                if state.waits_for_link:
+                    congested.add(peer)
+    return Progress(counts, congested)

@@ -53,6 +53,7 @@ _REPEAT: Final = 600.0
 _COUNTERS: Final = "/proc/self/net/netstat"
 #: The fields of ``TcpState`` in ``struct tcp_info`` of Linux 5.4.
 _STATE_FIELDS: Final = struct.Struct("=2xB65xI48xQ20xI48xQQ12xI")
+_UNSENT_FIELD: Final = struct.Struct("=144xI")
 _IP_MTU_DISCOVER, _IP_PMTUDISC_DONT = 10, 0
 
 _log = logging.getLogger("zyre")
@@ -69,12 +70,19 @@ class TcpState(NamedTuple):
     sent: int
     resent: int
     window: int
+    unsent: int = 0
 
     @classmethod
     def of(cls, connection: socket.socket) -> TcpState:
         """Raises OSError. Fields that an older kernel lacks are 0, so its connections are never stuck."""
-        info = connection.getsockopt(socket.IPPROTO_TCP, TCP_INFO, _STATE_FIELDS.size)
-        return cls(*_STATE_FIELDS.unpack(info.ljust(_STATE_FIELDS.size, b"\0")))
+        info = connection.getsockopt(socket.IPPROTO_TCP, TCP_INFO, _STATE_FIELDS.size).ljust(_STATE_FIELDS.size, b"\0")
+        return cls(*_STATE_FIELDS.unpack(info), *_UNSENT_FIELD.unpack_from(info))
+
+    @property
+    def waits_for_link(self) -> bool:
+        """Whether the network holds up bytes for which the peer has room. A heartbeat on its way does not count."""
+        is_behind = self.timeouts > 0 or self.unsent > 0 or self.sent - self.resent - self.acknowledged > _SMALL
+        return is_behind and self.window > _SMALL
 
     @property
     def is_stuck(self) -> bool:

@@ -23,8 +23,12 @@ _MOST_NAMED: Final = 5
 _NEW: Final = 1.0
 #: Seconds after which a wait begins to measure its progress. That looks at all sockets, and most waits end earlier.
 _MEASURED_AFTER: Final = HELD_UP / 2
-#: The same for writes that one member has already, and the seconds until which the link to another must show progress.
-_LAG_MEASURED_AFTER, _LAG_SHOWN_BY = 0.25, 1.0
+#: The same for writes that one member has already.
+_LAG_MEASURED_AFTER: Final = 0.25
+#: Seconds that a wait goes on when nothing moves, because an answer may be on its way back.
+_PAUSE: Final = 1.0
+
+_HasOvertime = Callable[[Sequence[PeerId] | None], bool]
 
 _log = logging.getLogger("zyre")
 
@@ -45,61 +49,95 @@ class Handover:
         self._host = host
         self.sources: list[Callable[[], Iterable[Writes]]] = []
         """For each service, a function that returns the writes to its open objects."""
-        self._lost: dict[str, None] = {}
-        self._has_lost_more = False
-        self._has_finished = False
+        self._lost, self._unconfirmed = _Subjects(), _Subjects()
+        self._has_warned = False
 
     def wait(self, all_writes: Iterable[Writes], timeout: float = inf) -> None:
         """Wait until a member has confirmed each of the writes, or none can be expected. ``finish`` reports losses."""
-        began = self._host.unadjusted_time()
+        deadline = self._host.unadjusted_time() + timeout
         waits = [_Wait(self._host, writes) for writes in all_writes]
         has_overtime = self._host.new_overtime()
+        try:
+            self._wait_for_first_member(waits, has_overtime, timeout)
+            self._wait_for_slow_members(waits, has_overtime, deadline)
+        finally:  # also after Ctrl-C
+            for wait in waits:
+                if wait.is_sent and timeout < ANSWER_TIME:
+                    continue  # there was no time for a confirmation, and the writes have most probably arrived
+                if wait.is_at_risk:
+                    self._lost.add(wait.writes.subject)
+                elif wait.is_only_here:
+                    self._unconfirmed.add(wait.writes.subject)
+
+    def _wait_for_first_member(self, waits: list[_Wait], has_overtime: _HasOvertime, timeout: float) -> None:
+        began = moved_at = self._host.unadjusted_time()
         while True:
             now = self._host.unadjusted_time()
             has_hope = [wait.has_hope(now) for wait in waits]
             # A program's own long timeout is for a slow link, and not for the search for a member.
-            is_patient = now >= began + _MEASURED_AFTER and any(
-                wait.is_on_its_way and (timeout < inf or has_overtime(wait.receivers)) for wait in waits
-            )
-            if now >= began + (timeout if is_patient else min(timeout, HELD_UP)) or not any(has_hope):
-                break
+            if now >= began + _MEASURED_AFTER and any(
+                (wait.is_on_its_way and timeout < inf) or has_overtime(wait.receivers(now))
+                for wait in waits
+                if wait.is_at_risk
+            ):
+                moved_at = now
+            if now >= min(began + timeout, max(began + HELD_UP, moved_at + _PAUSE)) or not any(has_hope):
+                return
             self._host.new_parker().park(check_pause(self._host, began))
-        self._wait_for_slow_members(waits, has_overtime, began + timeout)
-        for wait in waits:
-            # A short timeout leaves no time for a confirmation. Writes that were sent have most probably arrived.
-            if wait.is_at_risk and not (wait.is_sent and timeout < ANSWER_TIME):
-                self._note_loss(wait.writes.subject)
 
-    def _wait_for_slow_members(
-        self, waits: list[_Wait], has_overtime: Callable[[Sequence[PeerId] | None], bool], deadline: float
-    ) -> None:
+    def _wait_for_slow_members(self, waits: list[_Wait], has_overtime: _HasOvertime, deadline: float) -> None:
         """Go on while writes move to further members. The first one may end, too, before it can pass them on."""
-        began = now = self._host.unadjusted_time()
-        least = _LAG_SHOWN_BY
-        while now < deadline and (slow := [peer for wait in waits for peer in wait.slow_members(now)]):
+        began = now = moved_at = self._host.unadjusted_time()
+        while (slow := [peer for wait in waits for peer in wait.slow_members(now)]) and now < deadline:
             if now >= began + _LAG_MEASURED_AFTER and has_overtime(slow):
-                least = HELD_UP  # a young measurement would take a short pause of the link for its end
-            elif now >= began + least:
+                moved_at = now
+            if now >= moved_at + _PAUSE:
                 return
             self._host.new_parker().park(check_pause(self._host, began))
             now = self._host.unadjusted_time()
 
-    def _note_loss(self, subject: str) -> None:
-        if len(self._lost) < _MOST_NAMED:
-            self._lost[subject] = None
-        self._has_lost_more |= subject not in self._lost
-
     def finish(self, timeout: float) -> None:
-        """Wait for the writes to all open objects, and log one warning if any were lost during this run."""
-        self.wait([writes for source in self.sources for writes in source()], timeout)
-        if self._lost and not self._has_finished:
-            self._has_finished = True
+        """Wait for the writes to all open objects, and warn once if any were lost during this run."""
+        try:
+            self.wait([writes for source in self.sources for writes in source()], timeout)
+        finally:
+            if not self._has_warned:
+                self._warn()
+
+    def _warn(self) -> None:
+        self._has_warned = bool(self._lost or self._unconfirmed)
+        if self._lost:
             _log.warning(
                 "no other member has taken the last writes of %r to %s, so they are lost. Let a program that uses the "
                 "same data run beside it; on a slow link, end with stop(timeout=60). A state, a document or an event "
                 "log can also be kept in a file, with store=",
-                *(self._host.machine.name, ", ".join(self._lost) + (" and more" if self._has_lost_more else "")),
+                *(self._host.machine.name, str(self._lost)),
             )
+        if self._unconfirmed:
+            _log.warning(
+                "a member has not confirmed the last writes of %r to %s. Only programs on this computer have got them: "
+                "one of them must run until it has passed them on",
+                *(self._host.machine.name, str(self._unconfirmed)),
+            )
+
+
+class _Subjects:
+    """The objects that a warning names."""
+
+    def __init__(self) -> None:
+        self._named: dict[str, None] = {}
+        self._has_more = False
+
+    def add(self, subject: str) -> None:
+        if len(self._named) < _MOST_NAMED:
+            self._named[subject] = None
+        self._has_more |= subject not in self._named
+
+    def __bool__(self) -> bool:
+        return bool(self._named)
+
+    def __str__(self) -> str:
+        return ", ".join(self._named) + (" and more" if self._has_more else "")
 
 
 class _Wait:
@@ -108,6 +146,9 @@ class _Wait:
     def __init__(self, host: Host, writes: Writes) -> None:
         self._host, self.writes = host, writes
         self.is_sent = self._is_serving = self._is_taken = self._is_closed = False
+        self.is_only_here = False
+        """Whether ``slow_members`` has found that the writes should be on another computer, and are on none."""
+        self._silent: Sequence[PeerId] = ()
         self._takers: Sequence[PeerId] = ()
         self._confirmed: Sequence[PeerId] = ()
         self._greetings, self._copies = Search(host), Search(host)
@@ -123,22 +164,31 @@ class _Wait:
         """Whether a member is getting writes that are still at risk."""
         return self.is_at_risk and (self.is_sent or self._is_serving)
 
-    @property
-    def receivers(self) -> Sequence[PeerId] | None:
-        """The members that are getting the writes. None if it may be any peer."""
-        return None if self._is_serving else self._takers
+    def receivers(self, now: float) -> Sequence[PeerId] | None:
+        """The members that are getting the writes, or the greeting before them. None if it may be any peer."""
+        return None if self._is_serving else [*self._takers, *self._delayed(self._silent, now)]
 
     def slow_members(self, now: float) -> list[PeerId]:
         """Peers on other computers that may lack taken writes, unless an older program on such a computer has them."""
+        self.is_only_here = False
         if not self._is_taken or self.writes.is_kept:
             return []
         self.has_hope(now)  # renews the answers
-        if self._is_closed or not (self._is_serving or len(self._confirmed) < len(self._takers)):
+        if self._is_closed or not (self._is_serving or self._silent or len(self._confirmed) < len(self._takers)):
             return []
         far = self._host.ask(far_peers)
-        if self._copies.has_veteran([peer for peer in self._confirmed if peer in far]):
+        holders = far.intersection(self._confirmed)
+        if self._copies.has_veteran(list(holders)):
             return []
-        return [peer for peer in far if peer not in self._confirmed and (self._is_serving or peer in self._takers)]
+        slow = (far if self._is_serving else far.intersection(self._takers)) - holders
+        self.is_only_here = bool(slow and not holders)
+        return [*slow, *self._delayed([peer for peer in self._silent if peer in far], now)]
+
+    def _delayed(self, silent: Sequence[PeerId], now: float) -> list[PeerId]:
+        try:
+            return self._greetings.delayed(silent, now)
+        except NodeStopped:  # as in ``has_hope``
+            return []
 
     def has_hope(self, now: float) -> bool:
         """Whether a member that needs the writes may take them soon."""
@@ -154,7 +204,7 @@ class _Wait:
         self._takers, self.is_sent, self._is_serving = answers.takers, bool(answers.takers), answers.is_serving
         # The second check is for the report that has just brought a confirmation, but also a loss.
         confirmed = self._trusted(self._copies.confirmed(self._trusted(answers.takers, now), now), now)
-        self._confirmed = confirmed
+        self._confirmed, self._silent = confirmed, answers.silent
         self._is_taken |= answers.was_taken or bool(confirmed)
         if answers.is_spreading:
             return True

@@ -39,6 +39,7 @@ class Search:
         self._host = host
         self._asked: dict[PeerId, tuple[int, int]] = {}
         self._confirmed_at: dict[PeerId, float] = {}
+        self._began = host.unadjusted_time()
 
     def confirmed(self, peers: Sequence[PeerId], now: float) -> list[PeerId]:
         """Return those peers that have the messages from before their first mention here. Raises NodeStopped."""
@@ -62,6 +63,13 @@ class Search:
         """Whether a silent member has not had the time to answer, since its node has got the greeting."""
         running = self.confirmed(silent, now)
         return len(running) < len(silent) or any(now < self._confirmed_at[peer] + ANSWER_TIME for peer in running)
+
+    def delayed(self, silent: Sequence[PeerId], now: float) -> list[PeerId]:
+        """Return the silent members whose greeting or answer may be on a slow link. An answer gets only the time that
+        the greeting took, so members that do not use the data cost little on a fast link."""
+        arrivals = {peer: self._confirmed_at[peer] for peer in self.confirmed(silent, now)}
+        over = {peer for peer, at in arrivals.items() if now >= at + min(ANSWER_TIME, at - self._began)}
+        return [peer for peer in silent if peer not in over]
 
     def may_meet(self, discovery: float, now: float) -> bool:
         """Whether the node may meet further peers: it is connecting to one, or is not ``discovery`` seconds old."""
