@@ -61,6 +61,46 @@ def test_an_edit_is_sent_once_to_each_peer():
     assert network.messages == 9
 
 
+def deliver(sender, receiver):
+    """Deliver the waiting messages between two nodes, without the network."""
+    for message in [message for message in sender.service.outbox if message[0] == receiver.peer]:
+        sender.service.outbox.remove(message)
+        receiver.service.receive(sender.peer, message[1], receiver.now())
+
+
+def writer_and_busy_reader():
+    """The reader waits for the answer of a third node."""
+    network = Network()
+    writer, reader, third = add(network), add(network), add(network)
+    network.run_for(1)
+    reader.service.groups["notes"].partners[third.peer].has_more()
+    reader.service.groups["notes"].ask_next(reader.now())
+    return writer, reader, third
+
+
+def test_a_busy_reader_keeps_the_edit_of_a_writer_that_is_ahead():
+    writer, reader, third = writer_and_busy_reader()
+    edit(third, 0, "first")
+    deliver(third, writer)
+    writer.service.groups["notes"].greet(reader.peer, writer.now())
+    edit(writer, 0, "last")
+    deliver(writer, reader)
+    deliver(third, reader)
+    assert str(reader.document["text"]) == str(writer.document["text"])
+
+
+def test_a_busy_reader_asks_for_an_overtaken_edit_before_it_lets_the_writer_go():
+    writer, reader, _ = writer_and_busy_reader()
+    edit(writer, 0, "large")
+    edit(writer, 0, "small")
+    writer.service.outbox.reverse()
+    writer.service.groups["notes"].compare_again(reader.peer, writer.now())
+    deliver(writer, reader)
+    deliver(reader, writer)
+    deliver(writer, reader)
+    assert str(reader.document["text"]) == str(writer.document["text"])
+
+
 def test_deletions_have_the_same_digest_however_they_are_split():
     assert _ranges(iter((3, 2, 3, 0, 2, 7, 1))) == _ranges(iter((2, 0, 5, 7, 1))) == [(0, 5), (7, 8)]
 

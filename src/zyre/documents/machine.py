@@ -74,6 +74,8 @@ class DocPartner(Partner):
         super().__init__()
         self.last_edit = 0
         """Number of the last edit of the partner that this node has, or will have after its question."""
+        self.has_all_edits = True
+        """Whether the edits up to ``last_edit`` are here already, even if the partner has further ones of others."""
         self.waiting: list[bytes] = []
         """Edits of others that must be passed on to the partner."""
         self.passed = 0
@@ -134,8 +136,12 @@ class Exchange(DigestExchange[DocPartner]):
 
     def _may_lack_earlier(self, peer: PeerId, partner: DocPartner, number: int) -> bool:
         """Whether an edit may build on missing ones. In a tree, only a branch sends those of others before it."""
-        is_shortcut = self.routes.is_tree and peer not in self.routes.branches
-        return partner.is_different or number != partner.last_edit + 1 or is_shortcut
+        if number != partner.last_edit + 1:
+            return True
+        if self.routes.is_tree:
+            return partner.is_different or peer not in self.routes.branches
+        # A writer ends when its edits have arrived, perhaps before it is asked. The other writers send their own.
+        return partner.is_different and not partner.has_all_edits
 
     def greet(self, peer: PeerId, now: float) -> None:
         """Send the digest of this node's copy to a peer."""
@@ -162,21 +168,25 @@ class Exchange(DigestExchange[DocPartner]):
             (digest,), own = _DIGEST.unpack(content), replica.digest()
             if digest not in (partner.digest, own):
                 self.greet(peer, now)  # the partner may lack something, too
+            partner.has_all_edits = number == partner.last_edit and (partner.has_all_edits or not partner.is_different)
+            partner.was_in_step |= partner.has_all_edits
             partner.last_edit = number
             self.compare(partner, digest, own)
         elif kind == _HAVE:
+            self.before_answer(peer, partner)
             self._send(peer, _ANSWER, replica.missing(content))
             partner.is_served = True
         elif kind == _EDIT and self._may_lack_earlier(peer, partner, number):
             # An earlier edit is missing. Without it, Yjs could not pass this one on to others, if the partner ends now.
             partner.has_more()
+            partner.was_refused = not self.routes.is_tree  # a tree brings the edit by a branch
         elif kind == _EDIT:
-            partner.last_edit = number
+            partner.last_edit, partner.has_all_edits = number, True
             self._apply(peer, content, now, is_answer=False)
             self._passed_on[peer] = now
             self._pass_on_edits(now)
         else:
-            partner.last_edit = number
+            partner.last_edit, partner.has_all_edits = number, True
             digest = replica.digest()
             self._apply(peer, content, now, is_answer=True)
             self.answered(peer)

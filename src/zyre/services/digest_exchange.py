@@ -40,6 +40,12 @@ class Partner:
         """Whether the partner may still ask for writes that it has refused; see ``compare_again``."""
         self.compared_upto = -NEVER
         """The time of this node's last write before that comparison."""
+        self.has_old_question = False
+        """Whether its next answer is for a question from before that comparison."""
+        self.was_refused = False
+        """Whether a write of the partner has not fitted, since this node has last asked it."""
+        self.was_in_step = False
+        """Whether this node has ever had the partner's writes. Then the partner trusts that later ones fit."""
         self.overdue: Overdue | None = None
         """The wait for its answer, from the timeout on."""
 
@@ -139,11 +145,13 @@ class DigestExchange(Copy, Generic[P]):
         partners = self.partners.copy()
         answered = {peer: partner for peer, partner in partners.items() if partner.has_answered}
         unsure = {peer for peer, partner in partners.items() if peer in self._transit.unordered or partner.may_ask}
+        unserved = [peer for peer, partner in partners.items() if peer in unsure or not partner.is_served]
         answers = Answers(
             silent=[peer for peer in self.members.copy() if peer not in answered and peer not in self._declined],
             has_content=any(partner.digest != self._blank for partner in answered.values()),
             is_fetching=self._asked is not None or any(partner.is_different for partner in partners.values()),
-            is_serving=bool(unsure) or not all(partner.is_served for partner in partners.values()),
+            is_serving=bool(unserved),
+            unserved=unserved,
             takers=[peer for peer, partner in partners.items() if partner.is_served and peer not in unsure],
             was_taken=self.was_taken,
         )
@@ -167,8 +175,16 @@ class DigestExchange(Copy, Generic[P]):
         # Only after new writes: if every answer is large, two writers would otherwise ask each other forever.
         if self.has_partner(peer) and (partner := self.partners[peer]).compared_upto < self.passing_on.wrote_at:
             partner.may_ask, partner.compared_upto = True, self.passing_on.wrote_at
+            partner.has_old_question = peer == self._asked
             partner.has_more()
             self.ask_next(now)
+
+    def before_answer(self, peer: PeerId, partner: P) -> None:
+        """Ask for refused writes out of turn, because their writer may end after the answer; see ``compare_again``.
+        A new member keeps the turns: otherwise every writer would send it a whole copy."""
+        if partner.was_refused and partner.was_in_step and partner.is_different and peer != self._asked:
+            partner.was_refused = False
+            self.ask(peer)
 
     def enter(self, peer: PeerId, now: float) -> None:
         """Add a peer, perhaps again after a restart of its program."""
@@ -221,6 +237,7 @@ class DigestExchange(Copy, Generic[P]):
         partner.is_served |= digest == own
         partner.may_ask &= digest != own
         partner.is_different = digest not in (0, own) or partner.may_ask
+        partner.was_in_step |= not partner.is_different
         partner.digest = digest
         partner.has_answered = True  # last, because other threads read ``answers``
 
@@ -228,7 +245,8 @@ class DigestExchange(Copy, Generic[P]):
         """Process that a partner has sent what this node lacked. Other partners with the same digest need not be asked
         any more."""
         asked = self.partners[peer]
-        asked.overdue, asked.may_ask = None, False
+        asked.may_ask &= asked.has_old_question
+        asked.overdue, asked.has_old_question, asked.was_in_step = None, False, True
         if is_complete:
             for partner in self.partners.values():
                 if partner is asked or (partner.digest is not None and partner.digest == asked.digest):
@@ -243,6 +261,7 @@ class DigestExchange(Copy, Generic[P]):
                 if partner.is_different:
                     self._asked, self._asked_until = peer, now + (RECHECK if partner.overdue else _PATIENCE)
                     if partner.overdue is None:  # otherwise its connection still has the earlier question
+                        partner.was_refused = False
                         self.ask(peer)
                     return
 

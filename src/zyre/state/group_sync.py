@@ -412,6 +412,7 @@ class GroupSync(DigestExchange[StatePartner]):
         if is_ahead:
             partner.has_more()
         if not have.flags & Flag.REPORT:
+            self.before_answer(peer, partner)
             flags = Flag.ANSWER if is_ahead else Flag.ANSWER | Flag.EVEN
             self._send_encoded(peer, Changes, answer_frames(replica, have.known, flags))
             partner.is_served = True
@@ -422,8 +423,10 @@ class GroupSync(DigestExchange[StatePartner]):
         # If the partner has written something, it is the first writer. In a tree, most writes are those of others.
         if changes.writers and not (self.routes.is_tree and changes.flags & (Flag.PASSED | Flag.ANSWER)):
             partner.life = changes.writers[0].life
+        partner.was_in_step |= is_complete
         if not is_complete:
             partner.has_more()
+            partner.was_refused = not self.routes.is_tree  # a tree brings the write by a branch
         elif changes.flags & Flag.RECEIPT and changes.writers:
             self._send(peer, Have(self.replica.life, {partner.life: changes.writers[0].upto}, Flag.RECEIPT))
         if not changes.flags & Flag.ANSWER:

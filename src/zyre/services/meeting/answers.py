@@ -27,3 +27,5 @@ class Answers(NamedTuple):
     """Whether such a member has said goodbye since the last write."""
     is_spreading: bool = False
     """Whether the writes are on their way through a large group. Their takers may end, too, and pass nothing on."""
+    unserved: Sequence[PeerId] = ()
+    """The members that ``is_serving`` means, if the service can name them."""
