@@ -363,6 +363,7 @@ class Replica(Copy):
             has_content=bool(self._members) and any(key != self.own for key in self.old),
             is_fetching=bool(self._lacking),
             is_serving=len(takers) < len(self._members),
+            unserved=sorted(self._members.keys() - takers),
             takers=takers,
             was_taken=self._taken >= self.history.streams[self.own].last,
         )

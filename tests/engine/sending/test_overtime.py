@@ -24,7 +24,7 @@ def test_the_wait_ends_with_the_progress(monkeypatch, rate, moves_until, ends_at
     assert now == ends_at
 
 
-@pytest.mark.parametrize(("lives_until", "ends_at"), [(5, 5), (999, 120)])
+@pytest.mark.parametrize(("lives_until", "ends_at"), [(5, 5), (999, 10)])
 def test_a_connection_that_others_push_aside_is_waited_for_while_its_peer_lives(monkeypatch, lives_until, ends_at):
     now = 0.0
     monkeypatch.setattr(overtime, "time", SimpleNamespace(monotonic=lambda: now))

@@ -106,9 +106,43 @@ def test_an_end_that_cannot_wait_warns(network, ending):
     assert "so they are lost" in run(network, "state", ending)[1]
 
 
+BATCHES = """
+def write(node, writer):
+    data = node.state('ALL')
+    time.sleep(1)
+    for batch, size in enumerate([1, 50_000, 1, 1]):
+        data.update({f'{writer} {batch} {key}': os.urandom(size) for key in range(30)})
+        time.sleep(0.02)
+
+for writer in range(3): forks.Process(target=work, args=[writer]).start()
+"""
+
+
+def test_small_writes_of_several_writers_overtake_their_large_ones(network):
+    run(network, "state", BATCHES)[0].wait("len(data) == 3 * 4 * 30")
+
+
 def test_writes_that_have_not_left_their_computer_are_reported(network):
     beside = "other = started(); data = write(other, []); "
     assert "has not confirmed the last writes" in run(network, "state", beside + STOP.replace("stop()", "stop(3)"))[1]
+
+
+@pytest.mark.parametrize("is_frozen", [False, True])
+def test_an_older_member_that_may_end_too_is_not_relied_on(network, is_frozen):
+    opening, writing, has_arrived = KINDS["state"]
+    here, slow, fast = network.computers("ABC")
+    network.lan(here, slow)
+    network.lan(here, fast)
+    here.cables[0].slow_down(4)
+    receiver, older = slow.node(), fast.node()
+    for member in (receiver, older):
+        member.ask(f"data = {opening}")
+    ending = (FREEZE if is_frozen else STOP).replace("write(", "node.wait_for('C'); node.state('ALL').sync(); write(")
+    program = START.format(opening, writing) + "time.sleep(4); " + ending
+    writer = here.start(sys.executable, "-c", program, RECEIVER=str(receiver.process.pid))
+    assert ("has not confirmed" in writer.communicate(timeout=3 * PATIENCE)[0]) == is_frozen
+    if not is_frozen:
+        receiver.wait(has_arrived)
 
 
 def test_a_member_behind_a_relay_is_waited_for(network):

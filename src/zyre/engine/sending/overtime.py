@@ -18,7 +18,7 @@ from typing import Final
 
 from zyre.core.node import NodeMachine
 from zyre.core.own_addresses import without_scope
-from zyre.core.states import ALIVE
+from zyre.core.states import ALIVE, PENDING
 from zyre.endpoint import Endpoint
 from zyre.engine.direct.links import DirectLinks
 from zyre.engine.network.dns_lookup import without_mapping
@@ -34,6 +34,8 @@ __all__ = ["Overtime", "Progress", "is_far_and_alive", "measure_progress"]
 _LONGEST: Final = 120.0
 #: Seconds without progress that end the wait. A dead peer gets the same time from ``stop``.
 _STALL: Final = 2.0
+#: Further seconds for bytes that wait for a busy link: five resends of TCP. Then the way counts as broken.
+_PUSHED_ASIDE: Final = 10.0
 #: Seconds between two measurements, and the bytes between them that are progress. Questions and heartbeats are fewer.
 _LOOK, _LEAST = 0.25, 1200
 
@@ -66,7 +68,8 @@ class Overtime:
         return now < self._began + _LONGEST and any(self._is_moving(peer, now) for peer in peers)
 
     def _is_moving(self, peer: PeerId, now: float) -> bool:
-        is_unclear = peer in self._progress.congested or peer not in self._progress.acknowledged
+        is_queued = peer in self._progress.congested and now < self._until.get(peer, self._began) + _PUSHED_ASIDE
+        is_unclear = is_queued or peer not in self._progress.acknowledged
         return now < self._until.get(peer, now) or (is_unclear and self._presume(peer))
 
     def _look(self, now: float) -> None:
@@ -88,13 +91,14 @@ def measure_progress(machine: NodeMachine, endpoints: Mapping[int, str], direct:
     """For each peer on another computer, the bytes that TCP has delivered by ZeroMQ and on its direct connection.
     Peers behind a relay are left out: it takes megabytes at once, however slow the rest of the way is."""
     peers: dict[object, PeerId] = {}
-    for record in machine.directory.ready():
+    for record in machine.directory.by_id.values():
         if record.is_remote and not record.endpoint.is_circuit and record.link in endpoints:
             place = Endpoint.parse(endpoints[record.link])
             peers[without_scope(place.host), place.port] = record.peer
             if direct is not None and record.link in direct.connections:
                 peers[inode_of(direct.connections[record.link].fileno())] = record.peer
-    counts: Counter[PeerId] = Counter()
+    # Nothing is presumed for a peer that has never answered: a firewall may hide it.
+    counts = Counter({record.peer: 0 for record in machine.directory if record.state is PENDING})
     congested: set[PeerId] = set()
     for inode, connection, (host, port) in each_connection() if peers else ():
         if peer := peers.get(inode) or peers.get((without_mapping(host), port)):

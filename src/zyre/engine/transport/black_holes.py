@@ -41,6 +41,8 @@ _USUAL_PAUSE: Final = 1.5, 300
 _SHORT_PAUSE: Final = 0.7, 30
 #: Bytes of a TCP segment that every way carries (RFC 879).
 _SMALL: Final = 536
+#: A longer round trip, in microseconds, shows a full queue on the way.
+_QUEUED: Final = 500_000
 #: A warning needs this number of prompt trials, and of vain resends between them. A missing trial undoes some.
 _ENOUGH_TRIALS: Final = 7
 _ENOUGH_RESENDS: Final = 2
@@ -82,7 +84,7 @@ class TcpState(NamedTuple):
     def waits_for_link(self) -> bool:
         """Whether the network holds up bytes for which the peer has room. A heartbeat on its way does not count."""
         is_behind = self.timeouts > 0 or self.unsent > 0 or self.sent - self.resent - self.acknowledged > _SMALL
-        return is_behind and self.window > _SMALL
+        return (is_behind or self.round_trip > _QUEUED) and self.window > _SMALL
 
     @property
     def is_stuck(self) -> bool:

@@ -12,7 +12,7 @@ from zyre.errors import NodeStopped
 from zyre.identity import PeerId
 from zyre.services.machine import ANSWER_TIME
 from zyre.services.meeting.answers import Answers
-from zyre.services.meeting.search import HELD_UP, Search, check_pause, far_peers
+from zyre.services.meeting.search import HELD_UP, Search, check_pause, far_dialled_peers, far_peers
 from zyre.services.runtime import ServiceNode, runtime_of, service_of
 
 __all__ = ["Handover", "Writes", "handover_of"]
@@ -66,11 +66,12 @@ class Handover:
                     continue  # there was no time for a confirmation, and the writes have most probably arrived
                 if wait.is_at_risk:
                     self._lost.add(wait.writes.subject)
-                elif wait.is_only_here:
+                elif wait.is_unconfirmed:
                     self._unconfirmed.add(wait.writes.subject)
 
     def _wait_for_first_member(self, waits: list[_Wait], has_overtime: _HasOvertime, timeout: float) -> None:
-        began = moved_at = self._host.unadjusted_time()
+        began = self._host.unadjusted_time()
+        until = began + HELD_UP
         while True:
             now = self._host.unadjusted_time()
             has_hope = [wait.has_hope(now) for wait in waits]
@@ -80,18 +81,21 @@ class Handover:
                 for wait in waits
                 if wait.is_at_risk
             ):
-                moved_at = now
-            if now >= min(began + timeout, max(began + HELD_UP, moved_at + _PAUSE)) or not any(has_hope):
+                until = max(until, *(now + wait.pause for wait in waits))
+            if now >= min(began + timeout, until) or not any(has_hope):
                 return
             self._host.new_parker().park(check_pause(self._host, began))
 
     def _wait_for_slow_members(self, waits: list[_Wait], has_overtime: _HasOvertime, deadline: float) -> None:
         """Go on while writes move to further members. The first one may end, too, before it can pass them on."""
-        began = now = moved_at = self._host.unadjusted_time()
+        began = now = self._host.unadjusted_time()
+        until = began + _PAUSE
         while (slow := [peer for wait in waits for peer in wait.slow_members(now)]) and now < deadline:
             if now >= began + _LAG_MEASURED_AFTER and has_overtime(slow):
-                moved_at = now
-            if now >= moved_at + _PAUSE:
+                until = now + max(wait.pause for wait in waits)
+                for wait in waits:
+                    wait.has_slow_link = True
+            if now >= until:
                 return
             self._host.new_parker().park(check_pause(self._host, began))
             now = self._host.unadjusted_time()
@@ -115,8 +119,8 @@ class Handover:
             )
         if self._unconfirmed:
             _log.warning(
-                "a member has not confirmed the last writes of %r to %s. Only programs on this computer have got them: "
-                "one of them must run until it has passed them on",
+                "a member has not confirmed the last writes of %r to %s. Another member has them, and must run until "
+                "it has passed them on",
                 *(self._host.machine.name, str(self._unconfirmed)),
             )
 
@@ -146,9 +150,12 @@ class _Wait:
     def __init__(self, host: Host, writes: Writes) -> None:
         self._host, self.writes = host, writes
         self.is_sent = self._is_serving = self._is_taken = self._is_closed = False
-        self.is_only_here = False
-        """Whether ``slow_members`` has found that the writes should be on another computer, and are on none."""
-        self._silent: Sequence[PeerId] = ()
+        self.has_slow_link = False
+        """Whether bytes were seen on their way to the slow members."""
+        self._answers = Answers()
+        self._lacking: set[PeerId] = set()
+        self._unmet: set[PeerId] = set()
+        self._dialled: set[PeerId] = set()
         self._takers: Sequence[PeerId] = ()
         self._confirmed: Sequence[PeerId] = ()
         self._greetings, self._copies = Search(host), Search(host)
@@ -164,31 +171,43 @@ class _Wait:
         """Whether a member is getting writes that are still at risk."""
         return self.is_at_risk and (self.is_sent or self._is_serving)
 
+    @property
+    def is_unconfirmed(self) -> bool:
+        """Whether a member on another computer may lack the writes, at the last call of ``slow_members``."""
+        return bool(self._lacking or (self._unmet and self.has_slow_link))
+
+    @property
+    def pause(self) -> float:
+        """Seconds for which a slow link may show nothing. A handshake that takes too long begins anew."""
+        return HELD_UP if self._dialled else _PAUSE
+
     def receivers(self, now: float) -> Sequence[PeerId] | None:
-        """The members that are getting the writes, or the greeting before them. None if it may be any peer."""
-        return None if self._is_serving else [*self._takers, *self._delayed(self._silent, now)]
+        """The peers that are getting the writes, or the greetings before them. None if it may be any peer."""
+        return None if self._is_serving else [*self._takers, *self._unmet_peers(now)]
 
-    def slow_members(self, now: float) -> list[PeerId]:
-        """Peers on other computers that may lack taken writes, unless an older program on such a computer has them."""
-        self.is_only_here = False
-        if not self._is_taken or self.writes.is_kept:
-            return []
-        self.has_hope(now)  # renews the answers
-        if self._is_closed or not (self._is_serving or self._silent or len(self._confirmed) < len(self._takers)):
-            return []
-        far = self._host.ask(far_peers)
-        holders = far.intersection(self._confirmed)
-        if self._copies.has_veteran(list(holders)):
-            return []
-        slow = (far if self._is_serving else far.intersection(self._takers)) - holders
-        self.is_only_here = bool(slow and not holders)
-        return [*slow, *self._delayed([peer for peer in self._silent if peer in far], now)]
+    def slow_members(self, now: float) -> set[PeerId]:
+        """The peers on other computers that may still need writes which one member has taken."""
+        self._lacking, self._unmet = set(), set()
+        if self._is_taken and not self.writes.is_kept:
+            self.has_hope(now)  # renews the answers
+            if not self._is_closed:
+                far = self._host.ask(far_peers)
+                unserved = self._answers.unserved or (far if self._is_serving else ())
+                self._lacking = far.intersection([*self._takers, *unserved]).difference(self._confirmed)
+                self._unmet = self._unmet_peers(now)
+        return self._lacking | self._unmet
 
-    def _delayed(self, silent: Sequence[PeerId], now: float) -> list[PeerId]:
+    def _unmet_peers(self, now: float) -> set[PeerId]:
+        """The peers on other computers that have had no time to say whether they use the data."""
         try:
-            return self._greetings.delayed(silent, now)
+            far = self._host.ask(far_peers)
+            # Otherwise, one peer behind a firewall would delay the end of every program.
+            if not self._copies.has_veteran(self._confirmed):
+                self._dialled |= self._host.ask(far_dialled_peers)
+            met, self._dialled = self._dialled & far, self._dialled - far  # the answers do not name ``met`` yet
+            return {*met, *self._dialled, *self._greetings.delayed(sorted(far.intersection(self._answers.silent)), now)}
         except NodeStopped:  # as in ``has_hope``
-            return []
+            return set()
 
     def has_hope(self, now: float) -> bool:
         """Whether a member that needs the writes may take them soon."""
@@ -204,7 +223,7 @@ class _Wait:
         self._takers, self.is_sent, self._is_serving = answers.takers, bool(answers.takers), answers.is_serving
         # The second check is for the report that has just brought a confirmation, but also a loss.
         confirmed = self._trusted(self._copies.confirmed(self._trusted(answers.takers, now), now), now)
-        self._confirmed, self._silent = confirmed, answers.silent
+        self._confirmed, self._answers = confirmed, answers
         self._is_taken |= answers.was_taken or bool(confirmed)
         if answers.is_spreading:
             return True

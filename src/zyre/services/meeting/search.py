@@ -13,8 +13,9 @@ from zyre.services.machine import ANSWER_TIME
 
 if TYPE_CHECKING:
     from zyre.core.node import NodeMachine
+    from zyre.core.peers.peer import PeerRecord
 
-__all__ = ["HELD_UP", "Search", "check_pause", "far_peers", "is_connecting"]
+__all__ = ["HELD_UP", "Search", "check_pause", "far_dialled_peers", "far_peers", "is_connecting"]
 
 #: Longest wait in seconds for a member that is held up, for instance by a slow disk: three, and one to connect.
 HELD_UP: Final = 4.0
@@ -91,6 +92,15 @@ def far_peers(machine: NodeMachine) -> set[PeerId]:
     return {record.peer for record in machine.directory.ready() if record.is_remote}
 
 
+def far_dialled_peers(machine: NodeMachine) -> set[PeerId]:
+    """The peers on other computers to which the node is connecting."""
+    return {record.peer for record in _dialled(machine) if record.is_remote}
+
+
 def is_connecting(machine: NodeMachine) -> bool:
+    return bool(_dialled(machine))
+
+
+def _dialled(machine: NodeMachine) -> list[PeerRecord]:
     """Only a beacon proves that a peer exists. A given or remembered address may lead nowhere."""
-    return any(record.state is PENDING and record.found_by == "beacon" for record in machine.directory)
+    return [record for record in machine.directory if record.state is PENDING and record.found_by == "beacon"]
