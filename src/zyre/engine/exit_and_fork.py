@@ -52,6 +52,8 @@ class _Stoppable(Protocol):
 
 _running: weakref.WeakSet[_Stoppable] = weakref.WeakSet()
 _prepared_children: set[int] = set()
+#: Held while the nodes are stopped. A forked child must not inherit that, so there is one for each process.
+_ending: dict[int, threading.Lock] = {}
 
 
 def register(host: _Stoppable) -> None:
@@ -102,10 +104,12 @@ def _module_of(thread: int) -> str:
 def _end_pool_worker(number: int, frame: object) -> None:
     signal.signal(number, signal.SIG_DFL)
     forget_signal(number)  # this is the usual end of a worker, so its data get their time on a slow link
+    is_over = True
     try:
-        _end()
+        is_over = _end()
     finally:
-        os.kill(os.getpid(), number)
+        if is_over:
+            os.kill(os.getpid(), number)
 
 
 def _is_forked_child() -> bool:
@@ -151,9 +155,17 @@ getattr(threading, "_register_atexit", lambda function: None)(_end_readers)
 
 
 @atexit.register
-def _end() -> None:
-    _stop_all()
-    wait_for_file_threads(_FILES_TIMEOUT)
+def _end() -> bool:
+    """Returns False if the end is under way already: a pool tells its workers to return, and also sends SIGTERM."""
+    lock = _ending.setdefault(os.getpid(), threading.Lock())
+    if not lock.acquire(blocking=False):
+        return False
+    try:
+        _stop_all()
+        wait_for_file_threads(_FILES_TIMEOUT)
+    finally:
+        lock.release()
+    return True
 
 
 def _stop_all() -> None:

@@ -1,0 +1,30 @@
+"""A pool tells its workers to return, and also sends them SIGTERM."""
+
+import subprocess
+import sys
+
+import pytest
+
+from tests.support.patience import PATIENCE
+
+WORKER = """
+import multiprocessing, signal
+from zyre.engine.exit_and_fork import register
+
+class Host:
+    def stop_at_exit(self, timeout):
+        print("stopping", flush=True)
+        signal.raise_signal(signal.SIGTERM)
+        print("stopped", flush=True)
+
+multiprocessing.current_process().name = "ForkPoolWorker-1"
+register(host := Host())
+"""
+
+
+@pytest.mark.skipif(sys.platform == "win32", reason="a pool on Windows ends its workers without a signal")
+def test_the_signal_lets_an_end_finish_that_has_begun():
+    worker = subprocess.run(
+        [sys.executable, "-c", WORKER], capture_output=True, text=True, timeout=PATIENCE, check=True
+    )
+    assert worker.stdout.split() == ["stopping", "stopped"]
