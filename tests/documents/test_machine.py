@@ -101,6 +101,23 @@ def test_a_busy_reader_asks_for_an_overtaken_edit_before_it_lets_the_writer_go()
     assert str(reader.document["text"]) == str(writer.document["text"])
 
 
+def test_a_node_knows_of_a_member_that_only_its_partner_has_met():
+    network = Network()
+    new, partner, far = add(network), add(network), add(network)
+    network.cut([new], [far])
+    network.run_for(1)
+    edit(partner, 0, "word")
+    network.run_for(1)
+    has_strangers = new.service.groups["notes"].answers.has_strangers
+    assert has_strangers()
+    network.heal()
+    network.run_for(1)
+    assert not has_strangers()
+    network.kill(far)
+    network.run_for(0.1)
+    assert not has_strangers()
+
+
 def test_deletions_have_the_same_digest_however_they_are_split():
     assert _ranges(iter((3, 2, 3, 0, 2, 7, 1))) == _ranges(iter((2, 0, 5, 7, 1))) == [(0, 5), (7, 8)]
 

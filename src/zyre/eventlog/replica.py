@@ -364,6 +364,7 @@ class Replica(Copy):
             is_fetching=bool(self._lacking),
             is_serving=len(takers) < len(self._members),
             unserved=sorted(self._members.keys() - takers),
+            has_strangers=self.passing_on.has_strangers,
             takers=takers,
             was_taken=self._taken >= self.history.streams[self.own].last,
         )

@@ -152,6 +152,7 @@ class DigestExchange(Copy, Generic[P]):
             is_fetching=self._asked is not None or any(partner.is_different for partner in partners.values()),
             is_serving=bool(unserved),
             unserved=unserved,
+            has_strangers=self.passing_on.has_strangers,
             takers=[peer for peer, partner in partners.items() if partner.is_served and peer not in unsure],
             was_taken=self.was_taken,
         )

@@ -45,6 +45,8 @@ _LATE: Final = 1.5
 #: Seconds after which both ends of a broken link have given it up: the default of ``Timing.unreachable``.
 _NOTICED: Final = 30.0
 _HASHES: Final = 1 << 32
+#: Most partners of which ``has_strangers`` tries all combinations.
+_MOST_COMBINED: Final = 8
 
 
 @dataclass(slots=True)
@@ -86,6 +88,9 @@ class PassingOn:
         """Whether a ``Tree`` passes the changes on instead."""
         self._own = self._helper = own
         self._partners: dict[PeerId, _Partner] = {}
+        self._first_met: frozenset[PeerId] = frozenset()
+        self._first_told: frozenset[int] = frozenset()
+        """The audiences of these first partners, also of those that have left."""
         self._due: dict[PeerId, None] = {}
         self._unreached: dict[PeerId, None] = {}
         self._round_at = NEVER
@@ -98,6 +103,8 @@ class PassingOn:
         if peer not in self._partners:
             self._change_audience(crc32(peer.octets), now)
         self._partners[peer] = _Partner()
+        if len(self._first_met) <= _MOST_COMBINED:
+            self._first_met |= {peer}
 
     def remove(self, peer: PeerId, now: float) -> None:
         """Remove a partner. Its last change may have reached only some members."""
@@ -111,6 +118,18 @@ class PassingOn:
             if partner.holds_promise:
                 partner.holds_promise = False
                 self._tell(peer, now)
+
+    def has_strangers(self) -> bool:
+        """Whether a partner has told of a member that this node has never met. Any thread may ask. An audience may be
+        outdated, so each combination of the known members explains it. In a larger group, the answer is False."""
+        if self.is_muted or len(self._first_met) > _MOST_COMBINED:
+            return False
+        told = self._first_told - {self.audience}
+        explained = {0}
+        for member in (self._own, *self._first_met) if told else ():
+            part = crc32(member.octets)
+            explained |= {(audience + part) % _HASHES for audience in explained}
+        return not told <= explained
 
     def takes_part(self, peer: PeerId) -> bool:
         """Whether a partner has sent a ``Reach``. Earlier versions send none."""
@@ -133,6 +152,8 @@ class PassingOn:
         partner.frame = b"" if reach.asks or reach.unreached else encode_reach(*reach)
         if reach.audience != partner.audience:
             partner.audience, partner.audience_since = reach.audience, now
+            if len(self._first_met) <= _MOST_COMBINED and len(self._first_told) < _MOST_COMBINED**2:
+                self._first_told |= {reach.audience}
             if now < partner.relied_at + _RECENT and reach.audience != self.audience:
                 # It may have given up a link before it could report that its change did not get through.
                 self._owe(partner, skips_twins=False)

@@ -122,6 +122,29 @@ def test_small_writes_of_several_writers_overtake_their_large_ones(network):
     run(network, "state", BATCHES)[0].wait("len(data) == 3 * 4 * 30")
 
 
+JOBS = """
+import multiprocessing, os, time, zyre
+
+def job():
+    with zyre.Node() as node:
+        node.eventlog('ALL').append(os.urandom(80_000))
+
+for _ in range(4):
+    multiprocessing.get_context('fork').Process(target=job).start()
+    time.sleep(2)
+"""
+
+
+def test_overlapping_jobs_do_not_rely_on_each_other(network):
+    here, there = network.computers("AB")
+    network.lan(here, there)
+    here.cables[0].slow_down(0.25)
+    receiver = there.node()
+    receiver.ask("data = node.eventlog('ALL')")
+    here.start(sys.executable, "-c", JOBS).communicate(timeout=3 * PATIENCE)
+    receiver.wait("' 4 records' in repr(data)")
+
+
 def test_writes_that_have_not_left_their_computer_are_reported(network):
     beside = "other = started(); data = write(other, []); "
     assert "has not confirmed the last writes" in run(network, "state", beside + STOP.replace("stop()", "stop(3)"))[1]

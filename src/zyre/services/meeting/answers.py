@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
 from zyre.identity import PeerId
@@ -29,3 +29,5 @@ class Answers(NamedTuple):
     """Whether the writes are on their way through a large group. Their takers may end, too, and pass nothing on."""
     unserved: Sequence[PeerId] = ()
     """The members that ``is_serving`` means, if the service can name them."""
+    has_strangers: Callable[[], bool] = bool
+    """Tells whether a member knows another one that this node has never met."""

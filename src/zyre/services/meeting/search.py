@@ -77,13 +77,13 @@ class Search:
         is_young = now < self._host.started_at + discovery and not self._host.is_hidden
         return is_young or self._host.ask(is_connecting)
 
-    def has_veteran(self, peers: Sequence[PeerId]) -> bool:
-        """Whether one of the peers had run for ``HELD_UP`` seconds when this node started, by their two clocks."""
-        return self._host.ask(partial(_has_veteran, peers))
+    def has_veteran(self, peers: Sequence[PeerId], age: float = HELD_UP) -> bool:
+        """Whether one of the peers had run for ``age`` seconds when this node started, by their two clocks."""
+        return self._host.ask(partial(_has_veteran, peers, age))
 
 
-def _has_veteran(peers: Sequence[PeerId], machine: NodeMachine) -> bool:
-    latest = machine.incarnation - HELD_UP * 1e9
+def _has_veteran(peers: Sequence[PeerId], age: float, machine: NodeMachine) -> bool:
+    latest = machine.incarnation - age * 1e9
     return any(record.incarnation < latest for record in filter(None, map(machine.directory.by_id.get, peers)))
 
 
