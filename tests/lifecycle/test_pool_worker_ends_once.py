@@ -1,5 +1,6 @@
 """A pool tells its workers to return, and also sends them SIGTERM."""
 
+import signal
 import subprocess
 import sys
 
@@ -24,7 +25,6 @@ register(host := Host())
 
 @pytest.mark.skipif(sys.platform == "win32", reason="a pool on Windows ends its workers without a signal")
 def test_the_signal_lets_an_end_finish_that_has_begun():
-    worker = subprocess.run(
-        [sys.executable, "-c", WORKER], capture_output=True, text=True, timeout=PATIENCE, check=True
-    )
+    worker = subprocess.run([sys.executable, "-c", WORKER], capture_output=True, text=True, timeout=PATIENCE)
     assert worker.stdout.split() == ["stopping", "stopped"]
+    assert worker.returncode == -signal.SIGTERM

@@ -54,6 +54,8 @@ _running: weakref.WeakSet[_Stoppable] = weakref.WeakSet()
 _prepared_children: set[int] = set()
 #: Held while the nodes are stopped. A forked child must not inherit that, so there is one for each process.
 _ending: dict[int, threading.Lock] = {}
+#: The processes in which a pool's SIGTERM is put off until the nodes have stopped.
+_terminated: set[int] = set()
 
 
 def register(host: _Stoppable) -> None:
@@ -104,12 +106,8 @@ def _module_of(thread: int) -> str:
 def _end_pool_worker(number: int, frame: object) -> None:
     signal.signal(number, signal.SIG_DFL)
     forget_signal(number)  # this is the usual end of a worker, so its data get their time on a slow link
-    is_over = True
-    try:
-        is_over = _end()
-    finally:
-        if is_over:
-            os.kill(os.getpid(), number)
+    _terminated.add(os.getpid())
+    _end()
 
 
 def _is_forked_child() -> bool:
@@ -155,17 +153,17 @@ getattr(threading, "_register_atexit", lambda function: None)(_end_readers)
 
 
 @atexit.register
-def _end() -> bool:
-    """Returns False if the end is under way already: a pool tells its workers to return, and also sends SIGTERM."""
+def _end() -> None:
     lock = _ending.setdefault(os.getpid(), threading.Lock())
     if not lock.acquire(blocking=False):
-        return False
+        return  # the end is under way already: a pool tells its workers to return, and also sends SIGTERM
     try:
         _stop_all()
         wait_for_file_threads(_FILES_TIMEOUT)
     finally:
         lock.release()
-    return True
+        if os.getpid() in _terminated:
+            os.kill(os.getpid(), signal.SIGTERM)
 
 
 def _stop_all() -> None:
