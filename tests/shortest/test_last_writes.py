@@ -76,6 +76,53 @@ def test_two_short_programs_do_not_rely_on_each_other(lan, caplog):
     assert (dict(kept), caplog.messages) == ({"a": 1, "b": 1}, [])
 
 
+@pytest.mark.parametrize("count", [2, 5])
+@pytest.mark.parametrize(("gap", "work"), [(0, 0), (0.1, 0), (0.3, 0), (0, 1.2), (0.3, 1.2)])
+def test_the_last_of_several_short_programs_searches_like_a_single_one(lan, caplog, count, gap, work):
+    kept = (keeper := lan.node("keeper")).state("G")
+    lan.run_for(10)
+    lan.stall(keeper, 3)
+
+    def write(name):
+        with lan.node(name) as writer:
+            writer.state("G")[name] = 1
+            lan.sleep(work)
+
+    for number in range(count):
+        lan.spawn(write, str(number))
+        lan.run_for(gap)
+    lan.run_for(10)
+    assert (len(kept), caplog.messages) == (count, [])
+
+
+def test_a_new_writer_searches_again_if_its_only_taker_has_ended(lan, kind):  # noqa: F811
+    kept = kind.open(keeper := lan.node("keeper"))
+    lan.run_for(10)
+    lan.stall(keeper, 3)
+    reader, writer = lan.node("reader"), lan.node("writer")
+    _, shared = kind.open(reader), kind.open(writer)
+    kind.write(shared)
+    lan.run_for(1)
+    reader.stop()
+    lan.run_for(0.1)
+    writer.stop()
+    lan.run_for(5)
+    assert kind.read(kept) == 23
+
+
+def test_a_member_that_is_given_up_during_the_wait_is_reported(lan, caplog):
+    near, far, writer = (lan.node(name) for name in ("near", "far", "writer"))
+    states = [node.state("G") for node in (near, far, writer)]
+    lan.run_for(10)
+    lan.stall(far, 100)
+    lan.run_for(8)
+    assert "far" in [peer.name for peer in writer.peers]
+    lan.stall(near, 3)
+    states[-1]["a"] = 1
+    writer.stop()
+    assert "has not confirmed" in caplog.text
+
+
 def test_a_short_program_ends_at_once_beside_a_member_that_has_run_for_long(lan):
     kept = lan.node("keeper").state("G")
     lan.run_for(10)

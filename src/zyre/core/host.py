@@ -357,6 +357,8 @@ class Host(ABC):
     """The ``unadjusted_time`` of the stop. It is infinite from the start until then."""
     doubted_at: dict[PeerId, float]
     """For present peers, the ``unadjusted_time`` at which services last heard that messages may be lost."""
+    fallen_silent: list[tuple[PeerId, float]]
+    """The last peers that services have given up although they may still run, each with its ``unadjusted_time``."""
     before_exit: Callable[[float], object]
     """Called if the program ends without stopping the node, with the seconds that it may take."""
     stop_with_services: Callable[[float, float], object]
@@ -368,6 +370,11 @@ class Host(ABC):
     @abstractmethod
     def life(self) -> Life:
         """Whether the node is new, running or stopped."""
+
+    @property
+    def has_siblings(self) -> bool:
+        """Whether the node's program has run several nodes together. Each simulated node counts as a program."""
+        return False
 
     @property
     def is_hidden(self) -> bool:

@@ -27,7 +27,7 @@ from zyre.support.event_loop import ask_if_loaded
 from zyre.support.inherited import close_inherited
 from zyre.support.signals import forget_signal, was_told_to_end
 
-__all__ = ["register", "running_hosts", "unregister"]
+__all__ = ["has_run_several", "register", "running_hosts", "unregister"]
 
 #: Seconds for which each node may delay the end of the program, while it says goodbye to its peers.
 _STOP_TIMEOUT = 2.0
@@ -52,6 +52,7 @@ class _Stoppable(Protocol):
 
 _running: weakref.WeakSet[_Stoppable] = weakref.WeakSet()
 _prepared_children: set[int] = set()
+_processes_with_several: set[int] = set()
 #: Held while the nodes are stopped. A forked child must not inherit that, so there is one for each process.
 _ending: dict[int, threading.Lock] = {}
 #: The processes in which a pool's SIGTERM is put off until the nodes have stopped.
@@ -61,6 +62,8 @@ _terminated: set[int] = set()
 def register(host: _Stoppable) -> None:
     """Stop this node when the program ends."""
     _running.add(host)
+    if len(_running) > 1:
+        _processes_with_several.add(os.getpid())
     if os.getpid() not in _prepared_children and _is_forked_child():
         from multiprocessing.util import Finalize
 
@@ -138,6 +141,11 @@ def unregister(host: _Stoppable) -> None:
 def running_hosts() -> list[object]:
     """Return the nodes and gossip hubs that run in this process."""
     return list(_running)
+
+
+def has_run_several() -> bool:
+    """Whether several nodes or gossip hubs have ever run together in this process."""
+    return os.getpid() in _processes_with_several
 
 
 def _end_readers() -> None:

@@ -36,7 +36,7 @@ from zyre.engine.direct.links import DirectLinks, other_end_of
 from zyre.engine.discovery.beacon_reader import BeaconReception
 from zyre.engine.discovery.beacon_sockets import Datagram
 from zyre.engine.earlier_nodes import warn_of_namesake
-from zyre.engine.exit_and_fork import register, unregister
+from zyre.engine.exit_and_fork import has_run_several, register, unregister
 from zyre.engine.gossip.endpoint_publisher import NodeGossip
 from zyre.engine.network.dns_lookup import AddressChoice
 from zyre.engine.network.interfaces import Selection
@@ -140,7 +140,7 @@ class NodeHost(Host):
         self._lock, self._ending = threading.Lock(), threading.Lock()
         self._engine = shared_engine()
         self._backpressure = self._new_backpressure()
-        self.doubted_at = {}
+        self.doubted_at, self.fallen_silent = {}, []
         self.event_queue = self._backpressure.event_queue
         self._full_links = FullLinks(self._lock, self._relieve, self._engine, lambda: self.event_reader.give_back())
         self._prober = Prober(self._tell, self._engine)
@@ -279,6 +279,10 @@ class NodeHost(Host):
     @property
     def has_journal(self) -> bool:
         return self._recorder is not None
+
+    @property
+    def has_siblings(self) -> bool:
+        return has_run_several()
 
     @property
     def is_hidden(self) -> bool:

@@ -161,6 +161,7 @@ class Replica(Copy):
         self._began = now
         self._taken = 0
         """Number of the last record of this node that was sent to a former member."""
+        self._last_gone: PeerId | None = None
         self._present: set[PeerId] = set()
         self._members: dict[PeerId, _Member] = {}
         self._searches: dict[StreamKey, _Search] = {}
@@ -309,6 +310,7 @@ class Replica(Copy):
         self._filling = {key: asked for key, asked in self._filling.items() if asked != peer}
         if (member := self._members.pop(peer, None)) is None:
             return
+        self._last_gone = peer
         self._taken = max(self._taken, member.next.get(self.own, 0) - 1)
         for key, search in list(self._searches.items()):
             search.sources.pop(peer, None)
@@ -366,6 +368,7 @@ class Replica(Copy):
             unserved=sorted(self._members.keys() - takers),
             has_strangers=self.passing_on.has_strangers,
             takers=takers,
+            last_gone=self._last_gone,
             was_taken=self._taken >= self.history.streams[self.own].last,
         )
         return self.routes.complete(answers)

@@ -81,6 +81,7 @@ class DigestExchange(Copy, Generic[P]):
         """Whether a partner with all writes of this node has left. Each write resets it."""
         self._declined: set[PeerId] = set()
         """Members that have said that they do not have the content open."""
+        self._last_gone: PeerId | None = None
         self._new_partner = new_partner
         self._met_at = now
         """Time at which this node opened the content, or at which the latest member joined."""
@@ -155,6 +156,7 @@ class DigestExchange(Copy, Generic[P]):
             has_strangers=self.passing_on.has_strangers,
             takers=[peer for peer, partner in partners.items() if partner.is_served and peer not in unsure],
             was_taken=self.was_taken,
+            last_gone=self._last_gone,
         )
         answers = self.routes.complete(answers)
         return answers._replace(is_spreading=True) if unsure and self.routes.is_tree else answers
@@ -209,7 +211,9 @@ class DigestExchange(Copy, Generic[P]):
         """Exchange nothing more with a peer, because its program has closed the content. It may open it again."""
         if peer in self.members:
             self._declined.add(peer)
-        self.was_taken |= peer in self.partners and self.partners[peer].is_served
+        if peer in self.partners:
+            self.was_taken |= self.partners[peer].is_served
+            self._last_gone = peer
         self._remove_partner(peer, now)
         if self._asked == peer:
             self._forget_question()

@@ -33,6 +33,8 @@ __all__ = ["Runner"]
 
 M = TypeVar("M", bound=ServiceMachine)
 
+#: The reasons of an exit after which the peer may still run, and the number of such exits that a node remembers.
+_SILENCES, _SILENCES_KEPT = ("expired", "unreachable"), 256
 #: Retry delay in seconds for messages to a peer with a full queue.
 _RETRY: Final = 0.05
 #: Largest number of bytes that are kept for a peer with a full queue. If there are more, all of them are dropped, and
@@ -154,13 +156,19 @@ class Runner(Generic[M]):
                 now = self._host.unadjusted_time()
                 self._arrived.append((now, event))
                 if isinstance(event, Exit):
-                    self._host.doubted_at.pop(event.peer, None)
+                    self._note_exit(event, now)
                 elif isinstance(event, MessagesLost) and event.peer in self._node.directory.by_id:
                     self._host.doubted_at[event.peer] = now
         if users:
             self._arrived.append((self._host.unadjusted_time(), users))
         if len(self._arrived) != before:
             self._announce()
+
+    def _note_exit(self, event: Exit, now: float) -> None:
+        self._host.doubted_at.pop(event.peer, None)
+        if event.reason in _SILENCES:
+            self._host.fallen_silent.append((event.peer, now))
+            del self._host.fallen_silent[:-_SILENCES_KEPT]
 
     def _announce(self) -> None:
         """Wake a thread that processes the new events and messages."""
@@ -364,7 +372,7 @@ class Runner(Generic[M]):
             if members.pop(event.peer, None) is not None:
                 if event.reason != "left":
                     machine.peer_broke_off(event.peer)
-                is_silent = event.reason in ("expired", "unreachable")
+                is_silent = event.reason in _SILENCES
                 (machine.peer_fell_silent if is_silent else machine.peer_exited)(event.peer, now)
         elif isinstance(event, (MessagesLost, PeerLate)):
             is_excused = isinstance(event, PeerLate) and machine.transit.is_in_burst(event.peer, now)

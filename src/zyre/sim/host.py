@@ -57,8 +57,8 @@ class SimHost(Host):
 
     __slots__ = (
         "_alarm_missed", "_error", "_files", "_on_events", "_scheduler", "before_exit", "box", "doubted_at", "driver",
-        "endpoint", "event_queue", "event_reader", "life", "machine", "name", "profile", "ready", "resumed_at",
-        "sending", "stalled", "started_at", "stopped_at", "stop_with_services", "store", "transport",
+        "endpoint", "event_queue", "event_reader", "fallen_silent", "life", "machine", "name", "profile", "ready",
+        "resumed_at", "sending", "stalled", "started_at", "stopped_at", "stop_with_services", "store", "transport",
     )  # fmt: skip
 
     life: Life
@@ -95,7 +95,7 @@ class SimHost(Host):
         """The exception that the node's methods raise after the node has ended: NodeStopped, or NodeKilled after a
         kill."""
         self._files: list[WeakMethod[Callable[[], None]]] = []
-        self.doubted_at = {}
+        self.doubted_at, self.fallen_silent = {}, []
         self.event_queue = self.event_reader = SimEventQueue(
             config.limits, scheduler.agenda.now, scheduler.new_parker, self._on_pressure, self._on_taken
         )

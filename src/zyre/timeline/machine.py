@@ -77,6 +77,7 @@ class Plans(Copy):
         self._users: dict[PeerId, None] = {}
         """The peers that have answered. Others do not use timelines."""
         self._has_received = self._was_taken = False
+        self._last_gone: PeerId | None = None
 
     def plan(self, name: str, now: float) -> Plan:
         """The present plan of a timeline."""
@@ -128,6 +129,7 @@ class Plans(Copy):
             is_fetching=self._has_received and not self._is_settled(),
             is_serving=bool(self._early and self._users),
             takers=[] if self._early else list(self._users),
+            last_gone=self._last_gone,
             was_taken=self._was_taken and not self._early,
         )
         return self.routes.complete(answers)
@@ -186,7 +188,8 @@ class Plans(Copy):
         self._users.pop(peer, None)
 
     def leave(self, peer: PeerId, now: float) -> None:
-        self._was_taken |= peer in self._users
+        if peer in self._users:
+            self._was_taken, self._last_gone = True, peer
         self._users.pop(peer, None)
         self._peers.pop(peer, None)
         self.passing_on.remove(peer, now)

@@ -46,7 +46,7 @@ class Progress(NamedTuple):
     acknowledged: Mapping[PeerId, int]
     """The number of bytes that each peer's computer has got."""
     congested: Container[PeerId] = ()
-    """The peers whose bytes wait for the network."""
+    """The peers with bytes that wait for the network."""
 
 
 class Overtime:

@@ -31,3 +31,5 @@ class Answers(NamedTuple):
     """The members that ``is_serving`` means, if the service can name them."""
     has_strangers: Callable[[], bool] = bool
     """Tells whether a member knows another one that this node has never met."""
+    last_gone: PeerId | None = None
+    """The last member that has ended, or closed the data."""

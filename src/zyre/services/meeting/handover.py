@@ -50,7 +50,7 @@ class Handover:
             for wait in waits:
                 if wait.is_sent and timeout < ANSWER_TIME:
                     continue  # there was no time for a confirmation, and the writes have most probably arrived
-                if wait.is_at_risk:
+                if wait.is_at_risk or wait.is_stranded:
                     self._lost.add(wait.writes.subject)
                 elif wait.is_unconfirmed:
                     self._unconfirmed.add(wait.writes.subject)

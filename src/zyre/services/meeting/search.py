@@ -65,11 +65,11 @@ class Search:
         running = self.confirmed(silent, now)
         return len(running) < len(silent) or any(now < self._confirmed_at[peer] + ANSWER_TIME for peer in running)
 
-    def delayed(self, silent: Sequence[PeerId], now: float) -> list[PeerId]:
-        """Return the silent members whose greeting or answer may be on a slow link. An answer gets only the time that
-        the greeting took, so members that do not use the data cost little on a fast link."""
+    def delayed(self, silent: Sequence[PeerId], longest: float, now: float) -> list[PeerId]:
+        """Return the silent members for which a slow link may hold a greeting or an answer. An answer gets only the
+        greeting's time, up to ``longest``, so members that do not use the data cost little on a fast link."""
         arrivals = {peer: self._confirmed_at[peer] for peer in self.confirmed(silent, now)}
-        over = {peer for peer, at in arrivals.items() if now >= at + min(ANSWER_TIME, at - self._began)}
+        over = {peer for peer, at in arrivals.items() if now >= at + min(longest, at - self._began)}
         return [peer for peer in silent if peer not in over]
 
     def may_meet(self, discovery: float, now: float) -> bool:
@@ -80,6 +80,15 @@ class Search:
     def has_veteran(self, peers: Sequence[PeerId], age: float = HELD_UP) -> bool:
         """Whether one of the peers had run for ``age`` seconds when this node started, by their two clocks."""
         return self._host.ask(partial(_has_veteran, peers, age))
+
+    def is_youngest(self, peers: Sequence[PeerId]) -> bool:
+        """Whether this node has started after all the peers. All of them come to the same order."""
+        return self._host.ask(partial(_is_youngest, peers))
+
+
+def _is_youngest(peers: Sequence[PeerId], machine: NodeMachine) -> bool:
+    records = filter(None, map(machine.directory.by_id.get, peers))
+    return all((record.incarnation, record.peer) < (machine.incarnation, machine.identity) for record in records)
 
 
 def _has_veteran(peers: Sequence[PeerId], age: float, machine: NodeMachine) -> bool:
