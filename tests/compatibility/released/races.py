@@ -26,4 +26,10 @@ RACES = [
         'laptop.fill("textarea", "Milk")',
         """laptop.until("!document.querySelector('textarea').readOnly"); laptop.fill("textarea", "Milk")""",
     ),
+    Race(
+        "the doctor listens for six seconds, and a peer takes about as long to connect back through a firewall",
+        "tests/lan/doctor/test_doctor.py",
+        "ward.firewall(getattr(ward, place), rule)",
+        "ward.firewall(getattr(ward, place), rule); ward.seconds += 3",
+    ),
 ]
