@@ -23,7 +23,7 @@ register(host := Host())
 """
 
 
-@pytest.mark.skipif(sys.platform == "win32", reason="a pool on Windows ends its workers without a signal")
+@pytest.mark.not_on_windows("ends the workers of a pool without a signal")
 def test_the_signal_lets_an_end_finish_that_has_begun():
     worker = subprocess.run([sys.executable, "-c", WORKER], capture_output=True, text=True, timeout=PATIENCE)
     assert worker.stdout.split() == ["stopping", "stopped"]
