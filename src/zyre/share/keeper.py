@@ -62,6 +62,7 @@ _MANY_COPIES: Final = (
     "has many conflict copies, and {} until they are deleted: if programs on several nodes write it all the time, add "
     f"it to {IGNORE_FILE}"
 )
+_READ_AGAIN: Final = "has changed while it was read, and is read again"
 #: The error for a file that a program on Windows lets no other one read. Other systems meet it on network drives.
 _LOCKED: Final = errno.EACCES if sys.platform == "win32" else errno.EBUSY
 
@@ -112,6 +113,8 @@ class Keeper:
         """Whether a person has confirmed that most files were deleted."""
         self._is_first = True
         """Whether there was no scan yet."""
+        self._is_catching_up = True
+        """Whether the index may still lack changes that the last run has made on the disk before a crash."""
         self.closed = False
         self.scan_seconds = 0.0
         """How long the last scan took, without the time to read changed files."""
@@ -166,7 +169,6 @@ class Keeper:
             self.replica.restore(path, record, present)
             if present is not None:
                 self.disk.places.remember(path, place or path)
-        self.replica.restored = self.disk.restored()
         # The clock may be wrong now, or may have been wrong in the last run.
         self.disk.clean(min(time.time(), self.index.written) - _LEFTOVER)
         self._rewrite()
@@ -237,8 +239,8 @@ class Keeper:
                 self._reconsider()
                 seen = {path: look for path, look in seen.items() if not self.disk.rules.ignores(path)}
             self._require_index()  # a drive may have been connected during the scan
+            self._expect_restored(known, seen)
             if self._is_first:
-                self._expect_restored(known, seen)
                 self._recognize(known, seen)
                 self._is_first = False
         except InvalidConfig as error:
@@ -252,7 +254,8 @@ class Keeper:
             self._original = set(seen)
         stable, is_moving = self._survey.compare(known, seen, time.monotonic())
         self._take(stable, known)
-        if not (is_moving or self.closed or self.held):
+        if not (is_moving or self.closed or self.held or _READ_AGAIN in self._unread.values()):
+            self._is_catching_up = False
             self.replica.restored.clear()
             self.disk.forget_restored()
         if was_confirmed and not is_moving:  # there was nothing to delete
@@ -267,10 +270,15 @@ class Keeper:
         """Let files that were restored from the trash count as new changes. After a crash, the index may not know that
         they were ever deleted or replaced, so that this would be done again."""
         with self._guard:
-            self.replica.restored = self.disk.restored() & seen.keys()
-            for path in self.replica.restored & known.keys():
+            restored = self._newly_restored() & seen.keys()
+            self.replica.restored |= restored
+            for path in restored & known.keys():
                 self.replica.hide(path)
                 del known[path]
+
+    def _newly_restored(self) -> set[str]:
+        """Return the restored files that no scan has met yet, as long as the index may be wrong about them."""
+        return self.disk.restored() - self.replica.restored if self._is_catching_up else set()
 
     def _recognize(self, known: dict[str, Present], seen: dict[str, Look]) -> None:
         """Recognize the files of the last run in the first scan, without reading them. ``known`` is changed, too.
@@ -346,7 +354,7 @@ class Keeper:
             try:
                 portion[path] = Present(moved[look], *look) if look in moved else self.disk.digest(path, look)
             except Changed:
-                self._unread[path] = "has changed while it was read, and is read again"
+                self._unread[path] = _READ_AGAIN
             except OSError as error:
                 self._unread[path] = f"cannot be read: {error.strerror}"
                 self.has_locked_files |= error.errno == _LOCKED
@@ -415,8 +423,8 @@ class Keeper:
         while not self.held:
             with self._guard:
                 tasks = list(self.replica.tasks(self.disk.rules.ignores))
-                if self._is_first:  # the index may say that a restored file must go; see ``_expect_restored``
-                    tasks = [task for task in tasks if not (task.replaces and task.path in self.replica.restored)]
+                if restored := self._newly_restored():  # the index may say that they must go; see ``_expect_restored``
+                    tasks = [task for task in tasks if not (task.replaces and task.path in restored)]
                 if any(task.replaces for task in tasks):  # even after a crash, a restore must outdate these versions
                     self.save()
             waiting.clear()

@@ -78,12 +78,11 @@ class Trash:
                     result.files.append(self._move_back(file, trash_bin) if to is None else _copy_out(file, to))
                 except (OSError, ValueError) as error:
                     result.problems[file.path] = reason_of(error)
+                    continue
+                if to is None:
+                    self._note(result.files[-1])
         finally:
             trash_bin.rest()
-            if to is None and result.files:
-                paths = (file.relative_to(self.folder).as_posix() for file in result.files)
-                with suppress(OSError), open(self.folder / RESTORED, "a", encoding="ascii") as note:  # if it is shared
-                    note.writelines(f"\n{json.dumps(path)}" for path in paths)
         return result
 
     def empty(self) -> int:
@@ -92,6 +91,11 @@ class Trash:
         for batch in self._batches():
             batch.delete()
         return before - len(self.files())
+
+    def _note(self, restored: Path) -> None:
+        """If the folder is shared, tell it of a file at once: it may scan before a long restore has ended."""
+        with suppress(OSError), open(self.folder / RESTORED, "a", encoding="ascii") as note:
+            note.write(f"\n{json.dumps(restored.relative_to(self.folder).as_posix())}")
 
     def _batches(self) -> list[Batch]:
         return [batch for place in _PLACES for batch in batches_in(self.folder / place)]
