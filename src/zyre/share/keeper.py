@@ -29,6 +29,7 @@ from zyre.share.disk import Disk
 from zyre.share.ignored_files import IGNORE_FILE
 from zyre.share.index import Entry, Index
 from zyre.share.patching import list_chunks
+from zyre.share.postponed_records import PostponedRecords
 from zyre.share.replica import Replica, Task
 from zyre.share.values import Change
 from zyre.share.versions import NOTHING, Present, Version, folders_of, original_of
@@ -121,6 +122,7 @@ class Keeper:
         self._on_change = on_change
         self._guard = threading.RLock()
         self._survey = Survey()
+        self._postponed = PostponedRecords(disk, replica)
         self._waiting: dict[str, list[Task]] = {}
         """Changes of the folder that need a content from a peer, by the digest of this content."""
 
@@ -254,6 +256,9 @@ class Keeper:
             self._original = set(seen)
         stable, is_moving = self._survey.compare(known, seen, time.monotonic())
         self._take(stable, known)
+        with self._guard:
+            if self._postponed.release(seen):
+                self.is_outdated = self.has_news = True
         if not (is_moving or self.closed or self.held or _READ_AGAIN in self._unread.values()):
             self._is_catching_up = False
             self.replica.restored.clear()
@@ -408,6 +413,8 @@ class Keeper:
         forgotten = (time.time() - MEMORY) * 1e6
         with self._guard:
             for path, record in page.records:
+                if self._postponed.hold_back(path, record):
+                    continue
                 # Skip old deletions of unknown files. Otherwise, nodes would remind each other of them without end.
                 is_recent = max(record.context.values(), default=0) > forgotten
                 if (record.versions or path in self.replica.records or is_recent) and self.replica.merge(path, record):
