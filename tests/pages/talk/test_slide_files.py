@@ -93,3 +93,16 @@ def test_the_speakers_phone_plays_a_film_and_only_the_projector_sounds(web, brow
     assert speaker.run(f"{VIDEO}.muted")
     speaker.tap("Pause the film")
     projector.until(f"{VIDEO}.paused")
+
+
+@needs_ffmpeg
+@pytest.mark.full
+def test_the_button_of_a_film_has_its_place_before_the_film_has_a_size(web, browser, tmp_path):
+    film(tmp_path / "a.mp4", 2)
+    speaker = browser.open(web("talk", slides(tmp_path, "a.mp4")).host_url)
+    place = "document.querySelector('.film .play').getBoundingClientRect().top"
+    speaker.until(f"{VIDEO}?.videoHeight > 0 && {VIDEO}.offsetHeight > {VIDEO}.offsetWidth / 2")
+    height, with_size = speaker.run(f"[{VIDEO}.offsetHeight, {place}]")
+    speaker.run(f"{VIDEO}.removeAttribute('poster'), {VIDEO}.removeAttribute('src'), {VIDEO}.load()")
+    speaker.until(f"{VIDEO}.offsetHeight !== {height}")
+    assert speaker.run(place) == with_size

@@ -113,6 +113,7 @@ export function showFilm(room, state, video) {
   const film = new SharedFilm(room, state, video);
   const play = make("button", { className: "play main", hidden: !isHost, onclick: () => film.toggle() });
   const sound = make("button", { onclick: () => Object.assign(video, { muted: false }) }, t("sound-on"));
+  const buttons = make("span", { className: "row zyre-control" }, play, sound);
   const hint = make("span", { className: "notice" }, t("silent"));
   const frame = make("span", { className: "film" });
   const draw = () => {
@@ -129,8 +130,8 @@ export function showFilm(room, state, video) {
   video.preload = isProjector ? "auto" : "metadata";
   video.addEventListener("touchend", (event) => event.stopPropagation()); // a drag along its time is no swipe
   video.replaceWith(frame);
-  frame.append(video, make("span", { className: "row zyre-control" }, play, sound));
-  if (!isStage()) frame.append(hint);
+  // A video grows when its size arrives. On a phone, a button below it would move away from the finger.
+  frame.append(...(isStage() ? [video, buttons] : [buttons, video, hint]));
   if (isHost) film.lead();
   video.onplaying = tellSound;
   const unsubscribe = state.subscribe(() => {
