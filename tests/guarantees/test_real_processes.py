@@ -40,6 +40,9 @@ def test_leaders_and_locks(members):
 def test_the_clock_never_goes_back(members):
     with members("clocks") as three:
         three.of_each_kind("time")
+        # A restarted clock takes up to two seconds to settle, and the notes until then come from other members.
+        started = {note.run for note in three.notes("started")}
+        until(lambda: {note.run for note in three.notes("time")} == started, "a time from each process")
     runs = three.notes_by("time", "run", "timescale")
     assert len(runs) >= 5
     for notes in runs.values():
