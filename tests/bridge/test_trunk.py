@@ -99,8 +99,10 @@ def test_files_cross(sites, tmp_path):
         bob.files.send("phone", tmp_path / "film")
 
 
-@pytest.mark.full
-def test_shared_folders_cross(sites, tmp_path):
+@pytest.mark.slow
+def test_shared_folders_cross(sites, tmp_path, monkeypatch):
+    """Regression test: notices ended at the bridge, so each change waited for the next regular request."""
+    monkeypatch.setattr("zyre.share.folder._POLL", 3600.0)
     alice, bob, _, _ = sites
     here, there = tmp_path / "here", tmp_path / "there"
     here.mkdir()
@@ -109,6 +111,9 @@ def test_shared_folders_cross(sites, tmp_path):
     (there / "notes").write_text("hello")
     with alice.files.share(here, "photos"), bob.files.share(there, "photos"):
         until(lambda: (here / "notes").exists() and (there / "film").exists())
+        (there / "notes").unlink()
+        (here / "later").write_text("later")
+        until(lambda: not (here / "notes").exists() and (there / "later").exists())
     assert (here / "film").read_bytes() == (there / "film").read_bytes()
 
 

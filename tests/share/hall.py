@@ -22,8 +22,8 @@ class Hall(ExitStack):
         self._root, self._port = root, unused_port()
         self.folders = []
 
-    def node(self, name, port=None):
-        return self.enter_context(zyre.Node(name, port=self._port if port is None else port, interface="lo"))
+    def node(self, name, port=None, **options):
+        return self.enter_context(zyre.Node(name, port=self._port if port is None else port, interface="lo", **options))
 
     def share(self, name, files=None, port=None, **options):
         """Share a folder, which contains these ``files`` before, and return its path."""

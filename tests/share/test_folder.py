@@ -359,6 +359,20 @@ def test_a_node_between_two_others_passes_changes_on_at_once(hall, monkeypatch):
     assert [peer.name for peer in far.peers] == ["laptop"]
 
 
+@pytest.mark.slow
+def test_a_member_without_extensions_hears_of_changes_at_once(hall, tmp_path, monkeypatch):
+    monkeypatch.setattr("zyre.share.folder._POLL", 3600.0)
+    a, b, plain = hall.share("a"), hall.share("b"), fill(tmp_path / "plain")
+    hall.folders.append(hall.enter_context(SharedFolder(hall.node("plain", extensions=()), plain, "photos")))
+    for path in (a, plain, b, plain):
+        (path / "notes").write_bytes(os.urandom(20))
+        hall.until(lambda: content(a) == content(b) == content(plain))
+    for folder in hall.folders:
+        with suppress(zyre.Timeout):
+            while True:
+                assert not isinstance(folder._members._node.recv(0), zyre.Whisper), "a notice has reached the program"
+
+
 def test_a_drive_that_returns_gets_its_file_at_once(hall, monkeypatch):
     """Regression test: the file counted as one that no peer has, and was asked for again only after up to a minute."""
     monkeypatch.setattr("zyre.share.folder._POLL", 3600.0)

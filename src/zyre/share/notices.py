@@ -1,6 +1,7 @@
 """Tells the other members of a shared folder of its changes.
 
-A *notice* is a message of the service ``SHARE``. Members with an earlier version get the request ``news`` instead.
+A *notice* is a message of the service ``SHARE``. Members get the request ``news`` instead if they have an earlier
+version, lack the extension for services, or are behind a bridge.
 
     frame 1   the name of the folder
     frame 2   a ``Page`` with the changes of the sender, which all its members get; or nothing
@@ -69,7 +70,8 @@ class Notices:
             self._ask(peer)
 
     def on_introduction(self, peer: PeerId, rest: Sequence[bytes]) -> None:
-        self._plan(partial(self.passing_on.hear, peer, rest))
+        if self._members.takes_notices(peer):  # otherwise no round may rely on it, as with an earlier version
+            self._plan(partial(self.passing_on.hear, peer, rest))
 
     def on_notice(self, peer: PeerId, page: Page | None, digest: bytes, rest: Sequence[bytes]) -> None:
         if self._members.includes(peer):

@@ -118,9 +118,15 @@ class Members:
 
         return self._expander.request(peer, send) if question.do in ("changes", "small") else send("")
 
+    def takes_notices(self, peer: PeerId) -> bool:
+        """Whether notices can reach a peer. Unlike requests, they need an extension, and do not cross a bridge."""
+        own_node = self._node.files.own_node
+        return own_node.is_in_site(peer) and own_node.is_ours(peer)
+
     def send(self, peer: PeerId, *frames: bytes) -> bool:
-        """Send a notice. Returns False if the queue to the peer is full."""
-        return send_to(runtime_of(self._node).host, peer, (MARK + bytes([SHARE]), self.name.encode(), *frames))
+        """Send a notice. Returns False if it cannot reach the peer, or if the queue to the peer is full."""
+        content = MARK + bytes([SHARE]), self.name.encode(), *frames
+        return self.takes_notices(peer) and send_to(runtime_of(self._node).host, peer, content)
 
     def tell(self, peers: Collection[PeerId]) -> None:
         """Let members ask for the changes of this node, by a request that all versions know."""
