@@ -12,6 +12,7 @@ adding a waiter and before sleeping; and after reading it, wake all waiters that
 from __future__ import annotations
 
 import select as _select
+import threading
 from collections.abc import Sequence
 from contextlib import ExitStack
 from math import ceil
@@ -60,15 +61,19 @@ Wants: TypeAlias = Sequence[tuple[Source, int]]
 class ThreadWaiter:
     """A thread that waits."""
 
-    __slots__ = ("_signal",)
+    __slots__ = ("_guard", "_signal")
 
     def __init__(self) -> None:
         self._signal = Signal()
+        # Keeps a late wake-up from writing to the next file that gets this descriptor's number. Reentrant, because a
+        # signal handler may wake the thread that it interrupts.
+        self._guard = threading.RLock()
 
     def wake(self) -> None:
         """Wake the thread."""
         try:
-            self._signal.set()
+            with self._guard:
+                self._signal.set()
         except OSError:
             pass  # the wait is over, and the signal is closed
 
@@ -80,7 +85,8 @@ class ThreadWaiter:
 
     def close(self) -> None:
         """Close the descriptor of the waiter, which must have been removed from all lists of blocked callers."""
-        self._signal.close()
+        with self._guard:
+            self._signal.close()
 
 
 class Deadline:

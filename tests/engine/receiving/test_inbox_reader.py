@@ -269,6 +269,29 @@ def test_a_waiting_program_does_not_wake_an_engine_that_reads_already(station):
     assert not station.engine.call_soon.called
 
 
+def test_a_wake_up_cannot_overlap_the_closing_of_its_descriptor(station, monkeypatch):
+    """A regression: at a stop, the thread of a service wrote to the closed descriptor."""
+    _, wake_up = station.reader._make_poll()
+    was_locked = {}
+
+    def watch(name):
+        method = getattr(type(wake_up), name)
+
+        def call(self):
+            if self is wake_up:
+                was_locked[name] = station.queue.mutex.locked()
+            method(self)
+
+        monkeypatch.setattr(type(wake_up), name, call)
+
+    watch("set")
+    watch("close")
+    station.reader._wake_leader()
+    station.reader.release()
+    station.reader._wake_leader()
+    assert was_locked == {"set": True, "close": True}
+
+
 def test_a_reader_without_a_descriptor_for_its_wait_keeps_its_timeout(station, monkeypatch):
     monkeypatch.setattr(inbox_reader, "Signal", Mock(side_effect=OSError))
     monkeypatch.setattr(station.queue, "get", lambda timeout: timeout)

@@ -160,7 +160,8 @@ class InboxReader:
     def release(self) -> None:
         """Close the file descriptor that wakes the reading thread. Call this after ``lock_out``."""
         if self._signal is not None:
-            self._signal.close()
+            with self._event_queue.mutex:  # or a wake-up could write to the next file that gets this number
+                self._signal.close()
             # Drop the last references here, so that this thread closes the descriptors. If Python did that in the main
             # thread, it would ignore a Ctrl-C that comes at this moment.
             if not self._leader:
