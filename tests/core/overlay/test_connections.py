@@ -11,6 +11,7 @@ from zyre.endpoint import Endpoint
 from zyre.wire import zre
 from zyre.wire.direct import LinkMessage, Step, encode_link
 from zyre.wire.discovery.introductions import Introduce, Introduced
+from zyre.wire.relay import AFTER, REACHED
 from zyre.wire.roster import OTHERS, REST, RESTED, Resting, State
 
 #: A member with a higher identity than the node's. The node asks it to close their connection.
@@ -55,6 +56,18 @@ def test_a_full_connection_is_not_closed(rig, idle):
 def test_a_lost_answer_to_rest_opens_the_connection_again(rig, idle):
     review(rig, 102.0)
     assert [len(review(rig, at, zre.HELLO)) for at in (106.5, 107.0)] == [0, 1]
+
+
+def test_no_question_follows_rest_unless_the_member_refuses_to_close(rig, idle):
+    (question,) = review(rig, 102.0)
+    rig.relay.hold_until_answered(idle.record.overlay)
+    rig.relay.look(rig.now)
+    assert rig.told(AFTER) == []
+    idle.say(RESTED, Resting(question.token, b""))
+    assert idle.record.on_hold
+    rig.relay.look(rig.now)
+    idle.say(REACHED, *rig.told(AFTER))
+    assert not idle.record.on_hold
 
 
 def test_a_connection_that_was_used_while_closing_opens_again(rig, idle):

@@ -167,6 +167,8 @@ class Relay(Component):
             self._send_after(link)
 
     def _send_after(self, link: Link) -> None:
+        if link.token:  # a member that has closed on REST would connect again. If it refuses, ``look`` asks
+            return
         # Before the first shout, name no stream: peers confirm that at once.
         name = self._name if self._sent else bytes(len(self._name))
         self._connections.send(link, relay.AFTER, encode_extension(Position(name, link.after)))
