@@ -160,6 +160,16 @@ def test_a_node_that_cannot_connect_makes_an_offer_itself(pair):
     assert offer == OfferDirect(pair.link)
 
 
+@pytest.mark.parametrize(("extensions", "repeats"), [(["calm"], True), ([], False)])
+def test_an_unanswered_offer_is_made_again_soon_but_only_once(extensions, repeats):
+    pair = Pair(*extensions)
+    pair.offer()
+    for expected in (repeats, False):
+        pair.report(DirectFailed(pair.link))
+        pair.rig.run_for(1.5)
+        assert pair.has_offered() == expected
+
+
 def test_without_a_connection_messages_go_on_and_attempts_become_rare(pair):
     attempt = pair.offer()
     pair.tell(Step.FAILED, attempt)

@@ -51,6 +51,7 @@ from zyre.core.peers.peer import PeerRecord
 from zyre.core.states import READY, Violation
 from zyre.support.light.tuples import NamedTuple
 from zyre.wire.direct import LinkMessage, Step, decode_link, encode_link
+from zyre.wire.roster import CALM
 
 __all__ = ["EXTENSION", "DirectCheck", "DirectLink", "DirectLinks", "Phase"]
 
@@ -188,7 +189,10 @@ class DirectLinks(Part):
                 self._offer(record, direct)
                 return
         if direct.phase in (Phase.OFFERED, Phase.DIALLING):
+            may_be_lost = direct.phase is Phase.OFFERED and not direct.pause and not self._is_strained()
             self._pause(record, direct, now)
+            if may_be_lost and CALM in record.extensions:  # not with earlier versions, so that their journals replay
+                self._check_in(_REPEAT, record, now)
 
     def _on_ready(self, report: DirectReady, now: float) -> None:
         record = self._by_link.get(report.link)
