@@ -32,6 +32,8 @@ class Circuit:
     used_at: float = -NEVER
     renewed_at: float = -NEVER
     closed_at: float = NEVER
+    kept_until: float = -NEVER
+    """At an end that leaves the circuit: the time until which the other end may still need it, unless it follows."""
 
     @property
     def is_transit(self) -> bool:

@@ -198,6 +198,7 @@ class Circuits(Part, Detours):
             self._shortcuts.on_peer_moved(record, record.circuit, endpoint, now)
         elif record.circuit is not None:
             self._shortcuts.check(record, record.circuit, now)
+        self._shortcuts.release_left(record, endpoint)
 
     def on_beacon(self, record: PeerRecord, endpoint: Endpoint, now: float) -> None:
         assert record.circuit is not None

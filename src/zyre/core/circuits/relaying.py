@@ -158,7 +158,7 @@ class Relaying(Component):
         """End a circuit that is broken or unused. Renew one that is used."""
         if self._table.user_of(circuit) is not None:
             circuit.used_at = now
-        ends_at = max(circuit.began_at, circuit.used_at) + self._timing.handshake
+        ends_at = max(max(circuit.began_at, circuit.used_at) + self._timing.handshake, circuit.kept_until)
         if circuit.is_transit and circuit.is_open:
             ends_at = circuit.renewed_at + _LIFETIME
         present = [record and record.endpoint for record in map(self._rules.neighbour, circuit.neighbours)]

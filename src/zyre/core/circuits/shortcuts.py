@@ -31,6 +31,8 @@ class _Trial:
     tried_at: float = -NEVER
     reached: Endpoint | None = None
     """Where this node has reached the other end in its latest attempt."""
+    last_reached: Endpoint | None = None
+    """The result of the latest successful attempt. The other end may move because of it, while the next one runs."""
     was_reached_at: float = -NEVER
     is_leaving: bool = False
 
@@ -107,7 +109,7 @@ class Shortcuts(Component):
     def on_path(self, record: PeerRecord, circuit: Circuit, report: PathWorks, now: float) -> None:
         trial = self._trial_of(circuit)
         if trial.reached is None:
-            trial.reached = Endpoint("tcp", report.host, report.port)
+            trial.reached = trial.last_reached = Endpoint("tcp", report.host, report.port)
             self._table.send(record, self._own_addresses(circuit)._replace(has_reached=True))
 
     def on_offer(self, record: PeerRecord, offer: Offer, now: float) -> None:
@@ -124,12 +126,19 @@ class Shortcuts(Component):
             self._renewal.repeat_pause(record)
         elif other is not None and other.relay is None and other.began_at > circuit.began_at:
             self._leave(record, trial, endpoint, now)
-        elif endpoint.is_tcp and trial.reached is not None:
-            self._leave(record, trial, trial.reached, now)
+        elif endpoint.is_tcp and (reached := trial.reached or trial.last_reached) is not None:
+            self._leave(record, trial, reached, now)  # checkpoints of 0.4 lack ``last_reached``
+
+    def release_left(self, record: PeerRecord, endpoint: Endpoint) -> None:
+        """Stop keeping the circuits that a peer has left. ``endpoint`` is the one in its new HELLO."""
+        for circuit in self._table.by_token.values():
+            if circuit.peer == record.peer and circuit.token != endpoint.host:
+                circuit.kept_until = -NEVER
 
     def _leave(self, record: PeerRecord, trial: _Trial, endpoint: Endpoint, now: float) -> None:
         if not trial.is_leaving:
-            trial.is_leaving = True
+            assert record.circuit is not None
+            trial.is_leaving, record.circuit.kept_until = True, now + self._timing.expired
             if (following := self._table.by_token.get(endpoint.host)) is not None:
                 following.used_at = now + self._timing.handshake  # the move may take this long
             self._renewal.move(record, endpoint, now)
