@@ -30,6 +30,7 @@ FAILED_ONCE = {
     284: "a new process at the port of a dead member got shouts twice: those for that member, and its own copies",
     492: "a whisper was refused without a Gap, because a dead peer still had the receiver's port",
     515: "after a cut, an old suspicion removed members for good that had entered again",
+    525: "a Gap counted too few messages, because other copies had displaced the one with their total",
     578: "a checker missed the held messages that a full link refuses when a node stops",
 }
 

@@ -159,6 +159,16 @@ def test_a_full_store_drops_its_oldest_copies_but_never_the_last():
     assert list(stream.copies) == [6]
 
 
+def test_copies_with_totals_outlast_a_flood_within_a_limit_and_for_a_minute():
+    copies, stream = MemberRig(link_bytes=4096).copies, Stream(STREAM, 0.0)
+    for now, numbers in ((0.0, range(1, 7)), (60.0, range(7, 13))):
+        copies.forget_old(now)
+        assert not copies.has_any
+        for index, number in enumerate(numbers):
+            copies.store(stream, number, bytes(800_000), now, now, has_totals=index < 3)
+        assert list(stream.copies) == [numbers[0], numbers[1], numbers[-1]]
+
+
 def test_streams_are_limited_and_those_of_absent_senders_end_after_ten_minutes():
     rig = MemberRig(members=2)
     peer = rig.neighbour()

@@ -26,6 +26,8 @@ STORED: Final = 60.0
 _REMEMBERED: Final = 600.0
 #: Memory of a stored copy besides its content, in bytes.
 _OVERHEAD: Final = 256
+#: Further bytes for copies with totals. Usually they have no shout, and then this holds thousands.
+_MOST_PROTECTED: Final = 2 << 20
 #: Small copies are decoded once for all nodes of a process.
 _LONGEST_CACHED: Final = 4096
 
@@ -37,6 +39,14 @@ def _decode_cached(fields: bytes) -> Relayed:
 
 def decode_copy(fields: bytes) -> Relayed:
     return (_decode_cached if len(fields) <= _LONGEST_CACHED else _decode_cached.__wrapped__)(fields)
+
+
+def _drop_oldest(copies: deque[tuple[float, Stream, int]]) -> int:
+    """Returns the number of freed bytes."""
+    _, stream, number = copies.popleft()
+    at, fields = stream.copies.pop(number)
+    stream.mark(number, at)
+    return len(fields) + _OVERHEAD
 
 
 class Copies(Component):
@@ -53,13 +63,16 @@ class Copies(Component):
         self.behind: dict[bytes, Stream] = {}
         self._stored: deque[tuple[float, Stream, int]] = deque()
         self._bytes = 0
+        self._protected: deque[tuple[float, Stream, int]] = deque()
+        """Copies with totals, which are not in ``_stored``. No flood displaces them, because totals are sent once."""
+        self._protected_bytes = 0
         self.serial = 0
         """Counts the progress of all streams. A link's ``heads_told`` is the value at its last HEADS."""
         self._swept_at = 0.0
 
     @property
     def has_any(self) -> bool:
-        return bool(self._stored)
+        return bool(self._stored or self._protected)
 
     def stream(self, name: bytes, head: int, source: PeerId, lived: float) -> Stream | None:
         """The stream of another node, of which ``source`` has the shout with the number ``head``."""
@@ -80,24 +93,26 @@ class Copies(Component):
         self.streams.pop(name, None)
         self.streams[name] = stream
 
-    def store(self, stream: Stream, number: int, fields: bytes, now: float, lived: float) -> None:
-        stream.copies[number] = now, fields
-        self._stored.append((lived, stream, number))
-        self._bytes += len(fields) + _OVERHEAD
+    def store(
+        self, stream: Stream, number: int, fields: bytes, now: float, lived: float, *, has_totals: bool = False
+    ) -> None:
+        stream.copies[number], size = (now, fields), len(fields) + _OVERHEAD
+        if has_totals and self._protected_bytes + size <= _MOST_PROTECTED:
+            self._protected.append((lived, stream, number))
+            self._protected_bytes += size
+        else:
+            self._stored.append((lived, stream, number))
+            self._bytes += size
         while self._bytes > self._most_bytes and len(self._stored) > 1:
-            self._drop_oldest()
+            self._bytes -= _drop_oldest(self._stored)
 
     def forget_old(self, lived: float) -> None:
         while self._stored and lived >= self._stored[0][0] + STORED:
-            self._drop_oldest()
+            self._bytes -= _drop_oldest(self._stored)
+        while self._protected and lived >= self._protected[0][0] + STORED:
+            self._protected_bytes -= _drop_oldest(self._protected)
         if lived >= self._swept_at + STORED:
             self._forget_absent_senders(lived)
-
-    def _drop_oldest(self) -> None:
-        _, stream, number = self._stored.popleft()
-        at, fields = stream.copies.pop(number)
-        stream.mark(number, at)
-        self._bytes -= len(fields) + _OVERHEAD
 
     def _forget_absent_senders(self, lived: float) -> None:
         self._swept_at = lived

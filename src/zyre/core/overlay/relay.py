@@ -137,9 +137,10 @@ class Relay(Component):
         self._sent, self._sent_at, self._sent_version = self._sent + 1, self._table.lived, own.version
         frames = tuple(tuple(map(bytes, content)) for content in contents)
         shouts = self._name, self._sent, follows, group, b"".join(places), entry, frames
-        fields = self._encode(Relayed(*shouts, tuple(places.values()), self._gaps.take_totals()))
+        totals = self._gaps.take_totals()
+        fields = self._encode(Relayed(*shouts, tuple(places.values()), totals))
         stream = self._copies.streams.get(self._name) or Stream(self._name, self._table.lived)
-        self._copies.store(stream, self._sent, fields, now, self._table.lived)
+        self._copies.store(stream, self._sent, fields, now, self._table.lived, has_totals=bool(totals))
         stream.head, stream.next = self._sent, self._sent + 1
         self._copies.on_progress(self._name, stream, self._table.lived)
         self._spread(stream, fields, self._connections.active, None)
@@ -211,7 +212,7 @@ class Relay(Component):
         if not self._take(stream, fields, now):
             return
         self._spread(stream, fields, self._exchange.tree(), record.overlay)
-        self._copies.store(stream, copy.number, fields, now, self._table.lived)
+        self._copies.store(stream, copy.number, fields, now, self._table.lived, has_totals=bool(copy.totals))
         if not stream.next and not copy.follows and self._trusts_pause(stream, now):
             stream.note_older(copy.number - 1, min(now - STORED, self.started_at))
         self._deliver(copy.stream, stream, now)
