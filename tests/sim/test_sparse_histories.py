@@ -32,6 +32,7 @@ FAILED_ONCE = {
     515: "after a cut, an old suspicion removed members for good that had entered again",
     525: "a Gap counted too few messages, because other copies had displaced the one with their total",
     578: "a checker missed the held messages that a full link refuses when a node stops",
+    615: "a Gap counted too few messages, because the copy with their total never fitted into an answer",
 }
 
 

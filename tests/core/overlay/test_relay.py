@@ -169,6 +169,14 @@ def test_copies_with_totals_outlast_a_flood_within_a_limit_and_for_a_minute():
         assert list(stream.copies) == [numbers[0], numbers[1], numbers[-1]]
 
 
+def test_a_peer_that_asks_for_a_lost_copy_gets_its_latest_total_first(peer):
+    pass_on(peer, 1, *range(3, 300))
+    for number, receiver in ((300, peer.id), (301, peer.id), (302, peer_id(7))):
+        pass_on(peer, number, totals=(Total(receiver, 1, number, 5, 0),))
+    assert fetch(peer, 2) == [301, *range(3, 259)]
+    assert fetch(peer, 3) == list(range(3, 259))
+
+
 def test_streams_are_limited_and_those_of_absent_senders_end_after_ten_minutes():
     rig = MemberRig(members=2)
     peer = rig.neighbour()

@@ -106,6 +106,12 @@ class Copies(Component):
         while self._bytes > self._most_bytes and len(self._stored) > 1:
             self._bytes -= _drop_oldest(self._stored)
 
+    def last_total_for(self, peer: PeerId, stream: Stream, after: int) -> bytes | None:
+        """The latest copy behind a number that has a total for a peer."""
+        numbers = (number for _, owner, number in self._protected if owner is stream and number > after)
+        copies = (stream.copies[number][1] for number in sorted(numbers, reverse=True))
+        return next((one for one in copies if any(total.receiver == peer for total in decode_copy(one).totals)), None)
+
     def forget_old(self, lived: float) -> None:
         while self._stored and lived >= self._stored[0][0] + STORED:
             self._bytes -= _drop_oldest(self._stored)

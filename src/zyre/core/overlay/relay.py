@@ -356,6 +356,9 @@ class Relay(Component):
             if GAPS in record.extensions:
                 return  # the peer chooses a number, and asks again
             first = begin.number
+        # A peer that cannot get its next copy repeats this question, and never sees what lies behind the answer.
+        if first not in stream.copies and (total := self._copies.last_total_for(record.peer, stream, first)):
+            self._pass_on(total, (link,), None)
         room = _ANSWER_BYTES
         for number in sorted(number for number in stream.copies if number >= first)[:_ANSWER]:
             if room > 0:
