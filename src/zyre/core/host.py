@@ -399,9 +399,10 @@ class Host(ABC):
     def stop_soon(self) -> None:
         """Stop the node in the background, without waiting."""
 
-    def new_overtime(self) -> Callable[[Sequence[PeerId] | None], bool]:
-        """Return a function for one wait. It tells whether bytes still move to one of the peers; None means any."""
-        return lambda peers: False
+    def new_overtime(self) -> Callable[[Sequence[PeerId] | None, Sequence[PeerId]], bool]:
+        """Return a function for one wait. It tells whether bytes still move to one of the peers; None means any.
+        Its second argument has peers that are busy with others, so that their signs of life are enough."""
+        return lambda peers, busy: False
 
     # -- clocks and threads --------------------------------------------------------------------------------------
 

@@ -49,7 +49,7 @@ from zyre.engine.receiving.inbox_reader import InboxReader
 from zyre.engine.receiving.intake import Intake
 from zyre.engine.receiving.loop_reader import AsyncParker
 from zyre.engine.receiving.subscribers import Subscribers
-from zyre.engine.sending.overtime import Overtime, Progress, is_far_and_alive, measure_progress
+from zyre.engine.sending.overtime import Overtime, Progress, is_alive, is_far_and_alive, measure_progress
 from zyre.engine.sending.sending import Calling, Sending
 from zyre.engine.sending.waiting_senders import FullLinks
 from zyre.engine.threads import ThreadParker, spawn
@@ -428,13 +428,14 @@ class NodeHost(Host):
         self.event_queue.close(SystemExit())
         self.stop(timeout, is_exit=True)
 
-    def new_overtime(self) -> Callable[[Sequence[PeerId] | None], bool]:
+    def new_overtime(self) -> Callable[[Sequence[PeerId] | None, Sequence[PeerId]], bool]:
         overtime = self._begin_overtime()
 
-        def is_granted(peers: Sequence[PeerId] | None) -> bool:
+        def is_granted(peers: Sequence[PeerId] | None, busy: Sequence[PeerId]) -> bool:
             with self._lock:
-                is_running = self.life is Life.RUNNING
-                return is_running and overtime.is_granted(self.machine.directory.by_id if peers is None else peers)
+                awaits_turn = any(is_alive(self.machine, peer) for peer in busy)
+                receivers = self.machine.directory.by_id if peers is None else peers
+                return self.life is Life.RUNNING and overtime.is_granted(receivers, awaits_turn=awaits_turn)
 
         return is_granted
 

@@ -33,3 +33,14 @@ def test_a_connection_that_others_push_aside_is_waited_for_while_its_peer_lives(
     while wait.is_granted(["awaited"]) and now < 999:
         now += 0.125
     assert now == ends_at
+
+
+@pytest.mark.parametrize(("turn_at", "ends_at"), [(30, 30), (999, 120)])
+def test_a_peer_that_is_busy_with_others_is_waited_for(monkeypatch, turn_at, ends_at):
+    now = 0.0
+    monkeypatch.setattr(overtime, "time", SimpleNamespace(monotonic=lambda: now))
+    monkeypatch.setattr(overtime, "was_told_to_end", lambda: False)
+    wait = overtime.Overtime(lambda: overtime.Progress({"awaited": 0}), lambda peer: True)
+    while wait.is_granted(["awaited"], awaits_turn=now < turn_at) and now < 999:
+        now += 0.125
+    assert now == ends_at

@@ -179,3 +179,39 @@ def test_a_member_behind_a_relay_is_waited_for(network):
     program = START.format(opening, writing) + "node = started(); node.wait_for('C'); write(node); node.stop()"
     assert "lost" not in network["A"].start(sys.executable, "-c", program).communicate(timeout=3 * PATIENCE)[0]
     receiver.wait(has_arrived)
+
+
+#: Writes that the member must fetch, because they are older than the meeting. The writers do not reach the slow link.
+EARLY_WRITES = """
+def early(keys):
+    with zyre.Node(relay=False, interface=os.environ['ADDRESS']) as node:
+        write(node, keys)
+        written.wait()
+
+os.kill(int(os.environ['RECEIVER']), signal.SIGSTOP)
+written = forks.Barrier(len(shares) + 1)
+for keys in shares: forks.Process(target=early, args=[keys]).start()
+written.wait()
+os.kill(int(os.environ['RECEIVER']), signal.SIGCONT)
+"""
+
+
+@pytest.mark.parametrize("shares", [[[78, 79]], [[78], [79]]], ids=["one writer", "two writers"])
+@pytest.mark.parametrize("is_beside", [False, True], ids=["far", "beside the member"])
+def test_a_writer_waits_for_its_turn_while_the_member_fetches_from_another(network, is_beside, shares):
+    opening, writing, has_arrived = KINDS["state"]
+    slow, middle, fast = network.computers("ABC")
+    network.lan(fast, middle)
+    network.lan(slow, middle)
+    slow.cables[0].slow_down(2)
+    first, receiver = slow.node(), middle.node()
+    first.ask(f"import os; data = {opening}\nfor key in range(78): {writing}")
+    receiver.wait("'A' in node.peers")
+    receiver.ask(f"import time; time.sleep(4); data = {opening}")  # a younger member may be a short program
+    here = middle if is_beside else fast
+    program = START.format(opening, writing) + f"shares = {shares}" + EARLY_WRITES
+    writer = here.start(
+        sys.executable, "-c", program, RECEIVER=str(receiver.process.pid), ADDRESS=here.cables[0].address
+    )
+    assert writer.communicate(timeout=3 * PATIENCE)[0] == ""
+    receiver.wait(has_arrived)

@@ -28,7 +28,7 @@ from zyre.identity import PeerId
 from zyre.support.light.tuples import NamedTuple
 from zyre.support.signals import was_told_to_end
 
-__all__ = ["Overtime", "Progress", "is_far_and_alive", "measure_progress"]
+__all__ = ["Overtime", "Progress", "is_alive", "is_far_and_alive", "measure_progress"]
 
 #: Longest wait in seconds: 15 MB at 1 Mbit/s.
 _LONGEST: Final = 120.0
@@ -59,13 +59,14 @@ class Overtime:
         self._progress = Progress({})
         self._until: dict[PeerId, float] = {}
 
-    def is_granted(self, peers: Iterable[PeerId]) -> bool:
-        """Whether no signal has told the process to end, and bytes still move to one of the peers."""
+    def is_granted(self, peers: Iterable[PeerId], *, awaits_turn: bool = False) -> bool:
+        """Whether no signal has told the process to end, and bytes still move to one of the peers. With
+        ``awaits_turn``, a peer gets the bytes of others first, which this node cannot see."""
         if was_told_to_end():
             return False
         if (now := time.monotonic()) >= self._look_at:
             self._look(now)
-        return now < self._began + _LONGEST and any(self._is_moving(peer, now) for peer in peers)
+        return now < self._began + _LONGEST and (awaits_turn or any(self._is_moving(peer, now) for peer in peers))
 
     def _is_moving(self, peer: PeerId, now: float) -> bool:
         is_queued = peer in self._progress.congested and now < self._until.get(peer, self._began) + _PUSHED_ASIDE
@@ -81,10 +82,14 @@ class Overtime:
                 self._until[peer] = now + min(_STALL, now - self._began)
 
 
-def is_far_and_alive(machine: NodeMachine, peer: PeerId) -> bool:
-    """Whether a peer is on another computer, and shows signs of life."""
+def is_alive(machine: NodeMachine, peer: PeerId) -> bool:
+    """Whether a peer is connected, and shows signs of life."""
     record = machine.directory.by_id.get(peer)
-    return record is not None and record.is_remote and record.phase is ALIVE
+    return record is not None and record.phase is ALIVE
+
+
+def is_far_and_alive(machine: NodeMachine, peer: PeerId) -> bool:
+    return is_alive(machine, peer) and machine.directory.by_id[peer].is_remote
 
 
 def measure_progress(machine: NodeMachine, endpoints: Mapping[int, str], direct: DirectLinks | None) -> Progress:

@@ -33,3 +33,5 @@ class Answers(NamedTuple):
     """Tells whether a member knows another one that this node has never met."""
     last_gone: PeerId | None = None
     """The last member that has ended, or closed the data."""
+    takes_turns: bool = False
+    """Whether members fetch from one writer after the other. An unserved one may then be busy with another writer."""

@@ -23,7 +23,7 @@ _MEASURED_AFTER: Final = HELD_UP / 2
 #: The same for writes that one member has already.
 _LAG_MEASURED_AFTER: Final = 0.25
 
-_HasOvertime = Callable[[Sequence[PeerId] | None], bool]
+_HasOvertime = Callable[[Sequence[PeerId] | None, Sequence[PeerId]], bool]
 
 _log = logging.getLogger("zyre")
 
@@ -63,7 +63,7 @@ class Handover:
             has_hope = [wait.has_hope(now) for wait in waits]
             # A program's own long timeout is for a slow link, and not for the search for a member.
             if now >= began + _MEASURED_AFTER and any(
-                (wait.is_on_its_way and timeout < inf) or has_overtime(wait.receivers(now))
+                (wait.is_on_its_way and timeout < inf) or has_overtime(wait.receivers(now), wait.busy_members(now))
                 for wait in waits
                 if wait.is_at_risk
             ):
@@ -76,10 +76,13 @@ class Handover:
         """Go on while writes move to further members. The first one may end, too, before it can pass them on."""
         began = now = moved_at = self._host.unadjusted_time()
         while (slow := [peer for wait in waits for peer in wait.slow_members(now)]) and now < deadline:
-            if now >= began + _LAG_MEASURED_AFTER and has_overtime(slow):
-                moved_at = now
-                for wait in waits:
-                    wait.has_slow_link = True
+            if now >= began + _LAG_MEASURED_AFTER:
+                if has_overtime(slow, ()):
+                    moved_at = now
+                    for wait in waits:
+                        wait.has_slow_link = True
+                elif any(has_overtime((), wait.busy_members(now)) for wait in waits if not wait.is_at_risk):
+                    moved_at = now
             if now >= moved_at + max(wait.pause() for wait in waits):
                 return
             self._host.new_parker().park(check_pause(self._host, began))

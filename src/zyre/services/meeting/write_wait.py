@@ -53,6 +53,7 @@ class WriteWait:
         self._owed: set[PeerId] = set()
         """All members that have not confirmed the writes, also those that are gone since the wait began."""
         self._confirmed: Sequence[PeerId] = ()
+        self._unserved_veterans: Sequence[PeerId] = ()
         self._greetings, self._copies = Search(host), Search(host)
         self._began = self._hoped_at = host.unadjusted_time()
         self._age = self._began - host.started_at
@@ -85,6 +86,13 @@ class WriteWait:
         was_given_up = any(at >= self._began and peer in self._owed for peer, at in self._host.fallen_silent.copy())
         return bool(self._lacking) or is_unmet or (was_given_up and not (self.writes.is_kept or self._is_closed))
 
+    def busy_members(self, now: float) -> Sequence[PeerId]:
+        """The members that may ask for the writes when they have fetched those of others."""
+        if self.is_at_risk:
+            return self._answers.unserved if self._answers.takes_turns else ()
+        # A member never asks if it has got equal content from a taker. So only a new node waits for that.
+        return self._unserved_veterans if now < self._host.started_at + _NEW_ON_BUSY_LINK else ()
+
     def pause(self) -> float:
         """Seconds for which a slow link may show nothing. A handshake that takes too long begins again."""
         return HELD_UP if self._awaits_handshake else _PAUSE
@@ -94,16 +102,25 @@ class WriteWait:
         return None if self._answers.is_serving else [*self._answers.takers, *self._unmet_peers(now)]
 
     def slow_members(self, now: float) -> set[PeerId]:
-        """The peers on other computers that may still need writes which one member has taken."""
-        self._lacking, self._unmet = set(), set()
+        """The peers that may still need writes which one member has taken: on other computers, or busy."""
+        self._lacking, self._unmet, self._unserved_veterans = set(), set(), ()
         if self._is_taken and not self.writes.is_kept:
             self.has_hope(now)  # renews the answers
             if not self._is_closed:
                 far = self._host.ask(far_peers)
                 unserved = self._answers.unserved or (far if self._answers.is_serving else ())
                 self._lacking = far.intersection([*self._answers.takers, *unserved]).difference(self._confirmed)
+                self._unserved_veterans = self._find_unserved_veterans()
+                self._lacking.update(self._unserved_veterans)
                 self._unmet = self._unmet_peers(now)
         return self._lacking | self._unmet
+
+    def _find_unserved_veterans(self) -> list[PeerId]:
+        """The older members that lack the writes of a new node, if all takers may be short programs, too."""
+        unserved = self._answers.unserved if self._answers.takes_turns and self._age < _NEW_ON_BUSY_LINK else ()
+        if not unserved or self._copies.has_veteran(self._confirmed):
+            return []
+        return [peer for peer in unserved if self._copies.has_veteran([peer])]
 
     @property
     def _expects_member(self) -> bool:
