@@ -157,7 +157,7 @@ class DigestExchange(Copy, Generic[P]):
             takers=[peer for peer, partner in partners.items() if partner.is_served and peer not in unsure],
             was_taken=self.was_taken,
             last_gone=self._last_gone,
-            takes_turns=True,
+            takes_turns=not self.routes.is_tree,  # there, a survey shows that the writes have arrived
         )
         answers = self.routes.complete(answers)
         return answers._replace(is_spreading=True) if unsure and self.routes.is_tree else answers
