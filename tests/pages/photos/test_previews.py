@@ -159,6 +159,12 @@ def test_a_jpeg_above_the_limit_of_pillow_is_shown(tmp_path, monkeypatch):
     path = photo(tmp_path / "a.jpg")
     monkeypatch.setattr(Image, "MAX_IMAGE_PIXELS", 100_000)
     assert small(path).width == 64
+    assert Image.MAX_IMAGE_PIXELS == 100_000
+
+
+def huge_jpeg(side, **options):
+    data, (width, height) = saved(ramp(), "JPEG", **options), SIZE
+    return data.replace(struct.pack(">BHH", 8, height, width), struct.pack(">BHH", 8, side, side), 1)
 
 
 def huge_png():
@@ -174,6 +180,8 @@ BAD = {
     "letter.jpg": (b"%PDF-1.4 and more", "it is a PDF"),
     "other.png": (saved(ramp(), "PPM"), "its format is not JPEG"),
     "huge.png": (huge_png(), "it is too large"),
+    "huge.jpg": (huge_jpeg(32_000), "it is too large"),
+    "progressive.jpg": (huge_jpeg(14_000, progressive=True), "it is too large"),
 }
 
 

@@ -55,8 +55,9 @@ def _raw_modes(picture: Image.Image) -> list[str]:
     modes = [str(tile.args[0] if isinstance(tile.args, tuple) else tile.args) for tile in picture.tile]
     tags = getattr(picture, "tag_v2", None)
     has_planes = tags and tags.get(Base.PlanarConfiguration) == _PLANES and 16 in tags.get(Base.BitsPerSample, ())
-    if tags and has_planes and picture.tile[0].codec_name == "raw":  # Pillow would read these planes with 8 bits
-        modes = [f"{mode};16{'L' if tags.prefix == b'II' else 'B'}" for mode in modes]
+    if tags and has_planes and picture.tile[0].codec_name == "raw":
+        # Before 13.1, Pillow names only the band of such a plane, and would read it with 8 bits.
+        modes = [f"{mode.partition(';')[0]};16{'L' if tags.prefix == b'II' else 'B'}" for mode in modes]
         if not all(map(_DEEP.fullmatch, modes)):
             raise UnidentifiedImageError
     return modes if all(map(_DEEP.fullmatch, modes)) else []

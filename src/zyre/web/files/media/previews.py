@@ -54,6 +54,8 @@ _MANY_PIXELS: Final = 50_000_000
 _large_turn: Final = threading.Lock()
 #: Most pixels of a JPEG that is decoded at an eighth of its size. Phones take photos with 200 million.
 _LARGEST_JPEG: Final = 1_000_000_000
+#: Held while a header is read. Pillow's limit and the filters for warnings are the same for all threads.
+_opening: Final = threading.Lock()
 
 _DAMAGED: Final = "it is damaged or cut off"
 _ODD_TIFF: Final = "it is a raw file, or a TIFF file that is damaged or of a rare kind"
@@ -75,7 +77,7 @@ pi_heif.register_heif_opener()
 
 def open_picture(path: Path | BinaryIO) -> Image.Image:
     """Open a picture. Raises one of ``UNREADABLE``."""
-    with warnings.catch_warnings(action="ignore"):  # about photos with over 90 megapixels, and about damaged notes
+    with _opening, warnings.catch_warnings(action="ignore"):  # about over 90 megapixels, and about damaged notes
         return Image.open(path, formats=_FORMATS)
 
 
@@ -121,7 +123,7 @@ class Previews:
 def shrink(source: Path | io.BytesIO, size: int) -> bytes:
     """Return a picture as an upright JPEG without notes, with at most ``size`` pixels on a side. Raises Unreadable."""
     try:
-        with _opened(source) as file, _open_large(file) as picture:
+        with _opened(source) as file, _open_reduced(file, size) as picture:
             return _small_jpeg(picture, file, size)
     except (Image.DecompressionBombError, MemoryError):
         raise Unreadable("it is too large, so save it with fewer pixels") from None
@@ -139,24 +141,37 @@ def _opened(source: Path | io.BytesIO) -> AbstractContextManager[BinaryIO]:
     return source.open("rb") if isinstance(source, Path) else nullcontext(source)
 
 
-def _open_large(file: BinaryIO) -> Image.Image:
+def _open_reduced(file: BinaryIO, size: int) -> Image.Image:
     """Like ``open_picture``, but also for a JPEG above Pillow's limit, if it need not be decoded in its full size."""
-    from PIL.JpegImagePlugin import JpegImageFile
-
     try:
-        return open_picture(file)
+        picture = open_picture(file)
     except Image.DecompressionBombError:
-        file.seek(0)
-        with suppress(SyntaxError):
-            picture = JpegImageFile(file)
-            if picture.width * picture.height <= _LARGEST_JPEG and not picture.info.get("progressive"):
+        with suppress(UnidentifiedImageError):
+            picture = _open_huge_jpeg(file)
+            if not picture.info.get("progressive") and _reduce(picture, size):
                 return picture
         raise
+    _reduce(picture, size)
+    return picture
+
+
+def _open_huge_jpeg(file: BinaryIO) -> Image.Image:
+    """Read the header under a higher limit. Since 13.1, Pillow's class for JPEG checks the limit itself."""
+    with _opening, warnings.catch_warnings(action="ignore"):
+        usual, Image.MAX_IMAGE_PIXELS = Image.MAX_IMAGE_PIXELS, _LARGEST_JPEG // 2  # Pillow refuses twice as many
+        try:
+            return Image.open(file, formats=("JPEG",))
+        finally:
+            Image.MAX_IMAGE_PIXELS = usual
+
+
+def _reduce(picture: Image.Image, size: int) -> bool:
+    """Let the decoder skip what a side of ``size`` pixels cannot show. Returns False if it cannot do that."""
+    scale = min(1, size / max(picture.size))
+    return picture.draft("RGB", (int(scale * picture.width) + 1, int(scale * picture.height) + 1)) is not None
 
 
 def _small_jpeg(picture: Image.Image, file: BinaryIO, size: int) -> bytes:
-    scale = min(1, size / max(picture.size))
-    picture.draft("RGB", (int(scale * picture.width) + 1, int(scale * picture.height) + 1))
     with _large_turn if picture.width * picture.height > _MANY_PIXELS else nullcontext():
         load_pixels(picture, lambda: open_picture(file))
         small = with_8_bits(picture)
