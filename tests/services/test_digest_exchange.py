@@ -16,13 +16,16 @@ class Copy(DigestExchange):
 
     def __init__(self, digests):
         super().__init__(OWN, Partner, 0)
-        self.greeted, self.asked = [], []
+        self.greeted, self.asked, self.invited = [], [], []
         for peer, digest in digests.items():
             self.enter(peer, 0)
             self.hear(peer, digest)
 
     def greet(self, peer, now):
         self.greeted.append(peer)
+
+    def send_digest(self, peer, digest):
+        self.invited.append((peer, digest))
 
     def ask(self, peer):
         self.asked.append(peer)
@@ -41,6 +44,17 @@ def test_one_of_several_members_with_equal_content_is_asked():
         assert copy.is_settled is (peer == D)
         copy.ask_next(0)
     assert copy.asked == [A, D]
+
+
+def test_an_ending_writer_invites_the_partners_that_have_not_asked_ever_more_seldom():
+    copy, times = Copy({A: 1, B: 2}), []
+    for step in range(64):
+        copy.hand_over(step / 8)
+        times += [step / 8] * (len(copy.invited) - len(times))
+    ((peer, digest),) = set(copy.invited)
+    assert (peer, times) == (B, [0.125, 0.25, 0.5, 1, 2, 4, 6])
+    member = Copy({OWN: digest})
+    assert member.asked == [OWN]
 
 
 def test_members_with_unknown_digests_are_all_asked():

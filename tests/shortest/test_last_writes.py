@@ -123,6 +123,21 @@ def test_a_member_that_is_given_up_during_the_wait_is_reported(lan, caplog):
     assert "has not confirmed" in caplog.text
 
 
+def test_writers_learn_that_a_later_member_has_their_writes_from_another(lan, kind, caplog):  # noqa: F811
+    writers = [lan.node(f"writer {number}") for number in range(6)]
+    for shared in [kind.open(writer) for writer in writers]:
+        kind.write(shared)
+    lan.run_for(10)
+    for number in range(4):
+        kind.open(lan.node(f"keeper {number}"))
+        lan.run_for(5)
+    for writer in writers:
+        began = lan.now
+        writer.stop()
+        assert lan.now - began < 1
+    assert not caplog.records
+
+
 def test_a_short_program_ends_at_once_beside_a_member_that_has_run_for_long(lan):
     kept = lan.node("keeper").state("G")
     lan.run_for(10)

@@ -145,7 +145,10 @@ class Exchange(DigestExchange[DocPartner]):
 
     def greet(self, peer: PeerId, now: float) -> None:
         """Send the digest of this node's copy to a peer."""
-        self._send(peer, _CHECK, _DIGEST.pack(self._replica.digest()))
+        self.send_digest(peer, self._replica.digest())
+
+    def send_digest(self, peer: PeerId, digest: int) -> None:
+        self._send(peer, _CHECK, _DIGEST.pack(digest))
 
     def ask(self, peer: PeerId) -> None:
         """Ask a peer for the edits that this node lacks."""

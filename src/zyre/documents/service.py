@@ -153,7 +153,7 @@ class Documents:
 
     def _hand_over(self, name: str, seen: list[Answers]) -> None:
         if (exchange := self._machine.groups.get(name)) is not None:
-            exchange.routes.hand_over(self._host.unadjusted_time())
+            exchange.hand_over(self._host.unadjusted_time())
             seen.append(self._answers(name))
 
     def wait_for(self, name: str, document: SharedDoc) -> None:

@@ -2,6 +2,7 @@
 
 When members meet, or messages between them were lost, they exchange digests. If these differ, a node asks one member
 after the other for what it lacks. Of several members with the same digest, only one is asked.
+The others do not learn that their writes have arrived, so a writer that ends invites a question.
 ``PassingOn`` decides on all further comparisons.
 """
 
@@ -9,6 +10,7 @@ from __future__ import annotations
 
 from abc import abstractmethod
 from collections.abc import Callable
+from hashlib import blake2b
 from typing import Final, Generic, TypeVar
 
 from zyre.core.timers import NEVER
@@ -22,6 +24,8 @@ __all__ = ["DigestExchange", "Partner"]
 
 #: If a peer does not answer within this many seconds, another one is asked, unless the link is only slow.
 _PATIENCE: Final = 5.0
+#: Seconds until an ending writer invites a question, and the longest pause between two invitations.
+_FIRST_INVITATION, _LONGEST_INVITATION = 0.1, 2.0
 
 
 class Partner:
@@ -72,6 +76,7 @@ class DigestExchange(Copy, Generic[P]):
         subject: str = "",
     ) -> None:
         super().__init__(own, subject)
+        self._own = own
         self._transit = transit or Transit()
         self._blank = blank
         self.partners: dict[PeerId, P] = {}
@@ -87,6 +92,7 @@ class DigestExchange(Copy, Generic[P]):
         """Time at which this node opened the content, or at which the latest member joined."""
         self._asked: PeerId | None = None
         self._asked_until = NEVER
+        self._ending_since = self._invite_at = NEVER
 
     # -- for subclasses to define ------------------------------------------------------------------------------------
 
@@ -98,6 +104,10 @@ class DigestExchange(Copy, Generic[P]):
     @abstractmethod
     def greet(self, peer: PeerId, now: float) -> None:
         """Send the digest of this node's copy to a peer."""
+
+    @abstractmethod
+    def send_digest(self, peer: PeerId, digest: int) -> None:
+        """Send any number of 64 bits in place of that digest."""
 
     @abstractmethod
     def ask(self, peer: PeerId) -> None:
@@ -161,6 +171,23 @@ class DigestExchange(Copy, Generic[P]):
         )
         answers = self.routes.complete(answers)
         return answers._replace(is_spreading=True) if unsure and self.routes.is_tree else answers
+
+    def hand_over(self, now: float) -> None:
+        """Called again and again while the program waits for members to take its last writes."""
+        self.routes.hand_over(now)
+        if self._ending_since == NEVER:
+            self._ending_since, self._invite_at = now, now + _FIRST_INVITATION
+        if now >= self._invite_at and not self.routes.is_tree:
+            # It is repeated, because a later greeting replaces it at a partner that is busy.
+            self._invite_at = now + min(now - self._ending_since, _LONGEST_INVITATION)
+            self._invite_questions()
+
+    def _invite_questions(self) -> None:
+        """Send unserved partners a digest that no copy has. Then every version asks, even if it lacks nothing."""
+        unique = int.from_bytes(blake2b(self._own.octets, digest_size=8).digest())
+        for peer, partner in self.partners.items():
+            if not partner.is_served:
+                self.send_digest(peer, unique)
 
     def has_partner(self, peer: PeerId) -> bool:
         return peer in self.partners and self.partners[peer].has_answered

@@ -148,7 +148,7 @@ class Content:
 
     def _last_answers(self) -> Answers:
         with self._runner.use() as machine:
-            self._sync.routes.hand_over(self._host.unadjusted_time())
+            self._sync.hand_over(self._host.unadjusted_time())
             answers = self._sync.answers
         # The end of the block may have begun to send a large answer.
         return self._sync.answers if machine.transit.unordered else answers

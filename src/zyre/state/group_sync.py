@@ -174,8 +174,11 @@ class GroupSync(DigestExchange[StatePartner]):
         if self.wants_reports and not self.routes.is_tree:
             self._request_report(peer, self._ticket)
         else:
-            self._send(peer, Check(self.replica.digest))
+            self.send_digest(peer, self.replica.digest)
         self._requests.repeat(peer)
+
+    def send_digest(self, peer: PeerId, digest: int) -> None:
+        self._send(peer, Check(digest))
 
     def _compare_with_all(self, now: float) -> None:
         self._compare_at = NEVER

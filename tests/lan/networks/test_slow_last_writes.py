@@ -196,16 +196,27 @@ os.kill(int(os.environ['RECEIVER']), signal.SIGCONT)
 """
 
 
-@pytest.mark.parametrize("shares", [[[78, 79]], [[78], [79]]], ids=["one writer", "two writers"])
+@pytest.mark.parametrize(
+    ("kind", "shares", "has_taker"),
+    [
+        pytest.param("state", [[78, 79]], False, id="one writer"),
+        pytest.param("state", [[78], [79]], False, id="two writers"),
+        pytest.param("state", [[78, 79]], True, id="a taker that is killed"),
+        pytest.param("document", [[78, 79]], True, id="a document's taker that is killed"),
+    ],
+)
 @pytest.mark.parametrize("is_beside", [False, True], ids=["far", "beside the member"])
-def test_a_writer_waits_for_its_turn_while_the_member_fetches_from_another(network, is_beside, shares):
-    opening, writing, has_arrived = KINDS["state"]
+def test_a_writer_waits_for_its_turn_at_a_busy_member(network, is_beside, kind, shares, has_taker):
+    opening, writing, has_arrived = KINDS[kind]
     slow, middle, fast = network.computers("ABC")
     network.lan(fast, middle)
     network.lan(slow, middle)
     slow.cables[0].slow_down(2)
     first, receiver = slow.node(), middle.node()
     first.ask(f"import os; data = {opening}\nfor key in range(78): {writing}")
+    if has_taker:
+        taker = fast.node("relay=False")
+        taker.ask(f"data = {opening}")
     receiver.wait("'A' in node.peers")
     receiver.ask(f"import time; time.sleep(4); data = {opening}")  # a younger member may be a short program
     here = middle if is_beside else fast
@@ -214,4 +225,6 @@ def test_a_writer_waits_for_its_turn_while_the_member_fetches_from_another(netwo
         sys.executable, "-c", program, RECEIVER=str(receiver.process.pid), ADDRESS=here.cables[0].address
     )
     assert writer.communicate(timeout=3 * PATIENCE)[0] == ""
+    if has_taker:
+        taker.process.kill()
     receiver.wait(has_arrived)

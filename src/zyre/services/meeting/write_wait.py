@@ -21,6 +21,8 @@ _NEW: Final = 1.0
 _NEW_ON_BUSY_LINK: Final = 30.0
 #: Seconds after which a member is no short job, even with the longest end. It will serve peers that it alone has met.
 _LASTING: Final = 150.0
+#: Longest wait in seconds for a turn at a busy member, if another member has the writes.
+_TURN: Final = 30.0
 #: Seconds that a wait goes on when nothing moves, because an answer may be on its way back.
 _PAUSE: Final = 1.0
 #: Seconds by which the youngest of several new programs outlasts the others, to hear their goodbyes.
@@ -81,7 +83,7 @@ class WriteWait:
 
     @property
     def is_unconfirmed(self) -> bool:
-        """Whether a member on another computer may lack the writes, at the last call of ``slow_members``."""
+        """Whether a slow or busy member may lack the writes, at the last call of ``slow_members``."""
         is_unmet = bool(self._unmet) and self._expects_member
         was_given_up = any(at >= self._began and peer in self._owed for peer, at in self._host.fallen_silent.copy())
         return bool(self._lacking) or is_unmet or (was_given_up and not (self.writes.is_kept or self._is_closed))
@@ -90,8 +92,7 @@ class WriteWait:
         """The members that may ask for the writes when they have fetched those of others."""
         if self.is_at_risk:
             return self._answers.unserved if self._answers.takes_turns else ()
-        # A member never asks if it has got equal content from a taker. So only a new node waits for that.
-        return self._unserved_veterans if now < self._host.started_at + _NEW_ON_BUSY_LINK else ()
+        return self._unserved_veterans if now < self._began + _TURN else ()
 
     def pause(self) -> float:
         """Seconds for which a slow link may show nothing. A handshake that takes too long begins again."""
@@ -116,11 +117,10 @@ class WriteWait:
         return self._lacking | self._unmet
 
     def _find_unserved_veterans(self) -> list[PeerId]:
-        """The older members that lack the writes of a new node, if all takers may be short programs, too."""
-        unserved = self._answers.unserved if self._answers.takes_turns and self._age < _NEW_ON_BUSY_LINK else ()
-        if not unserved or self._copies.has_veteran(self._confirmed):
-            return []
-        return [peer for peer in unserved if self._copies.has_veteran([peer])]
+        """The members that lack the writes, and had run for some seconds when this wait began. A taker may end before
+        their turn comes. Newer ones are left out, or each of many short programs would wait for all others."""
+        unserved = self._answers.unserved if self._answers.takes_turns else ()
+        return [peer for peer in unserved if self._copies.has_veteran([peer], HELD_UP - self._age)]
 
     @property
     def _expects_member(self) -> bool:
