@@ -218,7 +218,8 @@ def test_a_writer_waits_for_its_turn_at_a_busy_member(network, is_beside, kind, 
         taker = fast.node("relay=False")
         taker.ask(f"data = {opening}")
     receiver.wait("'A' in node.peers")
-    receiver.ask(f"import time; time.sleep(4); data = {opening}")  # a younger member may be a short program
+    receiver.ask("import threading, time; time.sleep(4)")  # a younger member may be a short program
+    receiver.ask(f"threading.Thread(target=lambda: {opening}).start()")  # a document opens only when it has arrived
     here = middle if is_beside else fast
     program = START.format(opening, writing) + f"shares = {shares}" + EARLY_WRITES
     writer = here.start(
@@ -227,4 +228,5 @@ def test_a_writer_waits_for_its_turn_at_a_busy_member(network, is_beside, kind, 
     assert writer.communicate(timeout=3 * PATIENCE)[0] == ""
     if has_taker:
         taker.process.kill()
+    receiver.ask(f"data = {opening}")
     receiver.wait(has_arrived)
