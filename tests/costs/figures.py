@@ -7,6 +7,9 @@ from pathlib import Path
 FILE = Path(__file__).with_name("figures.txt")
 #: A cost may exceed its figure by this part.
 ALLOWED_RISE = 0.1
+#: These columns count modules, which are the same in each run and with each Python. So they get almost no margin.
+EXACT_COLUMNS = ("own modules", "their imports")
+ALLOWED_EXACT_RISE = 0.01
 _NAME_WIDTH, _WIDTH = 18, 14
 
 
@@ -34,7 +37,7 @@ def check(name, costs, file=FILE):
     risen = [
         f"{column} {figure:,} -> {cost:,}"
         for (column, figure), cost in zip(figures.items(), costs, strict=True)
-        if cost > figure * (1 + ALLOWED_RISE)
+        if cost > figure * (1 + (ALLOWED_EXACT_RISE if column in EXACT_COLUMNS else ALLOWED_RISE))
     ]
     assert not risen, (
         f"{name} costs more than {file.name} allows: {', '.join(risen)}. Find the cause. If the cost is wanted, "

@@ -19,6 +19,13 @@ def test_a_rise_of_over_a_tenth_fails(file):
         figures.check("state 3", [5, 221], file)
 
 
+def test_a_count_of_modules_may_hardly_rise(file):
+    file.write_text("start  own modules  their bytes  their imports\nnode  300  1000  50\n")
+    figures.check("node", [303, 1100, 50], file)
+    with pytest.raises(AssertionError, match=r"allows: own modules 300 -> 304, their imports 50 -> 51\."):
+        figures.check("node", [304, 1100, 51], file)
+
+
 def test_a_cost_without_a_figure_fails(file):
     with pytest.raises(AssertionError, match="add a line 'jobs 3'"):
         figures.check("jobs 3", [0, 0], file)
