@@ -12,11 +12,13 @@ import importlib
 import importlib.metadata
 import inspect
 import json
+import os
 import re
 import sys
 from enum import Enum
 from pathlib import Path
 from types import UnionType
+from unittest.mock import patch
 
 import click
 
@@ -41,6 +43,8 @@ INTERNAL = ("on_host", "source")
 TUNED = ("Timing", "Limits", "GossipConfig", "Conditions")
 
 _SAME = "= "
+#: A default that click does not know, because the command finds it itself, is stated at the end of the option's help.
+_STATED_DEFAULT = re.compile(r"[\[(]default\b[^:\])]*: (.*)[\])]\.?$")
 _BLOCK = re.compile(r"^```python[^\n]*\n(.*?)^```", re.MULTILINE | re.DOTALL)
 
 
@@ -172,6 +176,8 @@ class _Default:
 def _describe_command(command):
     context = click.Context(command)
     described = {"parameters": dict(map(_describe_parameter, command.params))}
+    if stated := _STATED_DEFAULT.search(command.help or ""):  # an argument has no help of its own
+        described["stated"] = stated[1]
     if isinstance(command, click.Group):
         found = {name: command.get_command(context, name) for name in command.list_commands(context)}
         described["commands"] = {name: _describe_command(each) for name, each in sorted(found.items()) if each}
@@ -187,10 +193,27 @@ def _describe_parameter(parameter):
         "required": parameter.required,
         "repeated": parameter.multiple,
         "choices": list(getattr(parameter.type, "choices", ())),
+        "variable": parameter.envvar,
     }
-    return (parameter.opts[0] if is_argument else max(names, key=len)), {
-        key: value for key, value in described.items() if value or key == "values"
+    described = {key: value for key, value in described.items() if value or key == "values"}
+    return (parameter.opts[0] if is_argument else max(names, key=len)), described | _describe_defaults(parameter)
+
+
+def _describe_defaults(parameter):
+    """The value if the parameter is left out, the value if it is given without one, and the default in its help."""
+    known = parameter.to_info_dict()  # it has None where newer versions of click use a marker of their own
+    default = known["default"]
+    if callable(default):
+        with patch.dict(os.environ, {"HOME": "~", "USERPROFILE": "~"}, clear=True):
+            default = Path(default()).as_posix()
+    is_off = default is False or default in ("", ())  # other ways to say "not given"
+    stated = _STATED_DEFAULT.search(known.get("help") or "")
+    described = {
+        "default": None if is_off else json.loads(json.dumps(default)),
+        "alone": None if isinstance(known.get("flag_value"), bool) else known.get("flag_value"),
+        "stated": stated and stated[1],
     }
+    return {key: value for key, value in described.items() if value is not None}
 
 
 # -- comparing ---------------------------------------------------------------------------------------------------------
@@ -304,6 +327,8 @@ def _compare_commands(name, then, now):
     arguments = [[key for key, each in side["parameters"].items() if not each.get("names")] for side in (then, now)]
     if len(arguments[0]) > len(arguments[1]):
         yield f"'{name}' takes fewer arguments: {arguments[1]}, not {arguments[0]}"
+    if why := _restated(then, now):
+        yield f"'{name}' {why}"
     options = {option: each for each in now["parameters"].values() for option in each.get("names", ())}
     for key, parameter in then["parameters"].items():
         if not parameter.get("names"):
@@ -335,6 +360,18 @@ def _changed(then, now):
         return "may not be repeated any more"
     if gone := set(then.get("choices", ())) - set(now.get("choices", then.get("choices", ()))):
         return f"does not take {', '.join(sorted(gone))} any more"
+    if then.get("variable") and then["variable"] != now.get("variable"):
+        return f"does not read {then['variable']} any more"
+    if then.get("default") != now.get("default") and not then.get("required"):
+        return f"was {then.get('default')!r} if not given, and is {now.get('default')!r}"
+    if "alone" in then and then["alone"] != now.get("alone"):
+        return f"was {then['alone']!r} without a value, and is {now.get('alone')!r}"
+    return _restated(then, now)
+
+
+def _restated(then, now):
+    if "stated" in then and then["stated"] != now.get("stated"):
+        return f"had the default {then['stated']!r} in its help, and has {now.get('stated')!r}"
     return ""
 
 

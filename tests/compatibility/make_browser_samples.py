@@ -11,7 +11,8 @@ from pathlib import Path
 
 from tests.pages.content import ffmpeg
 from tests.pages.host import Host
-from tests.web.browser import Browser
+from tests.pages.test_notes_drafts import append, open_notes
+from tests.web.browser import PROJECTOR, Browser
 from tests.web.phones import PAGE, STORED, open_phone
 
 #: Stored keys contain the link.
@@ -45,6 +46,7 @@ def make_unsent(browser, folder):
     with Host(folder / "class.html", *LINK, port=5670) as host:
         mia = open_phone(browser, host.url)
         mia.run("room.log().then((log) => void (window.log = log))")
+        assert mia.run(STORED) == 0  # it loads a module, which needs the gateway
         host.process.kill()
         mia.until("!room.online")
         mia.run("""{
@@ -72,10 +74,32 @@ def make_films(browser, folder):
         return phone.run(DUMP)
 
 
+def make_draft(browser, folder):
+    """Text that was typed into the notes while the computer was off."""
+    with Host("notes", folder / "notes.md", *LINK, port=5670) as host:
+        phone = open_notes(browser, host.url)
+        assert phone.run(STORED) == 0
+        host.process.kill()
+        append(phone, "Käse ✓")
+        assert phone.run(STORED) == 1
+        return phone.run(DUMP)
+
+
+def make_alias(browser, folder):
+    """The key behind the alias of a speaker's link, and the file in which the site has that key."""
+    with Host("talk", *LINK, port=5670) as host:
+        screen = browser.open(host.host_url, PROJECTOR)
+        screen.until("location.hash.startsWith('#host-')")
+        (links,) = folder.glob(".zyre-pages/talk-*/zyre-links.secret")
+        files = {links.relative_to(folder).as_posix(): links.read_text()}
+        return screen.run(DUMP) | {"alias": screen.run("location.hash"), "files": files}
+
+
 def main(target):
     with tempfile.TemporaryDirectory() as home, Browser() as browser:
         os.environ["HOME"] = home
-        made = {"unsent": make_unsent(browser, Path(home)), "films": make_films(browser, Path(home))}
+        steps = (make_unsent, make_films, make_draft, make_alias)
+        made = {step.__name__.removeprefix("make_"): step(browser, Path(home)) for step in steps}
     Path(target).write_text(json.dumps(made, indent=1) + "\n")
 
 

@@ -20,6 +20,43 @@ from tests.web.phones import PAGE, open_phone
 #: The secrets in the browsers of guests, by the page that each one has opened.
 GUESTS = {"door": "5a" * 16, "inbox": "6b" * 16}
 HOME_PAGE = ("--only", "door,inbox,notes,review")
+#: The program of a private page.
+DIARY = """
+def start(page):
+    page.keep_private()
+    log, stars, file = page.node.eventlog(page.group), page.state.counter("stars"), page.data / "own.txt"
+
+    @page.call
+    def write(guest, text):
+        page.state["entry"] = page.state.map("days")["monday"] = text
+        stars.add(2)
+        file.write_text(text)
+        return log.append(text).wait_stored(60)
+
+    @page.call
+    def read(guest):
+        records = [record.text for record in log.read(since="beginning").at_hand()]
+        return [dict(page.state), dict(page.state.map("days")), stars.value, records, file.read_text()]
+"""
+
+
+class Diary(Host):
+    """Serves a private page from the working directory. The names of its files depend on the host name and the home
+    folder, so it runs in namespaces in which these are the same on each computer."""
+
+    HOME = "/srv"
+
+    def __init__(self, host_name, port):
+        self._host_name = host_name
+        Path("diary").mkdir(exist_ok=True)
+        Path("diary/index.html").write_text("<title>Diary</title>")
+        Path("diary/program.py").write_text(DIARY)
+        super().__init__("--add", f"{self.HOME}/diary", "--only", "none", port=port)
+
+    def _start(self, command, **options):
+        script = f'hostname "$0" && mount --bind . {self.HOME} && HOME={self.HOME} exec "$@"'
+        namespaces = ["unshare", "--map-root-user", "--uts", "--mount", "sh", "-c", script, self._host_name]
+        return super()._start([*namespaces, *command], **options)
 
 
 def web(*arguments):
@@ -81,9 +118,20 @@ def make_household():
     return {"fingerprint": host.serving["fingerprint"], "secret": secret}
 
 
+def make_private():
+    """A user's page with ``keep_private()``, which has a state, an event log and a file of its own."""
+    with Diary("sample", port=5670) as host:
+        with Guest(host.url) as mia:
+            assert mia.call("write", text="Größe ✓")
+            data = mia.call("read")
+        host.stop()
+    shutil.rmtree("diary")
+    return {"key": key_of(host.url), "data": data}
+
+
 def main(folder):
     expected = {}
-    for step in (make_site, make_home, make_camera, make_household):
+    for step in (make_site, make_home, make_camera, make_household, make_private):
         name = step.__name__.removeprefix("make_")
         (folder / name).mkdir(parents=True)
         os.chdir(folder / name)

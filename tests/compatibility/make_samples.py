@@ -366,6 +366,24 @@ def enroll(authority, member, name, groups):
         inviting.kill()
 
 
+def make_private(folder):
+    """The home folders of two computers after ``zyre private``, and a state that was stored in their cluster."""
+    desk, laptop = ({"HOME": str(folder / name)} for name in ("desk", "laptop"))
+    for home in (desk, laptop):
+        Path(home["HOME"]).mkdir(parents=True)
+    invite = [sys.executable, "-m", "zyre", "private", "invite", "--name", "desk", "--interface", "lo", "--json"]
+    with subprocess.Popen(invite, stdout=-1, text=True, env=os.environ | desk) as inviting:
+        try:
+            invitation = next(record for record in map(json.loads, inviting.stdout) if record["type"] == "invitation")
+            join = "private", "join", "--name", "laptop", "--host", invitation["host"]
+            command(*join, code=invitation["code"], env=laptop)
+            assert inviting.wait(PATIENCE) == 0
+        finally:
+            inviting.kill()
+    with zyre.Node("desk", membership=folder / "desk/.zyre-private", interface="lo") as node:
+        node.state("HOME", store=folder / "home.state")["alarm"] = "off"
+
+
 # -- gossip ------------------------------------------------------------------------------------------------------------
 
 SETTINGS = """\
@@ -407,7 +425,7 @@ def make_gossip(folder):
 
 def main(folder):
     folder.mkdir(parents=True)
-    steps = [make_identity, make_store, make_journals, make_keys, make_membership, make_gossip]
+    steps = [make_identity, make_store, make_journals, make_keys, make_membership, make_private, make_gossip]
     for step in steps:
         began = time.monotonic()
         step(folder / step.__name__.removeprefix("make_"))

@@ -8,6 +8,7 @@ The folder must not exist. Only the public interface is used, on loopback.
 
 import json
 import os
+import select
 import signal
 import subprocess
 import sys
@@ -19,6 +20,7 @@ import pycrdt
 
 import zyre
 import zyre.bridge
+import zyre.files
 import zyre.recording
 
 PATIENCE = 60.0
@@ -170,6 +172,8 @@ def make_share(folder):
     both = share("desk", "hall")
     until(lambda: len(list((folder / "hall").glob("*.txt"))) == 3)
     time.sleep(2)
+    for shared in both[:2]:
+        shared.close()  # a node that stops releases its folders a moment later
     for one in both[2:]:
         one.stop()
     (shared, desk) = share("desk")
@@ -179,8 +183,44 @@ def make_share(folder):
     changes = {shared.next(PATIENCE).path for _ in range(2)}
     assert changes == {"old.txt", "plan.txt"}, changes
     time.sleep(2)
+    shared.close()
     desk.stop()
     return {"plan.txt": "second version\n", "größe ✓.txt": "größe ✓.txt, first version\n"}
+
+
+def make_known(folder):
+    """Ann has accepted Bob's computer at a terminal. He has then deleted one of her files, and replaced another."""
+    ann, bob = folder / "ann", folder / "bob"
+    trash = ("day 1/größe ✓.txt", "plan.txt")
+    (ann / "day 1").mkdir(parents=True)
+    bob.mkdir()
+    for name in trash:
+        (ann / name).write_text(f"{name}, first version\n")
+    terminal, inner = os.openpty()
+    command = [sys.executable, "-m", "zyre", "share", ann, "photos", "--name", "ann", "--interface", "lo"]
+    with (
+        subprocess.Popen(command, stdin=inner, stdout=inner, stderr=inner) as asking,
+        node("bob") as peer,
+        peer.files.share(bob, "photos"),
+    ):
+        try:
+            shown = bytearray()
+
+            def has_asked():
+                if select.select([terminal], [], [], 0)[0]:
+                    shown.extend(os.read(terminal, 4096))
+                return b"Accept it?" in shown
+
+            until(has_asked)
+            os.write(terminal, b"y\n")
+            until(lambda: all((bob / name).exists() for name in trash))
+            (bob / "day 1/größe ✓.txt").unlink()
+            (bob / "plan.txt").write_text("second version\n")
+            until(lambda: has_asked() and len(zyre.files.Trash(ann).files()) == len(trash))
+            time.sleep(2)
+        finally:
+            asking.terminate()
+    return {file.path: [file.kind, file.by, file.content.read_text()] for file in zyre.files.Trash(ann).files()}
 
 
 def main(folder):
@@ -188,7 +228,7 @@ def main(folder):
     expected = {"time": time.time()}
     for step in (
         *(make_state, make_document, make_eventlog, make_jobs),
-        *(make_bridge, make_recording, make_partial, make_share),
+        *(make_bridge, make_recording, make_partial, make_share, make_known),
     ):
         name = step.__name__.removeprefix("make_")
         (folder / name).mkdir()

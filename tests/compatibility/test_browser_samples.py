@@ -1,10 +1,11 @@
 """Pages take over the data that pages of a release have kept in the browser. See samples/README.md."""
 
 import json
-from pathlib import Path
 
 import pytest
 from tests.compatibility.make_browser_samples import LINK
+from tests.compatibility.test_samples import SAMPLES, samples_of
+from tests.pages.stage.test_hidden_key import IS_SPEAKER
 from tests.pages.test_films import plays_after
 from tests.support.nodes import expect, until
 from tests.support.patience import PATIENCE
@@ -12,7 +13,6 @@ from tests.web.phones import PAGE, open_phone
 
 import zyre
 
-SAMPLES = sorted(Path(__file__).parent.glob("samples/*/browser.json"))
 RESTORE = """async (text) => {
     const bytes = (blob) => Uint8Array.from(atob(blob), (letter) => letter.charCodeAt());
     const { local, databases } = JSON.parse(text, (_, item) => item?.blob ? new Blob([bytes(item.blob)], item) : item);
@@ -33,9 +33,9 @@ RESTORE = """async (text) => {
 pytestmark = [pytest.mark.slow, pytest.mark.lan]
 
 
-@pytest.fixture(params=SAMPLES, ids=lambda path: path.parent.name)
+@pytest.fixture(params=samples_of("browser.json"))
 def kept(request):
-    return json.loads(request.param.read_text("utf-8"))
+    return json.loads((SAMPLES / request.param).read_text("utf-8"))
 
 
 def restore(browser, host, storage):
@@ -65,3 +65,20 @@ def test_a_kept_film_plays_that_the_computer_lacks(kept, web, browser, tmp_path)
     phone = browser.open(host.url, beside=restore(browser, host, kept["films"]))
     phone.tap("Pippi")
     plays_after(phone, 0.5)
+
+
+@pytest.mark.parametrize("kept", samples_of("browser.json", since="480f5721"), indirect=True)
+def test_a_draft_arrives_in_the_notes(kept, web, browser, tmp_path):
+    host = web("notes", notes := tmp_path / "notes.md", *LINK)
+    browser.open(host.url, beside=restore(browser, host, kept["draft"]))
+    until(lambda: notes.exists() and notes.read_text("utf-8") == "Käse ✓", "the text in the file")
+
+
+@pytest.mark.parametrize("kept", samples_of("browser.json", since="480f5721"), indirect=True)
+def test_a_bookmark_with_an_alias_opens_the_speakers_view(kept, web, browser, home):
+    for name, text in kept["alias"]["files"].items():
+        (home / name).parent.mkdir(parents=True)
+        (home / name).write_text(text)
+    host = web("talk", *LINK)
+    bookmark = host.url.partition("#")[0] + kept["alias"]["alias"]
+    browser.open(bookmark, beside=restore(browser, host, kept["alias"])).until(IS_SPEAKER)

@@ -2,19 +2,54 @@
 
 import json
 import os
+import re
 import tarfile
 
 import pytest
 from tests.compatibility.make_format_samples import facts
-from tests.compatibility.test_samples import SAMPLES, set_clock
+from tests.compatibility.test_samples import SAMPLES, samples_of, set_clock
+from tests.compatibility.upgrades.test_verdicts import COMMITS
 from tests.damage.test_all_formats import FORMATS
+from tests.support.releases import LAST, ROOT, released
 
 pytestmark = [pytest.mark.slow, pytest.mark.only_on_linux("has other modes and mount points than the samples")]
 
 
+#: The samples of the formats that the archive lacks.
+ELSEWHERE = {
+    "partial files": lambda: SAMPLES.glob(f"{LAST}/services/partial/inbox/.zyre-*.json"),  # test_service_samples.py
+    "scenario": lambda: released(LAST).glob("examples/scenarios/*.toml"),  # released/test_released_examples.py
+}
+
+
+def released_rows(page, heading):
+    """The rows in a table of formats, without those whose last cell names a version that is not released yet."""
+    section = (
+        (ROOT / "docs/reference" / page).read_text("utf-8").partition(f"\n## {heading}\n")[2].partition("\n## ")[0]
+    )
+    _, *rows = ([cell.strip() for cell in line.split("|")[1:-1]] for line in re.findall(r"(?m)^\| .*", section))
+    versions = {*COMMITS, *(version.removesuffix(".0") for version in COMMITS)}
+    return [row for row in rows if re.match(r"[\d.]+", row[-1])[0] in versions]
+
+
+def test_each_format_of_the_manual_has_a_sample_of_the_last_release():
+    rows = {name for name, _, _ in released_rows("compatibility.md", "Stored formats")}
+    with tarfile.open(SAMPLES / LAST / "formats.tar.xz") as archive:
+        sampled = {stored.row for stored in FORMATS if str(stored) in archive.getnames()}
+    assert rows == sampled | {row for row, find in ELSEWHERE.items() if list(find())}
+
+
+def test_each_file_of_a_site_has_a_sample_of_the_last_release():
+    titles = {title.strip("`") for _, title, _ in released_rows("protocol/file-layouts.md", "Sites")}
+    with tarfile.open(SAMPLES / LAST / "formats.tar.xz") as archive:
+        first_lines = {archive.extractfile(file).readline().strip() for file in archive if file.isfile()}
+    assert "zyre lineage 1" in titles
+    assert {title for title in titles if title.encode() not in first_lines} == set()
+
+
 def samples():
-    for path in sorted(SAMPLES.glob("*/formats.tar.xz")):
-        with tarfile.open(path) as archive:
+    for sample in samples_of("formats.tar.xz"):
+        with tarfile.open(path := SAMPLES / sample) as archive:
             for name, expected in json.load(archive.extractfile("expected.json")).items():
                 yield pytest.param(path, name, expected, id=f"{path.parent.name}-{name}")
 

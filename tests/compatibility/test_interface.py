@@ -11,7 +11,7 @@ import pytest
 from tests.compatibility.interface import describe, losses
 from tests.peers.harness import unused_port
 from tests.support.nodes import PATIENCE, SOON, expect
-from tests.support.releases import RELEASES
+from tests.support.releases import LAST, RELEASES
 
 import zyre
 
@@ -21,6 +21,15 @@ RELEASED = {
     for commit in RELEASES[1:]
 }
 THEN = RELEASED["eb1b977c"]
+#: Defaults that 0.4 has had as they are today, so that no program can have them both ways.
+SETTLED = {
+    *(
+        f"'zyre web {page} --guests' was 200 if not given, and is 250"
+        for page in ["chat", "folder", "map", "photos", "vote"]
+    ),
+    # The command now finds that folder itself, which test_defaults.py checks.
+    "'zyre keys revoke --membership' was '~/.zyre' if not given, and is None",
+}
 
 #: The public names of nodes at commit b47053c.
 FIRST_NAMES = """
@@ -33,7 +42,8 @@ FIRST_NAMES = """
 
 @pytest.mark.parametrize("commit", RELEASED)
 def test_nothing_of_the_public_interface_is_missing_or_changed(commit):
-    assert losses(RELEASED[commit], describe(RELEASED[commit]["imported"])) == []
+    found = losses(RELEASED[commit], describe(RELEASED[commit]["imported"]))
+    assert [loss for loss in found if loss not in SETTLED] == []
 
 
 @pytest.mark.parametrize("kind", [zyre.Node, zyre.AsyncNode])
@@ -61,7 +71,7 @@ def changed(description, *path, value=None):
     if value is None:
         del found[path[-1]]
     else:
-        assert found[path[-1]] != value
+        assert found.get(path[-1]) != value
         found[path[-1]] = value
     return other
 
@@ -95,6 +105,24 @@ WHISPER = "(peer, *frames, codec=None, mode=None, ttl=None, at=None)"
 )  # fmt: skip
 def test_a_loss_is_named(path, value, complaint):
     assert any(complaint in loss for loss in losses(THEN, changed(THEN, *path, value=value)))
+
+
+@pytest.mark.parametrize(
+    ("words", "field", "value", "complaint"),
+    [
+        ("collect --last", "default", 30.0, "was 60.0 if not given, and is 30.0"),
+        ("collect --last", "default", None, "was 60.0 if not given, and is None"),
+        ("listen --count", "default", 1, "was None if not given, and is 1"),
+        ("share --keep-deleted", "default", True, "was None if not given, and is True"),
+        ("bridge --keys", "default", "~/.keys", "was '~/.zyre-bridges' if not given, and is '~/.keys'"),
+        ("bridge --listen", "alone", 5000, "was 5668 without a value, and is 5000"),
+        ("dask --cores", "stated", "all", "had the default 'all but one' in its help, and has 'all'"),
+    ],
+)
+def test_another_default_of_an_option_is_named(words, field, value, complaint):
+    command, option = words.split()
+    other = changed(RELEASED[LAST], "commands", "commands", command, "parameters", option, field, value=value)
+    assert losses(RELEASED[LAST], other) == [f"'zyre {words}' {complaint}"]
 
 
 def test_additions_are_no_losses():

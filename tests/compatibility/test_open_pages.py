@@ -1,11 +1,11 @@
-"""A page stays open while its computer changes between the release 0dfd30be and this version."""
+"""A page stays open while its computer changes between a release and this version."""
 
 import pytest
 from tests.house.checks import ROOT
 from tests.pages.content import needs_ffmpeg
 from tests.pages.music.files import tagged
 from tests.pages.test_music import AUDIO, TITLE
-from tests.support.releases import released
+from tests.support.releases import LAST, released
 from tests.web.phones import PAGE, open_phone, shows
 
 WRITE = "[game.counter('n').add(), game.set({ [++number]: 1 }), log.append(number), log.append(-number)]"
@@ -18,7 +18,10 @@ def earlier():
 
 @pytest.mark.full
 @pytest.mark.parametrize("is_upgrade", [True, False])
-def test_an_open_page_loses_no_write(web, browser, earlier, tmp_path, monkeypatch, is_upgrade):
+@pytest.mark.parametrize("commit", ["0dfd30be", LAST])
+def test_an_open_page_loses_no_write(web, browser, commit, tmp_path, monkeypatch, is_upgrade):
+    earlier = released(commit) / "src"
+
     def start(is_earlier, *options):
         monkeypatch.setenv("PYTHONPATH", str(earlier if is_earlier else ROOT / "src"))
         store = tmp_path / ("earlier" if is_upgrade or is_earlier else "later")  # stores are not read backwards
@@ -26,7 +29,7 @@ def test_an_open_page_loses_no_write(web, browser, earlier, tmp_path, monkeypatc
 
     (tmp_path / "class.html").write_text(PAGE)
     mia = open_phone(browser, (host := start(is_upgrade)).url)
-    assert mia.run("'unstored' in room") != is_upgrade
+    assert mia.run("'unstored' in room") == (commit == LAST or not is_upgrade)  # shows whose zyre.js the page has
     mia.run("room.log().then((log) => void Object.assign(window, { log, number: 0 }))")
     mia.run(f"cut('in'), room.show({{ team: 'red' }}), window.calls = {WRITE}, 0")
     host.stop()

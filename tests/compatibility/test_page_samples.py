@@ -3,10 +3,10 @@
 import json
 import shutil
 from hashlib import blake2b
-from pathlib import Path
 
 import pytest
-from tests.compatibility.make_page_samples import GUESTS, HOME_PAGE, key_of
+from tests.compatibility.make_page_samples import GUESTS, HOME_PAGE, Diary, key_of
+from tests.compatibility.test_samples import SAMPLES, samples_of
 from tests.support.nodes import expect
 from tests.web.phones import PAGE, open_phone, shows
 
@@ -14,10 +14,11 @@ import zyre
 
 pytestmark = pytest.mark.slow
 
-SAMPLES = Path(__file__).parent / "samples"
+#: The gate opens the oldest samples, which need the most migrations, and those of the last release.
+*BETWEEN, LATEST = samples_of("pages")
 
 
-@pytest.fixture(params=["0dfd30be", pytest.param("8a5a45de/pages", marks=pytest.mark.full)])
+@pytest.fixture(params=["0dfd30be", *(pytest.param(name, marks=pytest.mark.full) for name in BETWEEN), LATEST])
 def copy_sample(request, home):
     """Copies a sample into the home folder, and returns the values that it must give."""
 
@@ -69,6 +70,20 @@ def test_a_review_brings_its_originals_back(copy_sample, home, web, guest):
     mia.call("restore", ticket=expected["ticket"])
     for name in ("turned.jpg", "day 2/deleted.jpg"):
         assert (home / "Zyre" / "Review" / name).read_bytes() == (home / "before" / name).read_bytes()
+
+
+@pytest.mark.lan  # it needs the right to make namespaces
+@pytest.mark.only_on_linux("has no namespaces")
+@pytest.mark.parametrize("host_name", ["sample"])
+@pytest.mark.parametrize("copy_sample", samples_of("pages", since="480f5721"), indirect=True)
+def test_a_private_page_has_its_state_its_log_and_its_files(copy_sample, host_name, home, guest, port, monkeypatch):
+    expected = copy_sample("private")
+    monkeypatch.chdir(home)
+    for _ in range(2):  # the second start reads the migrated files
+        with Diary(host_name, port) as host:
+            assert key_of(host.url) == expected["key"]
+            assert guest(host.url).call("read") == expected["data"]
+            assert "damaged" not in host.stop()
 
 
 def test_a_camera_has_its_secret(copy_sample, web):

@@ -11,6 +11,7 @@ import pytest
 from tests.compatibility.interface import command_line
 from tests.peers.harness import unused_port
 from tests.support.nodes import SOON, expect, until
+from tests.support.releases import RELEASES
 
 import zyre
 
@@ -19,7 +20,12 @@ pytestmark = pytest.mark.lan  # some samples name ports
 SAMPLES = Path(__file__).parent / "samples"
 
 
-@pytest.fixture(params=["b47053c", "8a5a45de/node"])
+def samples_of(part, since="8a5a45de"):
+    """The folder or file ``part`` in the samples of each release from ``since`` on. A test fails if one lacks it."""
+    return [f"{commit}/{part}" for commit in RELEASES[RELEASES.index(since) :]]
+
+
+@pytest.fixture(params=["b47053c", *samples_of("node")])
 def stored(request, tmp_path):
     """A copy of the samples, which only this user can read, as they were written."""
     copy = shutil.copytree(SAMPLES / request.param, tmp_path / "stored")
@@ -106,7 +112,7 @@ def test_durable_messages_arrive_that_were_not_sent_or_not_taken(stored):
 
 
 @pytest.mark.parametrize("name", ["birth", "middle", "sizes"])
-@pytest.mark.parametrize("commit", ["b47053c", "1a7157bd", "8a5a45de/node"])
+@pytest.mark.parametrize("commit", ["b47053c", "1a7157bd", *samples_of("node")])
 def test_a_journal_is_replayed_with_the_same_events(commit, name):
     folder = SAMPLES / commit / "journals"
     replayed = [json.loads(line) for line in run("replay", "--json", folder / f"{name}.journal").splitlines()]
@@ -173,6 +179,24 @@ def test_an_authority_signs_further_members(stored):
         zyre.Node("garage", membership=stored / "membership" / "garage", **common) as garage,
     ):
         talk(node, garage)
+
+
+@pytest.mark.parametrize("stored", samples_of("node", since="480f5721"), indirect=True)
+def test_private_computers_meet_and_their_data_stays_private(stored, monkeypatch):
+    common = {"port": unused_port(), "interface": "lo"}
+    monkeypatch.delenv("ZYRE_PRIVATE")
+
+    def node_at(name):
+        for variable in ("HOME", "USERPROFILE"):
+            monkeypatch.setenv(variable, str(stored / "private" / name))
+        return zyre.Node(name, **common)
+
+    with node_at("desk") as desk, node_at("laptop") as laptop, node_at("stranger") as stranger:
+        until(lambda: desk.peers and laptop.peers)
+        assert [peer.name for node in (desk, laptop, stranger) for peer in node.peers] == ["laptop", "desk"]
+        with pytest.raises(zyre.ZyreError, match="secret=False"):
+            stranger.state("HOME", store=stored / "private" / "home.state")
+        assert dict(desk.state("HOME", store=stored / "private" / "home.state")) == {"alarm": "off"}
 
 
 # -- gossip ------------------------------------------------------------------------------------------------------------

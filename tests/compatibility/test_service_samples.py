@@ -7,8 +7,9 @@ import threading
 from contextlib import closing
 
 import pytest
+from tests.cli.command import Command
 from tests.compatibility.make_service_samples import CENTURY, film
-from tests.compatibility.test_samples import SAMPLES, set_clock
+from tests.compatibility.test_samples import SAMPLES, samples_of, set_clock
 from tests.compatibility.test_samples import expected as written
 from tests.peers.harness import unused_port
 from tests.share.hall import content as files_of
@@ -16,6 +17,7 @@ from tests.support.nodes import PATIENCE, until
 
 import zyre
 import zyre.bridge
+import zyre.files
 from zyre.filemq.inbox import Inbox
 from zyre.files.pieces import PIECE
 from zyre.recording.playing import schedule
@@ -24,7 +26,7 @@ from zyre.recording.reading import Reader
 pytestmark = pytest.mark.lan
 
 
-@pytest.fixture(params=["eb1b977c", "8a5a45de/services"])
+@pytest.fixture(params=["eb1b977c", *samples_of("services")])
 def stored(request, tmp_path, monkeypatch):
     """A copy of the samples, an hour after they were written."""
     set_clock(monkeypatch, written(SAMPLES / request.param)["time"] + 3600)
@@ -144,6 +146,36 @@ def test_shared_folders_remember_what_was_deleted_and_changed(stored, port):
     for name in ("desk", "hall"):
         found = {path.name: path.read_text("utf-8") for path in (folder / name).glob("*.txt")}
         assert found == written(stored)["share"], name
+
+
+@pytest.mark.parametrize("stored", samples_of("services", since="480f5721"), indirect=True)
+def test_a_trash_lists_and_restores_its_files(stored, tmp_path):
+    expected, trash = written(stored)["known"], zyre.files.Trash(stored / "known" / "ann")
+    assert {file.path: [file.kind, file.by, file.content.read_text("utf-8")] for file in trash.files()} == expected
+    for file in trash.files():
+        assert not trash.restore(file, to=tmp_path / "back").problems
+    found = {path.name: path.read_text("utf-8") for path in (tmp_path / "back").rglob("*.txt")}
+    assert found == {name.rpartition("/")[2]: text for name, (_, _, text) in expected.items()}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("stored", samples_of("services", since="480f5721"), indirect=True)
+def test_a_folder_admits_the_computer_that_it_knows_and_no_other(stored, port):
+    ann, bob, carl = (stored / "known" / name for name in ("ann", "bob", "carl"))
+    carl.mkdir()
+    (ann / "new.txt").write_text("new")
+    with (
+        Command(
+            "share", ann, "photos", "--interface", "lo", "--port", port, first="import os; os.dup2(1, 2)\n"
+        ) as host,
+        zyre.Node("bob", port=port, interface="lo") as known,
+        zyre.Node("carl", port=port, interface="lo") as stranger,
+        known.files.share(bob, "photos"),
+        stranger.files.share(carl, "photos"),
+    ):
+        host.wait_for("carl at .* is kept out")
+        until(lambda: files_of(bob) == {"new.txt": b"new", "plan.txt": b"second version\n"}, "the new file")
+        assert files_of(carl) == {}
 
 
 def test_a_subscription_still_knows_the_files_of_its_server(tmp_path):

@@ -2,15 +2,13 @@
 
 import json
 import lzma
-from pathlib import Path
 
 import pytest
 from tests.compatibility.make_sparse_journal import describe
+from tests.compatibility.test_samples import SAMPLES, samples_of
 
 from zyre.core.journal.checkpoint_names import MOVED
 from zyre.sim.replay import Replay, ReplayDiffers
-
-SAMPLES = Path(__file__).with_name("samples")
 
 BEFORE_THE_MOVE = ["0dfd30be", "cd8f178e"]
 
@@ -21,7 +19,7 @@ def replay(commit, folder):
     return [describe(event) for moment in Replay(path) for event in moment.events]
 
 
-@pytest.mark.parametrize("commit", [*BEFORE_THE_MOVE, "8a5a45de/node"])
+@pytest.mark.parametrize("commit", [*BEFORE_THE_MOVE, *samples_of("node")])
 def test_the_journal_is_replayed_with_the_same_events(commit, tmp_path):
     assert replay(commit, tmp_path) == json.loads((SAMPLES / commit / "journals/sparse.expected.json").read_text())
 

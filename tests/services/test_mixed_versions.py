@@ -42,7 +42,7 @@ with zyre.Node(name, port=0, interface="lo", extensions=extensions) as node:
 
 
 # Members of 0dfd30be pass nothing on, so they stand at the ends.
-@pytest.mark.parametrize(("release", "places"), [("0dfd30be", (0, 3)), ("8a5a45de", (1,))])
+@pytest.mark.parametrize(("release", "places"), [("0dfd30be", (0, 3)), ("8a5a45de", (1,)), ("480f5721", (1, 2))])
 def test_each_member_gets_the_changes_of_all(tmp_path, release, places):
     pytest.importorskip("pycrdt", reason="the extra documents is not installed")
     with ExitStack() as stack:

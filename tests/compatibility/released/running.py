@@ -1,4 +1,4 @@
-"""Runs tests of the last release against today's package, in a pytest of their own."""
+"""Runs tests of a release against today's package, in a pytest of their own."""
 
 import json
 import os
@@ -12,7 +12,7 @@ from tests.compatibility.released.corrections import CORRECTIONS
 from tests.compatibility.released.races import RACES
 from tests.compatibility.released.selection import public_names
 from tests.support.conda import CACHE
-from tests.support.releases import LAST, ROOT, released
+from tests.support.releases import ROOT, WITH_TESTS, released
 
 
 def edit(file, replacements):
@@ -23,12 +23,18 @@ def edit(file, replacements):
     file.write_text(source, "utf-8")
 
 
-def copy_release(folder):
-    """Copy the last release, but with today's source and installed tools."""
-    source = released(LAST)
+def release_with_tests(commit):
+    """The release whose tests play the programs of ``commit``."""
+    return commit if commit in WITH_TESTS else WITH_TESTS[0]
+
+
+def copy_release(commit, folder):
+    """Copy a release, but with today's source and installed tools."""
+    source = released(commit)
     shutil.copytree(source, folder, ignore=lambda parent, _: ["src", ".cache"] if Path(parent) == source else [])
     for race in RACES:
-        edit(folder / race.file, {race.text: race.mended})
+        if race.commit == commit:
+            edit(folder / race.file, {race.text: race.mended})
     for name in ("src", "node_modules"):
         (folder / name).symlink_to(ROOT / name)
     for tool in CACHE.iterdir():
@@ -38,10 +44,10 @@ def copy_release(folder):
         link.symlink_to(CACHE / name)
 
 
-def run_tests(tests, *options, commit=LAST, files=()):
-    """Return the exit code of pytest. The ``files`` of ``commit`` take the place of those of the last release."""
+def run_tests(tests, *options, commit, files=()):
+    """Return the exit code of pytest. If ``commit`` borrows the tests of a later release, it brings its ``files``."""
     with tempfile.TemporaryDirectory() as scratch:
-        copy_release(folder := Path(scratch, commit))
+        copy_release(release_with_tests(commit), folder := Path(scratch, commit))
         for file in files:
             (folder / file).parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(released(commit) / file, folder / file)
@@ -49,7 +55,7 @@ def run_tests(tests, *options, commit=LAST, files=()):
             if correction.commit == commit and correction.test in tests:
                 edit(folder / correction.file, correction.edits)
         shutil.copy(Path(__file__).with_name("plugin.py"), folder / "released_plugin.py")
-        plan = {"tests": tests, "public": sorted(public_names())}
+        plan = {"tests": tests, "public": sorted(public_names(release_with_tests(commit)))}
         (folder / "plan.json").write_text(json.dumps(plan))
         modules = sorted({test.partition("::")[0] for test in tests})
         command = [sys.executable, "-m", "pytest", "-p", "released_plugin", "-ra", *modules, *options]

@@ -18,11 +18,14 @@ from tests.support.releases import LAST, ROOT, released
 NOT_THE_PACKAGE = {
     "bench",
     "compatibility",
+    "costs",
     "docs",
+    "full",
     "fuzz",
     "house",
     "peers",
     "program",
+    "release",
     "specification",
     "support",
     "systems",
@@ -37,19 +40,19 @@ MARK_OF_LENGTH = re.compile(r"^ *@pytest\.mark\.(slow|full)\n", re.MULTILINE)
 
 
 @cache
-def public_names():
-    modules = json.loads((ROOT / f"tests/compatibility/interface-{LAST}.json").read_text("utf-8"))["python"]
+def public_names(commit):
+    modules = json.loads((ROOT / f"tests/compatibility/interface-{commit}.json").read_text("utf-8"))["python"]
     promised = {module: names for module, names in modules.items() if module not in NAMES_ONLY}
     return {"zyre.cli.cli", *promised, *(f"{module}.{name}" for module, names in promised.items() for name in names)}
 
 
 @cache
-def is_inner_module(dotted):
+def is_inner_module(dotted, commit):
     """Whether a name such as ``zyre.core.node.NodeMachine`` leads through a module that is not public."""
-    if dotted in public_names():
+    if dotted in public_names(commit):
         return False
-    path = released(LAST).joinpath("src", *dotted.split("."))
-    return path.is_dir() or path.with_suffix(".py").exists() or is_inner_module(dotted.rpartition(".")[0])
+    path = released(commit).joinpath("src", *dotted.split("."))
+    return path.is_dir() or path.with_suffix(".py").exists() or is_inner_module(dotted.rpartition(".")[0], commit)
 
 
 @cache
@@ -120,11 +123,11 @@ def _split(test):
 
 
 @cache
-def _uses(root, dotted):
+def _uses(root, dotted, commit):
     """The dotted names that a name in the tests needs directly, and whether its own text is free of inner things."""
     module, _, name = dotted.rpartition(".")
     if dotted.split(".")[0] != "tests":
-        return [], not dotted.startswith("zyre.") or dotted in public_names()
+        return [], not dotted.startswith("zyre.") or dotted in public_names(commit)
     found = read(root, module).get(name)
     if found is None:  # a whole module
         return [f"{dotted}.{name}" for name in read(root, dotted)], True
@@ -133,14 +136,16 @@ def _uses(root, dotted):
     used = [*found.imports.values(), *(f"{module}.{name}" for name in found.names & read(root, module).keys())]
     places = [module, *(f"{module.rsplit('.', up + 1)[0]}.conftest" for up in range(module.count(".")))]
     used += [f"{place}.{name}" for place in places for name in found.fixtures & read(root, place).keys()]
-    return used, not PRIVATE.search(found.text) and not any(map(is_inner_module, DOTTED.findall(found.text)))
+    names_inner_module = any(is_inner_module(name, commit) for name in DOTTED.findall(found.text))
+    return used, not PRIVATE.search(found.text) and not names_inner_module
 
 
-def is_public(root, test):
+def is_public(root, test, commit=LAST):
+    """Whether a test below ``root`` uses only the public interface of the release ``commit``."""
     waiting, seen = {".".join(_split(test))}, set()
     while waiting:
         seen.add(dotted := waiting.pop())
-        used, is_clean = _uses(root, dotted)
+        used, is_clean = _uses(root, dotted, commit)
         if not is_clean:
             return False
         waiting |= {*used} - seen
@@ -166,16 +171,16 @@ def is_full(root, test):
 
 
 @cache
-def _has_changed(file):
-    return not (ROOT / file).exists() or (ROOT / file).read_bytes() != (released(LAST) / file).read_bytes()
+def _has_changed(file, commit):
+    return not (ROOT / file).exists() or (ROOT / file).read_bytes() != (released(commit) / file).read_bytes()
 
 
-def is_edited(test):
-    """Whether a test of the last release is gone today, or has other code."""
-    return _has_changed(test.partition("::")[0]) and wording(released(LAST), test) != wording(ROOT, test)
+def is_edited(test, commit):
+    """Whether a test of a release is gone today, or has other code."""
+    return _has_changed(test.partition("::")[0], commit) and wording(released(commit), test) != wording(ROOT, test)
 
 
-def list_tests(file, commit=LAST):
+def list_tests(file, commit):
     """The tests in a file of a release."""
     source, owner = (released(commit) / file).read_text("utf-8"), ""
     for indent, name in re.findall(r"(?m)^(    )?(?:async def|def|class) (\w+)", source):
@@ -185,9 +190,9 @@ def list_tests(file, commit=LAST):
             yield f"{file}::{owner}::{name}" if indent else f"{file}::{name}"
 
 
-def public_tests(is_wanted):
-    """The public tests of the last release for which ``is_wanted`` is true."""
-    root = released(LAST)
+def public_tests(commit, is_wanted):
+    """The public tests of a release for which ``is_wanted`` is true."""
+    root = released(commit)
     files = sorted(path.relative_to(root) for path in root.glob("tests/**/test_*.py"))
-    tests = [test for file in files if file.parts[1] not in NOT_THE_PACKAGE for test in list_tests(file)]
-    return [test for test in tests if is_wanted(test) and is_public(root, test)]
+    tests = [test for file in files if file.parts[1] not in NOT_THE_PACKAGE for test in list_tests(file, commit)]
+    return [test for test in tests if is_wanted(test) and is_public(root, test, commit)]

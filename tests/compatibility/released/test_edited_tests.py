@@ -1,4 +1,4 @@
-"""A test that was adapted to a change cannot hide a break: it also runs as it was in the last release."""
+"""A test that was adapted to a change cannot hide a break: it also runs as it was in each release."""
 
 import pytest
 from tests.compatibility.released.corrections import CORRECTIONS
@@ -7,22 +7,27 @@ from tests.compatibility.released.selection import is_edited, is_full, is_public
 from tests.compatibility.released.test_released_examples import plans
 from tests.compatibility.released_tests import is_wanted
 from tests.support.patience import patience
-from tests.support.releases import LAST, released
+from tests.support.releases import WITH_TESTS, released
 
 pytestmark = [pytest.mark.slow, pytest.mark.lan]
 
 
 @pytest.mark.timeout(patience(600))
-def test_edited_and_deleted_tests_pass_as_they_were():
-    tests = public_tests(lambda test: is_edited(test) and not is_full(released(LAST), test))
-    code = run_tests(tests, "-m", "not full") if tests else pytest.ExitCode.NO_TESTS_COLLECTED
+@pytest.mark.parametrize("commit", WITH_TESTS)
+def test_edited_and_deleted_tests_pass_as_they_were(commit):
+    tests = public_tests(commit, lambda test: is_edited(test, commit) and not is_full(released(commit), test))
+    code = run_tests(tests, "-m", "not full", commit=commit) if tests else pytest.ExitCode.NO_TESTS_COLLECTED
     assert code in (0, pytest.ExitCode.NO_TESTS_COLLECTED), "undo the break, or name the wrong result in corrections.py"
 
 
 def test_each_correction_names_something_that_runs():
     listed = {f"{correction.commit} {correction.test}" for correction in CORRECTIONS}
     running = {f"{commit} {test}" for (commit, _), plan in plans().items() for test in plan.tests}
-    running |= {f"{LAST} {test}" for test in public_tests(lambda test: f"{LAST} {test}" in listed and is_wanted(test))}
+    for commit in WITH_TESTS:
+        corrected = {correction.test for correction in CORRECTIONS if correction.commit == commit}
+        running |= {
+            f"{commit} {test}" for test in public_tests(commit, corrected.__contains__) if is_wanted(test, commit)
+        }
     assert listed - running == set()
 
 

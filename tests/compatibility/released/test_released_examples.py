@@ -1,6 +1,7 @@
 """The examples of each release, and the whole pages in its manual, run against today's package.
 
-The tests of the last release play them. Each version of an example runs once, and not here if today's tests run it.
+A release's own tests play them, or those of 0.4 if it is older. Each version of an example runs once, and not here if
+today's tests run it.
 """
 
 import re
@@ -14,13 +15,13 @@ from typing import NamedTuple
 
 import pytest
 from tests.compatibility.released import selection
-from tests.compatibility.released.running import run_tests
+from tests.compatibility.released.running import release_with_tests, run_tests
 from tests.compatibility.released.test_released_manual import blocks
 from tests.compatibility.test_samples import run
 from tests.devices.boards import Process
 from tests.pages.host import below, enter
 from tests.support.patience import PATIENCE, patience
-from tests.support.releases import LAST, RELEASES, ROOT, released
+from tests.support.releases import RELEASES, ROOT, WITH_TESTS, released
 
 pytestmark = [pytest.mark.slow, pytest.mark.lan]
 
@@ -37,14 +38,16 @@ SHORT = {
     "examples/web/signup.html": "web/test_first_page.py::test_the_last_place",
     "examples/web/notes/**/*": "web/connection/test_editor.py::test_browsers",
     "examples/web/react/**/*": "web/bundlers/test_vite.py::test_react_as",
-    "docs/own-pages.md": "pages/hosting/test_home.py::test_the_page_in_the_manual",
-    "docs/web.md": "web/test_browser.py::test_the_pages_in_the_manual",
+    "docs/own-pages.md docs/guides/web/add-a-program.md": "pages/hosting/test_home.py::test_the_page_in_the_manual",
+    "docs/web.md docs/guides/web/serve-from-python.md": "web/test_browser.py::test_the_pages_in_the_manual",
 }
 LONG = {
     "examples/logbook.py": "examples/test_logbook.py::",
     "examples/compute/*.py": "compute/test_room.py::test_the_example",
     "examples/wishes/**/* tests/examples/test_wishes.py tests/web/browser.py": "examples/test_wishes.py::",
-    "docs/bundlers.md": "web/bundlers/test_vite.py::test_(a_recipe_is_built|the_chat)",
+    "docs/bundlers.md docs/guides/web/react.md docs/guides/web/vue-and-svelte.md": (
+        "web/bundlers/test_vite.py::test_(a_recipe_is_built|the_chat)"
+    ),
 }
 #: Examples with a test in this module.
 PLAYED_HERE = "examples/chat.py examples/scenarios/* examples/web/notes.py examples/web/buzzer.py examples/web/buzzer/*"
@@ -64,7 +67,8 @@ def files_of(root, patterns):
 def content(path):
     """The part of a file that decides how it runs."""
     if path.suffix == ".md":
-        return blocks(path, "html", "js", "ts", "tsx", *(["python"] if path.stem == "own-pages" else []))
+        has_program = path.stem in ("own-pages", "add-a-program")
+        return blocks(path, "html", "js", "ts", "tsx", "vue", "svelte", *(["python"] if has_program else []))
     if path.suffix == ".toml":
         return tomllib.loads(path.read_text("utf-8")) | {"about": ""}
     return selection.code_of(path.read_text("utf-8")) if path.suffix == ".py" else path.read_bytes()
@@ -80,11 +84,18 @@ def versions(patterns, runs_today=False):
             yield commit
 
 
-def players(beginning, commit=LAST):
+def players(beginning, commit):
     tests = selection.list_tests(f"tests/{beginning.partition('::')[0]}", commit)
     found = [test for test in tests if re.match(f"tests/{beginning}", test)]
     assert found, f"{commit} has no test {beginning}"
     return found
+
+
+def _plays_today(beginning, commit, is_long):
+    """Whether today's suite has the players of a release unchanged, and runs them in the gate if they are short."""
+    tests = players(beginning, commit)
+    is_in_gate = not any(selection.is_full(ROOT, test) for test in tests)
+    return (is_long or is_in_gate) and not any(selection.is_edited(test, commit) for test in tests)
 
 
 @cache
@@ -92,9 +103,10 @@ def plans():
     """The `Plan` for each pair of a release and whether the examples are long."""
     found = defaultdict(lambda: Plan([], []))
     for patterns, beginning in (SHORT | LONG).items():
-        is_long, tests = patterns in LONG, players(beginning)
-        is_in_gate = not any(selection.is_full(ROOT, test) for test in tests)
-        for commit in versions(patterns, (is_long or is_in_gate) and not any(map(selection.is_edited, tests))):
+        is_long = patterns in LONG
+        runs_today = all(_plays_today(beginning, commit, is_long) for commit in WITH_TESTS)
+        for commit in versions(patterns, runs_today):
+            tests = players(beginning, release_with_tests(commit))
             found[commit, is_long].files.extend(files_of(released(commit), patterns))
             found[commit, is_long].tests.extend(players(beginning, commit) if "tests/" in patterns else tests)
     return found

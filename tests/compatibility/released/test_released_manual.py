@@ -20,6 +20,7 @@ from tests.compatibility.released.corrections import REWORDED
 from tests.compatibility.released.selection import code_of, is_full
 from tests.devices.boards import compile_module, start_board
 from tests.docs import test_docs as manual
+from tests.pages.host import enter
 from tests.sockets import test_docs as socket_manual
 from tests.support.nodes import drain, expect, meeting, until
 from tests.support.patience import PATIENCE
@@ -109,7 +110,8 @@ sys.modules["machine"] = type("machine", (), {"Pin": Pin})
 @pytest.mark.parametrize("is_upgraded", [False, True], ids=["released module", "today's module"])
 @pytest.mark.parametrize("page", MICROPYTHON)
 def test_the_bulb_of_a_page_is_switched(page, is_upgraded, tmp_path):
-    library = compile_module(tmp_path, ROOT if is_upgraded else page.parents[1])
+    release = next(folder for folder in page.parents if folder.name in RELEASES)
+    library = compile_module(tmp_path, ROOT if is_upgraded else release)
     with (
         meeting("hall", "laptop", port=5670) as (hall, laptop),
         zyre.devices.serve(hall),
@@ -128,7 +130,9 @@ def test_the_bulb_of_a_page_is_switched(page, is_upgraded, tmp_path):
 
 def scripts_in(page):
     """Lines that are quoted from an example or an app run with it."""
-    if page.stem in ("bundlers", "documents") or not (scripts := blocks(page, "js")):
+    if page.stem in ("bundlers", "react", "vue-and-svelte", "documents", "crowds") or not (
+        scripts := blocks(page, "js")
+    ):
         return ()
     return tuple(text for text in scripts if f"<!-- from the example -->\n```js\n{text}" not in page.read_text("utf-8"))
 
@@ -162,6 +166,19 @@ def test_the_scripts_of_a_page_run(page, browser, tmp_path):
         node.shout("GAME", "{}")
         phone.until("window.hasHeard")
         assert phone.run("problems") == []
+
+
+@pytest.mark.parametrize("page", list(cases(lambda page: page.stem == "crowds" and blocks(page, "js"))))
+def test_the_vote_of_a_crowd_is_counted(page, browser, tmp_path):
+    """This block is the whole script of its page."""
+    (script,) = blocks(page, "js")
+    elements = '<main id="room"><button id="yes">Yes</button><p id="result"></p></main>'
+    (tmp_path / "index.html").write_text(f'<!doctype html>{elements}<script type="module">{script}</script>')
+    with meeting("desk", groups=["GAME"]) as node, zyre.web.serve(node, tmp_path, groups=["GAME"]) as site:
+        phone = enter(browser, site.url, "Mia")
+        phone.until("document.querySelector('#yes').onclick")
+        phone.tap("Yes")
+        phone.says("1 of 1")
 
 
 # -- commands ----------------------------------------------------------------------------------------------------------
@@ -210,7 +227,7 @@ def test_a_command_is_understood(words, files, monkeypatch):
 #: Lines that need other hosts, hardware, folders of the system, a person, or the result of an earlier line.
 NEEDS_MORE = re.compile(
     r"://[^*]| /|example\.org|cloud:|--(hotspot|internet|retry)|web camera|localsend"
-    r"|keys (show|revoke|device)| (enroll|invite|dask|doctor|replay|cancel)\b"
+    r"|private join|keys (show|revoke|device)| (enroll|invite|dask|doctor|replay|cancel)\b"
 )
 
 

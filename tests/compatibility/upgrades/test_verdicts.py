@@ -36,5 +36,5 @@ def test_each_correction_names_its_fault():
 
 def test_each_contradiction_names_the_release_that_wins():
     (table,) = tables(PAGE.partition("\n## Upgrade\n")[2])
-    version = "|".join(map(re.escape, COMMITS))
+    version = "|".join(re.escape(number.removesuffix(".0")) for number in COMMITS)
     check(table, {"today": TEXT, "wins": version, "why": TEXT, "for the other behaviour": TEXT})

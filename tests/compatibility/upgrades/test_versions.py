@@ -7,6 +7,7 @@ import sys
 
 import pytest
 from tests.cli.command import run_among
+from tests.compatibility.upgrades.test_verdicts import COMMITS
 from tests.core.overlay.rig import MemberRig, Neighbour, alive
 from tests.core.rig import Rig
 from tests.support.nodes import maker
@@ -84,6 +85,17 @@ def test_an_earlier_release_is_named_and_sees_no_new_header(release, headers, no
     with subprocess.Popen(command, env=environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as old:
         assert old.stdout.readline() == "['A', 'B']\n"
         assert version_of(ada.wait_for("old", timeout=PATIENCE)) == ("0.4" if release == 3 else "probably before 0.4")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("version", [version for version in COMMITS if not version.startswith("0.")])
+def test_a_numbered_release_tells_its_version_and_sees_no_new_header(version, node, port):
+    ada = node("ada", headers={"A": "1", "B": "2"})
+    command = [sys.executable, "-c", EARLIER_NODE.format(port=port, headers=64, timeout=PATIENCE)]
+    environment = os.environ | {"PYTHONPATH": str(released(COMMITS[version]) / "src")}
+    with subprocess.Popen(command, env=environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as old:
+        assert old.stdout.readline() == "['A', 'B']\n"
+        assert ada.wait_for("old", timeout=PATIENCE).version == version
 
 
 @pytest.mark.slow

@@ -11,7 +11,7 @@ import zyre
 from tests.support.clusters import look
 from tests.support.nodes import expect, maker, until, unused_port
 from tests.support.patience import PATIENCE
-from tests.support.releases import LAST, released
+from tests.support.releases import released
 from zyre.engine.security.authority import load_member, save_revoked
 from zyre.engine.security.member_records import MemberRecord, MemberRecords
 from zyre.engine.security.roster_signatures import RosterSignatures
@@ -64,8 +64,9 @@ def test_a_member_gets_a_new_key_and_is_then_revoked(lab, members):
 
 
 @pytest.mark.full
-def test_a_released_member_works_beside_them(lab, members, port):
-    environment = {**os.environ, "PYTHONPATH": str(released(LAST) / "src")}
+@pytest.mark.parametrize("release", ["8a5a45de", "480f5721"])
+def test_a_released_member_works_beside_them(release, lab, members, port):
+    environment = {**os.environ, "PYTHONPATH": str(released(release) / "src")}
     with Child(sys.executable, "-c", RELEASED_MEMBER, lab.member("old"), port, env=environment):
         until(lambda: all(len(one.peers) == 16 for one in members), "all know it", 3 * PATIENCE)
         for one in members:
