@@ -16,7 +16,7 @@ SRC = ROOT / "src" / "zyre"
 LAYERS = {
     **dict.fromkeys(("errors", "identity", "endpoint", "events", "roster", "config", "statistics", "refusals"), 0),
     **dict.fromkeys(("payload", "arrays", "valid_names", "large_content", "fates", "diagnosis", "support"), 0),
-    **dict.fromkeys(("version", "peer_versions"), 0),
+    **dict.fromkeys(("version", "peer_versions", "process"), 0),
     **dict.fromkeys(("support.rebind", "support.textfiles", "support.wakeup"), 0),
     **dict.fromkeys(("wire", "security"), 1),
     "core": 2,

@@ -21,6 +21,7 @@ MAY_LIST = {
     "eventlog.log_files": "its own numbered files, of which an unreadable one must not be skipped",
     "files.partial": "its own partial files, which the reader hides",
     "files.trash.batches": "its own hidden files",
+    "process.limits": "/dev/fd",
     "share.disk": "its own control folder",
     "share.watching": "only tells when to list the folder",
     "support.disk.devices": "/sys",

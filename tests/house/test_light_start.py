@@ -16,7 +16,7 @@ STAND_INS = {
     "typing.NamedTuple": "tuples",
 }
 #: Each takes several milliseconds, or more than 0.1 MB.
-HEAVY = {"_hashlib", "asyncio", "ctypes", "dataclasses", "ifaddr", "inspect", "pathlib", "subprocess", "urllib"}
+HEAVY = {"_hashlib", "asyncio", "dataclasses", "ifaddr", "inspect", "pathlib", "subprocess", "urllib"}
 
 TALK = """
 import json, logging, sys, threading, time, zmq

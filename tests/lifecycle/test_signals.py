@@ -14,8 +14,8 @@ from tests.support.nodes import expect, is_waited_for, meeting, until
 from tests.support.patience import PATIENCE
 from zyre import sockets
 from zyre.config import SUPPORTED_EXTENSIONS
+from zyre.process import signals, users
 from zyre.state.machine import StateMachine
-from zyre.support import signals
 
 pytestmark = pytest.mark.not_on_windows("has no SIGUSR1")
 
@@ -178,7 +178,9 @@ class TestInstalled:
 
     @pytest.fixture(autouse=True)
     def install(self):
-        signals.install()
+        signals.delay_handlers_for(self)
+        yield
+        users.remove_user(self)
 
     def test_handlers_are_shown_as_they_were_set(self, on_signal):
         on_signal(interrupt)
@@ -219,7 +221,7 @@ class TestInstalled:
     @pytest.mark.slow
     def test_a_call_that_hangs_can_be_interrupted(self, on_signal, monkeypatch):
         """Such as a start on a disk that does not answer."""
-        monkeypatch.setattr(signals, "_PATIENCE", 0.0)
+        monkeypatch.setattr(signals, "_MAX_DELAY", 0.0)
         on_signal(interrupt)
         with meeting("alice", "bob", extensions=ZEROMQ) as (alice, bob):
             signal_between_frames(alice)

@@ -89,7 +89,6 @@ def test_a_truncated_sequence_plot_says_so(tmp_path):
     shown = _shown(result.world.chart, _lanes(scenario))
     assert any(isinstance(row, Mark) and row.text.startswith("Exit") for row in shown[:80])
     assert Note(55.0, "over: Partition(sides=('node1..node4',), seconds=50.0)") in shown
-    figure, axes = require_pictures().subplots()
+    axes = require_pictures().figure.Figure().subplots()
     _draw_sequence(axes, scenario, result)
     assert f"{len(shown) - 80} more follow until" in axes.texts[-1].get_text()
-    require_pictures().close(figure)

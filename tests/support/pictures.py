@@ -14,10 +14,9 @@ def matplotlib():
 
     with warnings.catch_warnings():
         warnings.simplefilter("ignore")  # ignore warnings of matplotlib
-        pyplot = require_pictures()
         for kind in ("svg", "png"):
-            figure, axes = pyplot.subplots(layout="constrained")
+            figure = require_pictures().figure.Figure(layout="constrained")
+            axes = figure.subplots()
             axes.text(0, 0, "text", fontweight="bold")
             axes.set(title="title", xlabel="label")
             figure.savefig(io.BytesIO(), format=kind)
-            pyplot.close(figure)

@@ -25,7 +25,7 @@ from zyre.events import (
     Whisper,
 )
 from zyre.identity import PeerId
-from zyre.support.garbage_collection import without_collections
+from zyre.process.garbage_collection import without_collections
 from zyre.triggers.machine import TriggerMachine
 from zyre.triggers.rule import KINDS, Rule
 

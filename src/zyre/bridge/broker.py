@@ -36,9 +36,9 @@ from zyre.core.host import Life
 from zyre.errors import NodeStopped, ZyreError
 from zyre.identity import PeerId
 from zyre.node import Node
+from zyre.process.forks import abandon_in_child
 from zyre.roster import Peer
 from zyre.services.runtime import runtime_of
-from zyre.support.forks import abandon_in_child
 from zyre.valid_names import check_collection, check_group
 from zyre.wire.guests import BROKER, NO_NODE_HEADER, ROUTE_HEADER, is_far
 

@@ -9,7 +9,6 @@ from __future__ import annotations
 import os
 import signal
 import sys
-from _thread import interrupt_main
 from contextlib import suppress
 from difflib import get_close_matches
 from importlib import import_module
@@ -22,7 +21,9 @@ import zyre
 from zyre.cli.command_list import COMMANDS, HEADINGS, READY_PAGES
 from zyre.cli.common.errors_and_exit_codes import EPILOG, ExitCode, exit_codes
 from zyre.cli.common.terminal import guard_streams, say
-from zyre.support.garbage_collection import without_collections
+from zyre.process.garbage_collection import without_collections
+from zyre.process.repeated_signals import report_again
+from zyre.process.switch import claim_process
 from zyre.support.plain_text import safe_join
 
 __all__ = ["COMMANDS", "READY_PAGES", "cli", "main"]
@@ -109,23 +110,13 @@ def cli() -> None:
     """
 
 
-class _Again:
-    """``_again[number]`` reports a signal again. A function call would not do: Python handles signals right after it,
-    still inside the hook, where exceptions are ignored. After square brackets, Python first returns from the hook."""
-
-    __getitem__ = interrupt_main
-
-
-_again: Any = _Again()
-
-
 def _repeat_signal(ignored: sys.UnraisableHookArgs) -> None:
     """Hook that Python calls for exceptions that it ignores, for example in a destructor. If the exception comes from a
     signal, report the signal again, because the command would otherwise continue."""
     if isinstance(ignored.exc_value, KeyboardInterrupt):
-        _again[signal.SIGINT]
+        report_again[signal.SIGINT]
     elif isinstance(ignored.exc_value, SystemExit):
-        _again[signal.SIGTERM]
+        report_again[signal.SIGTERM]
     else:
         sys.__unraisablehook__(ignored)
 
@@ -141,6 +132,7 @@ def _windows_arguments(words: list[str]) -> list[str] | None:
 def main() -> None:
     """Entry point of the command. After SIGTERM, or when the terminal is closed (SIGHUP), it cleans up as after
     Ctrl-C."""
+    claim_process()
     sys.unraisablehook = _repeat_signal
     if signal.getsignal(signal.SIGINT) is not signal.SIG_IGN:  # replace the handler that ``zyre_command`` has set
         signal.signal(signal.SIGINT, signal.default_int_handler)

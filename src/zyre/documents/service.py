@@ -6,7 +6,6 @@ The protocol runs in a thread of its own, which waits while the program has a tr
 
 from __future__ import annotations
 
-import atexit
 import os
 import threading
 import time
@@ -23,6 +22,7 @@ from zyre.documents.replica import DocReplica, first_update, new_document
 from zyre.documents.shared_doc import SharedDoc, holds_transaction
 from zyre.errors import InvalidConfig, NodeStopped, ObjectClosed, RecvTimeout
 from zyre.identity import PeerId
+from zyre.process.exits import at_exit, cancel_at_exit
 from zyre.services.feed import Feed
 from zyre.services.group_limit import CLUSTER
 from zyre.services.machine import ANSWER_TIME, Frames, ServiceMachine
@@ -110,7 +110,7 @@ class Documents:
         self._runner = Runner(host, _Relay(self._machine, self._jobs.put), self._after)
         self._process = os.getpid()
         self._is_over = threading.Event()
-        atexit.register(self._end_at_exit)
+        at_exit(self._end_at_exit)
         host.spawn(self._work)
         runtime_of(node).last_messages.add(self._send_last_edits)
         runtime_of(node).last_messages.after_stop.append(self._complete_files)
@@ -293,7 +293,7 @@ class Documents:
         try:
             self._process_jobs()
         finally:
-            atexit.unregister(self._end_at_exit)
+            cancel_at_exit(self._end_at_exit)
             self._is_over.set()
             with self._guard:
                 for document in self._documents.values():

@@ -9,7 +9,6 @@ its nodes.
 from __future__ import annotations
 
 import logging
-import os
 import select
 import selectors
 import socket
@@ -27,7 +26,8 @@ from zyre.engine import clock
 from zyre.engine.gevent_check import require_unpatched
 from zyre.engine.transport.descriptor_budget import explained
 from zyre.engine.turns import Turns
-from zyre.support.signals import install, interruptible
+from zyre.process.forks import on_fork, watch_forks
+from zyre.support.signals import interruptible
 from zyre.support.system.socket_options import tune
 
 if TYPE_CHECKING:
@@ -122,7 +122,6 @@ class Engine:
         Raises UsageError if gevent or eventlet has replaced modules that the thread needs.
         """
         require_unpatched()
-        install()
         with self._guard:
             # If Ctrl-C interrupts the start, the thread ends by itself, because it has no users.
             if self._thread is None:
@@ -382,6 +381,7 @@ def shared_engine() -> Engine:
     descriptors.
     """
     global _shared
+    watch_forks()
     with _shared_guard, explained():
         if _shared is None:
             _shared = Engine()
@@ -399,5 +399,4 @@ def _forget_after_fork() -> None:
     _shared_guard = threading.Lock()
 
 
-if hasattr(os, "register_at_fork"):
-    os.register_at_fork(after_in_child=_forget_after_fork)
+on_fork(in_child=_forget_after_fork)

@@ -4,7 +4,6 @@ their data.
 
 from __future__ import annotations
 
-import os
 import threading
 from collections.abc import Callable
 from typing import TypeVar
@@ -12,6 +11,7 @@ from typing import TypeVar
 import zmq
 from zmq.backend import Socket as BareSocket
 
+from zyre.process.forks import on_fork
 from zyre.support import rebind
 
 __all__ = [
@@ -160,5 +160,4 @@ def _forget_after_fork() -> None:
     _bare.clear()
 
 
-if hasattr(os, "register_at_fork"):
-    os.register_at_fork(after_in_child=_forget_after_fork)
+on_fork(in_child=_forget_after_fork)

@@ -60,6 +60,8 @@ from zyre.engine.transport.probing import Prober
 from zyre.engine.transport.transport import ZmqTransport
 from zyre.events import Event
 from zyre.identity import PeerId
+from zyre.process.signals import delay_handlers_for
+from zyre.process.users import remove_user
 from zyre.roster import Peer, Roster
 from zyre.statistics import Statistics
 from zyre.support.light.dataclasses import replace
@@ -301,6 +303,7 @@ class NodeHost(Host):
         """
         try:
             if self.life is Life.NEW:
+                delay_handlers_for(self)
                 if self._kept_identity is not None:
                     self._kept_identity.take()
                 self.gossip.resume()
@@ -311,6 +314,7 @@ class NodeHost(Host):
                 self.gossip.pause()
                 if self._kept_identity is not None:
                     self._kept_identity.release()
+                remove_user(self)
             raise
 
     def _open(self) -> None:
@@ -412,12 +416,18 @@ class NodeHost(Host):
                 if overtaking:
                     time.sleep(min(max(0.0, deadline - time.monotonic()), _HEAD_START))
             finally:  # stop the node even if Ctrl-C has interrupted the wait
-                self._engine.call(self._close, deadline - time.monotonic())
-                self._store_link.wait_closed(deadline - time.monotonic())
-                self.circuits.wait_closed(deadline - time.monotonic())
+                self._close_and_wait(deadline)
         elif was is Life.NEW:
             self._end_records()
         self._full_links.wake()
+
+    def _close_and_wait(self, deadline: float) -> None:
+        try:
+            self._engine.call(self._close, deadline - time.monotonic())
+            self._store_link.wait_closed(deadline - time.monotonic())
+            self.circuits.wait_closed(deadline - time.monotonic())
+        finally:
+            remove_user(self)
 
     def stop_at_exit(self, timeout: float) -> None:
         """Stop the node when the program ends. Only daemon threads can still wait for events then, and they end without

@@ -23,10 +23,10 @@ from zyre.files.landing import hidden_name, set_time, take_name
 from zyre.files.outside_changes import Seal
 from zyre.files.pieces import PIECE, Pieces, is_zeros
 from zyre.files.wire import Entry
+from zyre.process.forks import abandon_in_child
 from zyre.support.disk.busy_files import is_busy, remove_file, replace_file
 from zyre.support.disk.filelock import lock, unlock
 from zyre.support.disk.syncing import sync
-from zyre.support.forks import abandon_in_child
 
 __all__ = ["PartialFile", "is_in_use", "open_part", "read_piece", "remove_forgotten", "write_at"]
 

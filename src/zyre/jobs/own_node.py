@@ -6,10 +6,11 @@ from contextlib import suppress
 from typing import Final
 
 from zyre.engine.node_host import NodeHost
-from zyre.engine.transport.descriptor_budget import LINK, budget, open_limit, raise_open_limit
+from zyre.engine.transport.descriptor_budget import LINK, budget, open_limit
 from zyre.errors import NodeStopped
 from zyre.identity import PeerId
 from zyre.jobs.contacts import Surroundings
+from zyre.process.limits import raise_open_limit
 from zyre.services.runtime import ServiceNode, runtime_of
 
 __all__ = ["OwnNode"]

@@ -15,6 +15,7 @@ from typing import Final
 
 from zyre.errors import InvalidConfig
 from zyre.logs.handler import Handler
+from zyre.process.forks import on_fork
 
 __all__ = ["LEVELS", "LevelChanges", "level_number"]
 
@@ -163,5 +164,4 @@ def level_number(level: int | str) -> int:
 #: The changed levels of this process, for all its nodes.
 LEVELS: Final = LevelChanges()
 
-if hasattr(os, "register_at_fork"):
-    os.register_at_fork(after_in_child=LEVELS._restore_in_child)
+on_fork(in_child=LEVELS._restore_in_child)

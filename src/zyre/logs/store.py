@@ -11,7 +11,7 @@ import threading
 from collections.abc import Callable, Mapping
 from typing import Final, NamedTuple
 
-from zyre.support.forks import abandon_in_child
+from zyre.process.forks import abandon_in_child
 
 __all__ = ["Arguments", "LineStore", "StoredLine"]
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import ipaddress
-import os
 import threading
 from collections.abc import Iterable
 from typing import Final
@@ -13,6 +12,7 @@ from zyre.core.host import Life
 from zyre.errors import InvalidConfig, NetworkError, NodeNotStarted, UsageError
 from zyre.metrics.port import LOOPBACK, SharedPort
 from zyre.node.base import BaseNode
+from zyre.process.forks import on_fork
 from zyre.services.runtime import runtime_of
 from zyre.support.closing import Closing
 from zyre.support.system.loop_thread import LoopThread
@@ -39,8 +39,7 @@ def _after_fork() -> None:
     _running.clear()
 
 
-if hasattr(os, "register_at_fork"):  # Windows cannot fork
-    os.register_at_fork(after_in_child=_after_fork)
+on_fork(in_child=_after_fork)
 
 
 class Metrics(Closing):

@@ -13,6 +13,8 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import Any, Final
 
+from zyre.process.forks import on_fork, watch_forks
+
 __all__ = ["Blueprint"]
 
 
@@ -26,6 +28,8 @@ class Blueprint:
         """The program's calls of the node so far."""
         self._ticket: socket.socket | None = None
         """A socket with one byte to read, which all copies share; None until the process forks."""
+        self._process_id = os.getpid()
+        watch_forks()
         _unstarted.add(self)
 
     def before_fork(self) -> None:
@@ -39,8 +43,11 @@ class Blueprint:
     def is_first(self) -> bool:
         """Whether no copy of the node has started before. Call this once."""
         _unstarted.discard(self)
+        watch_forks()
+        if self._ticket is None:  # without fork hooks, the copies cannot ask each other, so only the original is first
+            return self._process_id == os.getpid()
         try:
-            return self._ticket is None or bool(self._ticket.recv(1))
+            return bool(self._ticket.recv(1))
         except OSError:  # a daemon has closed all inherited descriptors
             return False
 
@@ -53,5 +60,4 @@ def _before_fork() -> None:
         blueprint.before_fork()
 
 
-if hasattr(os, "register_at_fork"):
-    os.register_at_fork(before=_before_fork)
+on_fork(before=_before_fork)

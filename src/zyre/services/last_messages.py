@@ -11,6 +11,7 @@ from typing import Final
 
 from zyre.core.host import Host, Life
 from zyre.errors import NodeStopped
+from zyre.process.users import DelayedUndo
 from zyre.roster import Roster
 
 __all__ = ["LastMessages"]
@@ -106,13 +107,14 @@ class LastMessages:
         """Send the last messages, stop the node, and complete its files, all within ``timeout`` seconds. The default
         timeout, which has no ``drain``, does not include the wait for a member that takes the program's writes."""
         left = 0.0
-        try:
-            left = self.send(timeout, is_strict=timeout == drain)
-        finally:  # stop the node even if Ctrl-C has interrupted the wait
-            deadline = self._host.unadjusted_time() + left
-            self._host.stop(left, drain)
-        for function in self.after_stop:
-            function(max(0.0, deadline - self._host.unadjusted_time()))
+        with DelayedUndo():  # signal handlers must also wait for the locks that ``after_stop`` takes
+            try:
+                left = self.send(timeout, is_strict=timeout == drain)
+            finally:  # stop the node even if Ctrl-C has interrupted the wait
+                deadline = self._host.unadjusted_time() + left
+                self._host.stop(left, drain)
+            for function in self.after_stop:
+                function(max(0.0, deadline - self._host.unadjusted_time()))
 
     def send(self, timeout: float, *, is_strict: bool = False) -> float:
         """Call all functions. Returns how many of the ``timeout`` seconds are left. If a function fails, for example

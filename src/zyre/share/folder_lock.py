@@ -14,8 +14,8 @@ from pathlib import Path
 from typing import Final
 
 from zyre.errors import InvalidConfig
+from zyre.process.forks import abandon_in_child
 from zyre.support.disk import filelock
-from zyre.support.forks import abandon_in_child
 
 __all__ = ["Claim"]
 

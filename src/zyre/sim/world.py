@@ -31,7 +31,6 @@ from zyre.sim.tasks import Task, TaskScheduler
 from zyre.sim.timed_faults import TimedFaults
 from zyre.sim.transport import SimTransport
 from zyre.support.deadline import require_seconds
-from zyre.support.garbage_collection import without_collections
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -40,8 +39,7 @@ if TYPE_CHECKING:
 
 __all__ = ["CROWD", "SimNode", "World"]
 
-#: Number of nodes from which Python's garbage collector is turned off: searching their millions of live objects would
-#: take longer than the simulation itself.
+#: Number of nodes from which a simulation counts as a crowd, with millions of objects and events.
 CROWD: Final = 100
 #: In a crowd, the chart gets this many of the events that a node has at once. A thousand nodes that meet have millions.
 _CHARTED: Final = 10
@@ -257,8 +255,7 @@ class World:
         """Simulate this many seconds. Raises CheckFailed if a rule is broken, and the exceptions of simulated
         programs.
         """
-        with without_collections(len(self.nodes) >= CROWD):
-            self.agenda.run_until(self.agenda.now() + seconds)
+        self.agenda.run_until(self.agenda.now() + seconds)
         for checker in self.checkers:
             checker.on_pause(self)
 

@@ -14,7 +14,6 @@ A forked child has none of its parent's I/O threads, so its first socket creates
 
 from __future__ import annotations
 
-import os
 import sys
 import threading
 from collections.abc import Callable, Iterator
@@ -23,8 +22,8 @@ from typing import Final, NamedTuple
 
 import zmq
 
+from zyre.process.forks import on_fork, watch_forks
 from zyre.support.event_loop import ask_if_loaded
-from zyre.support.signals import install
 
 __all__ = ["MAIN_THREAD", "NAMES_THREAD", "Lease", "lease_context", "shared_context"]
 
@@ -78,7 +77,6 @@ def lease_context(context: zmq.Context[zmq.Socket[bytes]] | None = None) -> Leas
     """Return a lease of ``context``, or by default of the shared context. The caller must terminate its own
     ``context``.
     """
-    install()
     return _shared.lease() if context is None else Lease(context, lambda: None)
 
 
@@ -88,6 +86,7 @@ def shared_context() -> Iterator[zmq.Context[zmq.Socket[bytes]]]:
 
     This is for other libraries that take a ``zmq.Context`` and must reach inproc endpoints of this process.
     """
+    watch_forks()
     lease = _shared.lease()
     try:
         yield lease.context
@@ -116,5 +115,4 @@ def _forget_parent() -> None:
     _shared.__init__()  # type: ignore[misc]
 
 
-if hasattr(os, "register_at_fork"):
-    os.register_at_fork(after_in_child=_forget_parent)
+on_fork(in_child=_forget_parent)

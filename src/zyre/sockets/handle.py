@@ -16,7 +16,6 @@ The lock is reentrant, because a signal handler may interrupt the main thread in
 
 from __future__ import annotations
 
-import os
 import threading
 import warnings
 import weakref
@@ -26,6 +25,9 @@ from typing import Any, Final, Protocol
 
 import zmq
 
+from zyre.process.forks import on_fork
+from zyre.process.signals import delay_handlers_for
+from zyre.process.users import remove_user
 from zyre.sockets.context import lease_context
 from zyre.sockets.endpoint import Access
 from zyre.sockets.errors import Fault, SocketClosed, SocketError
@@ -82,8 +84,13 @@ class Handle:
         self._release: Callable[[], None] = self._lock.release
         self._waiters: dict[Waiter, int] = {}
         self._watches: dict[object, Watch] = {}
-        self._lease = lease_context(context)
-        self._open(socket_type)
+        try:
+            delay_handlers_for(self)
+            self._lease = lease_context(context)
+            self._open(socket_type)
+        except BaseException:
+            remove_user(self)
+            raise
         _living.add(self)
 
     def _open(self, socket_type: zmq.SocketType) -> None:
@@ -244,6 +251,7 @@ class Handle:
         for watch in watches.values():
             watch.stop()
         self._lease.release()
+        remove_user(self)
 
     def _abandon(self) -> None:
         """Give up the socket in a forked child: it belongs to the parent. The lock is replaced, because a thread of the
@@ -281,5 +289,4 @@ def _abandon_all() -> None:
     close_inherited(bound, connected)
 
 
-if hasattr(os, "register_at_fork"):
-    os.register_at_fork(after_in_child=_abandon_all)
+on_fork(in_child=_abandon_all)

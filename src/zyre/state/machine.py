@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable
 from functools import partial
 from hashlib import blake2b
-from typing import Final
 
 from zyre.errors import DecodeError
 from zyre.identity import PeerId
@@ -15,14 +14,9 @@ from zyre.state.group_sync import GroupSync
 from zyre.state.replica import Replica
 from zyre.state.wire import Changes, decode
 from zyre.state.wrong_clocks import MOST_FUTURE, SECOND, clocks_differ, has_future_writes, is_consistent
-from zyre.support.garbage_collection import without_collections
 from zyre.wire.services import STATE
 
 __all__ = ["StateMachine"]
-
-#: Messages of at least this size in bytes contain thousands of keys. While they are processed, Python's garbage
-#: collector is off.
-_LARGE: Final = 65_536
 
 
 class StateMachine(SharedMachine[GroupSync]):
@@ -88,10 +82,6 @@ class StateMachine(SharedMachine[GroupSync]):
         if frames and frames[0] == BRANCH:
             self.receive_branch(peer, frames, now)
             return
-        with without_collections(sum(map(len, frames)) >= _LARGE):
-            self._receive(peer, frames, now)
-
-    def _receive(self, peer: PeerId, frames: Frames, now: float) -> None:
         try:
             head, body = decode(frames)
         except DecodeError as error:

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import atexit
 import os
 import threading
 from typing import Final
 
+from zyre.process.exits import at_exit, cancel_at_exit
 from zyre.support.closing import Closing
 from zyre.support.wakeup import Signal
 
@@ -26,7 +26,7 @@ class Background(Closing):
         self._thread = threading.Thread(target=self._run, name=name, daemon=True)
 
     def _start(self) -> None:
-        atexit.register(self.close)
+        at_exit(self.close)
         self._thread.start()
 
     def _run(self) -> None:
@@ -40,7 +40,7 @@ class Background(Closing):
         if self._is_closed or self._process != os.getpid():  # a forked process has no copy of the thread
             return
         self._is_closed = True
-        atexit.unregister(self.close)
+        cancel_at_exit(self.close)
         self._before_close()
         self._stopping.set()
         self._thread.join(_CLOSE_TIMEOUT)

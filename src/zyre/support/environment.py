@@ -37,6 +37,7 @@ _SETTINGS: Final = (
     "JOIN",
     "MEMBERSHIP",
     "PRIVATE",
+    "PROCESS_HOOKS",
     "RELAY",
     "REMEMBER",
     "SCOPE",

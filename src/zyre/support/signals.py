@@ -1,12 +1,7 @@
-"""Delays signal handlers while the main thread is inside a node or socket.
+"""Tells where a signal handler may interrupt the main thread, and keeps that thread responsive to signals.
 
-Python runs a signal handler in the main thread, between any two instructions. If the thread holds a node's lock, a
-handler that uses the node would wait forever. If the thread has sent half of a message, a handler that raises an
-exception would prevent the other half.
-
-So ``signal.signal`` wraps each handler, as soon as the process has a node or socket. The wrapper looks at the stack of
-the interrupted code; ordinary calls cost nothing. If the handler must wait, the wrapper reports the signal to Python
-again, and is called again after the next instructions. ``signal.getsignal`` returns the original handler.
+A handler must not run while the thread holds a lock of zyre, or has sent half of a message. ``process.signals`` wraps
+the program's handlers, and delays them while ``is_inside`` is true.
 
 A signal that arrives just before a wait does not end the wait, and Python runs the handler only after the wait. So the
 main thread waits in pieces: see ``first_piece``.
@@ -14,25 +9,25 @@ main thread waits in pieces: see ``first_piece``.
 
 from __future__ import annotations
 
-import os
 import signal
 import threading
-import time
-from _thread import interrupt_main
 from collections.abc import Callable
-from functools import wraps
 from types import FrameType
 from typing import Any, Final, TypeVar
+
+from zyre.process.forks import on_fork
+from zyre.process.switch import hooks_are_on
 
 __all__ = [
     "ShieldedLock",
     "ends_program",
     "first_piece",
     "forget_signal",
-    "install",
     "interruptible",
+    "is_inside",
     "last_piece",
     "next_piece",
+    "run_handler",
     "was_told_to_end",
 ]
 
@@ -49,6 +44,7 @@ _INSIDE: Final = (
     "zyre.engine.receiving.",
     "zyre.engine.sending.",
     "zyre.engine.transport.",
+    "zyre.process.users",
     "zyre.sockets.handle",
 )
 #: Modules that call functions of the program. A signal handler may interrupt such a function, but not the module's own
@@ -65,11 +61,8 @@ _BETWEEN: Final = (
     "zyre.streams.",
     "zyre.waiting.",
 )
-#: Event loops with their own signal handlers. These handlers are not delayed, because they only set a flag. A delayed
-#: signal is reported repeatedly, and the loop would call the program's function each time.
-_LOOPS: Final = ("asyncio.unix_events", "uvloop")
-#: Longest delay of a signal handler in seconds. If the disk hangs inside a node, Ctrl-C still works after that time.
-_PATIENCE: Final = 2.0
+#: Modules that decide about a signal. A second signal may interrupt them, and then the code below them counts.
+_DECIDING: Final = (__name__, "zyre.process.repeated_signals", "zyre.process.signals")
 
 
 #: Seconds of the main thread's first wait. It is short, because a signal often arrives soon after an action of the
@@ -136,12 +129,11 @@ class ShieldedLock:
 def _after_fork() -> None:
     """In a forked child process, the thread that has forked is the main one, and holds no lock of its parent."""
     global _main_thread
-    _main_thread = threading.get_ident()
+    _main_thread = threading.main_thread().ident
     ShieldedLock.held = 0
 
 
-if hasattr(os, "register_at_fork"):
-    os.register_at_fork(after_in_child=_after_fork)
+on_fork(in_child=_after_fork)
 
 
 def interruptible(wait: Callable[..., T], *arguments: Any) -> T:
@@ -149,7 +141,7 @@ def interruptible(wait: Callable[..., T], *arguments: Any) -> T:
     return wait(*arguments)
 
 
-def _is_inside(frame: FrameType | None) -> bool:
+def is_inside(frame: FrameType | None) -> bool:
     """Whether a handler must wait because it has interrupted this stack frame."""
     if ShieldedLock.held:
         return True
@@ -158,7 +150,7 @@ def _is_inside(frame: FrameType | None) -> bool:
         if frame.f_code is interruptible.__code__:
             return False
         module = frame.f_globals.get("__name__") or ""
-        if module != __name__:  # skip this module, which a second signal may have interrupted
+        if module not in _DECIDING:
             if module.startswith(_INSIDE):
                 return True
             if module.startswith(_BETWEEN):
@@ -168,49 +160,24 @@ def _is_inside(frame: FrameType | None) -> bool:
     return False
 
 
-class _Again:
-    """``_again[number]`` reports a signal to Python again.
-
-    After a function call, Python would handle the signal at once, still inside the wrapper. After an expression with
-    square brackets, it handles the signal only when the wrapper has returned.
-    """
-
-    __getitem__ = interrupt_main
+#: The signals for which ``run_handler`` was called.
+_received: Final[set[int]] = set()
 
 
-_again: Any = _Again()
-
-
-class _Postponed:
-    """A signal handler that is delayed while the main thread is inside a node or socket."""
-
-    received: frozenset[int] = frozenset()
-    """The signals for which a handler was called."""
-
-    def __init__(self, handler: Callable[[int, FrameType | None], object]) -> None:
-        self.handler = handler
-        self._since = 0.0
-
-    def __call__(self, number: int, frame: FrameType | None) -> None:
-        if _is_inside(frame):
-            now = time.monotonic()
-            self._since = self._since or now
-            if now - self._since < _PATIENCE:
-                _again[number]
-                return
-        self._since = 0.0
-        _Postponed.received |= {number}
-        self.handler(number, frame)
+def run_handler(handler: Callable[[int, FrameType | None], object], number: int, frame: FrameType | None) -> None:
+    """Call a signal handler of the program. ``ends_program`` looks for this function in tracebacks."""
+    _received.add(number)
+    handler(number, frame)
 
 
 def was_told_to_end() -> bool:
-    """Whether the program has got Ctrl-C or SIGTERM since ``install``. Handlers of event loops do not count."""
-    return bool(_Postponed.received & {signal.SIGINT, signal.SIGTERM})
+    """Whether the program has got Ctrl-C or SIGTERM while it had a node. Handlers of event loops do not count."""
+    return signal.SIGINT in _received or signal.SIGTERM in _received
 
 
 def forget_signal(number: int) -> None:
     """Do not count a signal that has arrived in ``was_told_to_end``."""
-    _Postponed.received -= {number}
+    _received.discard(number)
 
 
 def ends_program(error: BaseException) -> bool:
@@ -219,46 +186,12 @@ def ends_program(error: BaseException) -> bool:
     scripts, only ends this function. It must not end the thread that calls the function for all others."""
     if isinstance(error, Exception) or threading.get_ident() != _main_thread:
         return False
-    if isinstance(error, KeyboardInterrupt):
+    # If the switch is off, handlers are not wrapped, and their exceptions look like those of the function.
+    if isinstance(error, KeyboardInterrupt) or not hooks_are_on():
         return True
     step = error.__traceback__
     while step is not None:
-        if step.tb_frame.f_code is _Postponed.__call__.__code__:
+        if step.tb_frame.f_code is run_handler.__code__:
             return True
         step = step.tb_next
     return False
-
-
-def _wrapped(handler: Any) -> Any:
-    is_loop = str(getattr(handler, "__module__", "")).startswith(_LOOPS)
-    return handler if not callable(handler) or is_loop or isinstance(handler, _Postponed) else _Postponed(handler)
-
-
-def _unwrapped(handler: Any) -> Any:
-    return handler.handler if isinstance(handler, _Postponed) else handler
-
-
-_set, _get = signal.signal, signal.getsignal
-
-
-@wraps(_set)
-def _signal(signalnum: Any, handler: Any) -> Any:
-    return _unwrapped(_set(signalnum, _wrapped(handler)))
-
-
-@wraps(_get)
-def _getsignal(signalnum: Any) -> Any:
-    return _unwrapped(_get(signalnum))
-
-
-def install() -> None:
-    """Delay all signal handlers of this process from now on. If another thread than the main one calls this function,
-    only handlers that are set later are delayed."""
-    signal.signal, signal.getsignal = _signal, _getsignal
-    for number in signal.valid_signals():
-        handler = _get(number)
-        if handler is not (wrapped := _wrapped(handler)):
-            try:
-                _set(number, wrapped)
-            except ValueError:  # only the main thread may set handlers
-                return

@@ -16,7 +16,7 @@ FRAME = b"x" * LARGE_FROM
 #: Receives and frees many frames, and prints the number of page faults.
 FAULTS = """
 import resource, sys
-from zyre.engine.transport.large_messages import keep_memory
+from zyre.process.allocator import keep_memory
 
 def cycle():
     frames = [bytearray(65536) for _ in range(30)]

@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import codecs
 import io
 import logging
 import os
@@ -16,9 +17,12 @@ import click
 from zyre.cli.common.windows_streams import reopen_redirected_streams
 from zyre.support.log_shield import escape_record, safe_traceback
 from zyre.support.plain_text import SafeText, safe
-from zyre.support.system.terminal_encoding import SUBSTITUTE
+from zyre.support.system.terminal_encoding import substitute
 
 __all__ = ["confirm", "guard_streams", "line_eraser", "say", "styled", "warn", "write_data"]
+
+#: The name of an error handler for the encoding of standard output and standard error.
+_SUBSTITUTE = "zyre.substitute"
 
 
 def say(text: str, file: IO[Any] | None = None) -> None:
@@ -60,13 +64,19 @@ def guard_streams() -> None:
     """Guard the output of Python itself: uncaught exceptions, and the log lines of other packages."""
     if sys.platform == "win32":
         reopen_redirected_streams()
+    codecs.register_error(_SUBSTITUTE, _substitute_lacking)
     for stream in (sys.stdout, sys.stderr):
         if isinstance(stream, io.TextIOWrapper):  # its encoding may lack characters of a peer's name
-            stream.reconfigure(errors=SUBSTITUTE)
+            stream.reconfigure(errors=_SUBSTITUTE)
     sys.excepthook = lambda kind, error, traceback: _print_uncaught(error)
     threading.excepthook = lambda uncaught: _print_uncaught(uncaught.exc_value)
     if logging.lastResort is not None:
         logging.lastResort.addFilter(escape_record)
+
+
+def _substitute_lacking(error: UnicodeError) -> tuple[str, int]:
+    assert isinstance(error, UnicodeEncodeError)
+    return substitute(error.object[error.start : error.end]), error.end
 
 
 def _print_uncaught(error: BaseException | None) -> None:

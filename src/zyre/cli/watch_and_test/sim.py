@@ -14,13 +14,14 @@ from zyre.cli.common.errors_and_exit_codes import NoResult, SystemFailure
 from zyre.cli.common.options import DrivePath, json_option
 from zyre.cli.common.output import JsonOutput
 from zyre.cli.common.terminal import say
+from zyre.process.garbage_collection import without_collections
 from zyre.sim.node_names import expand
 from zyre.sim.reports.chart import Chart
 from zyre.sim.reports.metrics import spread
 from zyre.sim.reports.plots import require_pictures, save_pictures
 from zyre.sim.scenarios.scenario import Scenario, load
 from zyre.sim.scenarios.scenario_run import Result, run_scenario
-from zyre.sim.world import World
+from zyre.sim.world import CROWD, World
 from zyre.support.plain_text import counted, safe_join
 
 if TYPE_CHECKING:
@@ -118,7 +119,8 @@ def _lanes(scenario: Scenario, text: str) -> list[str]:
 
 def _run(scenario: Scenario, seed: int, *, chart: Chart | bool, quiet: bool) -> Result:
     total = scenario.history.seconds + (scenario.history.settle or 0.0)
-    with _progress(total, seed, quiet or not sys.stderr.isatty()) as watch:
+    is_crowd = len(scenario.history.members) >= CROWD  # searching its objects would take longer than simulating it
+    with _progress(total, seed, quiet or not sys.stderr.isatty()) as watch, without_collections(is_crowd):
         return run_scenario(scenario, seed=seed, watch=watch, chart=chart)
 
 

@@ -6,8 +6,8 @@ import struct
 from io import BufferedReader, BytesIO, RawIOBase
 from typing import Any, Final
 
-from zyre.engine.transport.large_messages import keep_memory
 from zyre.errors import DecodeError
+from zyre.process.allocator import keep_memory
 from zyre.wire.direct_stream import split_frames
 
 __all__ = ["LargeMessage"]

@@ -31,6 +31,8 @@ from zyre.engine.receiving.event_queue import EventQueue
 from zyre.engine.storage.filewatch import FileWatch
 from zyre.errors import GossipClosed, NetworkError
 from zyre.events import Event
+from zyre.process.signals import delay_handlers_for
+from zyre.process.users import remove_user
 
 __all__ = ["FLUSH_PAUSE", "GossipHost"]
 
@@ -80,7 +82,12 @@ class GossipHost:
         self._sockets.context = context
         self._deliver = self._put if deliver is None else deliver
         self.settings_file = FileWatch()
-        self._engine.acquire(self._alarm, self.settings_file.alarm)
+        try:
+            delay_handlers_for(self)
+            self._engine.acquire(self._alarm, self.settings_file.alarm)
+        except BaseException:
+            remove_user(self)
+            raise
         register(self)
 
     # -- start and end ----------------------------------------------------------------------------------------------
@@ -97,7 +104,10 @@ class GossipHost:
             self.life = Life.STOPPED
         self._event_queue.close()
         unregister(self)
-        self._engine.call(self._end, max(0.0, timeout))
+        try:
+            self._engine.call(self._end, max(0.0, timeout))
+        finally:
+            remove_user(self)
 
     @property
     def has_unsent(self) -> bool:

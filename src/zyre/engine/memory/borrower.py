@@ -6,9 +6,10 @@ from typing import Any, Final
 
 from zyre.engine.memory.loans import Loans, PeerSegment, Usage
 from zyre.engine.memory.segments import Descriptor, map_segment
-from zyre.engine.transport.large_messages import is_passed_on, keep_memory
+from zyre.engine.transport.large_messages import is_passed_on
 from zyre.errors import DecodeError
 from zyre.large_content import LargeFrames
+from zyre.process.allocator import keep_memory
 from zyre.wire.direct_stream import MOST_SEGMENTS, Reference, decode_shared
 
 __all__ = ["Borrower"]

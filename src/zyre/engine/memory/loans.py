@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import mmap
-import os
 import weakref
 from collections import deque
 from itertools import count
 from typing import Any, Final
 
 from zyre.engine.memory.segments import slot_type
+from zyre.process.forks import on_fork
+from zyre.process.switch import hooks_are_on
 from zyre.support.light.tuples import NamedTuple
 from zyre.wire.direct_stream import INHERITED
 
@@ -25,7 +26,7 @@ def _note_fork() -> None:
     _fork = next(_fork_numbers)
 
 
-os.register_at_fork(before=_note_fork, after_in_parent=_note_fork)
+on_fork(before=_note_fork, in_parent=_note_fork)
 
 
 class Usage:
@@ -50,7 +51,8 @@ class Loans:
     """Makes views until they keep ``limit`` bytes of segments in memory."""
 
     def __init__(self, limit: int) -> None:
-        self._room = limit
+        # Without fork hooks, this process would hand back a slot that a child still reads. So all frames are copied.
+        self._room = limit if hooks_are_on() else 0
         self._open: dict[weakref.ref[Any], tuple[Usage, int, int]] = {}
         self._ended: deque[weakref.ref[Any]] = deque()
         """Any thread that drops the last view of a slot appends here, without running Python code."""

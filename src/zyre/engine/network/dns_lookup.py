@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import logging
-import os
 import socket
 import threading
 import time
@@ -13,6 +12,7 @@ from typing import Final, TypeAlias
 
 from zyre.core.own_addresses import is_address
 from zyre.endpoint import Endpoint
+from zyre.process.forks import on_fork
 
 __all__ = [
     "AddressChoice", "is_address", "look_up", "look_up_beside", "look_up_services", "resolve_beside",
@@ -163,8 +163,7 @@ def _forget_look_ups() -> None:
     _look_ups = _LookUps()
 
 
-if hasattr(os, "register_at_fork"):
-    os.register_at_fork(after_in_child=_forget_look_ups)
+on_fork(in_child=_forget_look_ups)
 
 
 def resolve_beside(host: str, tell: _Listener) -> None:

@@ -13,7 +13,6 @@ Authenticator.
 from __future__ import annotations
 
 import logging
-import os
 import threading
 from collections.abc import Callable
 from typing import TypeAlias
@@ -24,6 +23,7 @@ from zyre.engine.background_thread import Engine, shared_engine
 from zyre.engine.context import new_socket
 from zyre.engine.network.dns_lookup import without_mapping
 from zyre.errors import DecodeError
+from zyre.process.forks import on_fork
 from zyre.wire.security.zap import ALLOWED, DENIED, ZapRequest, decode_zap_request, encode_zap_reply
 
 __all__ = ["Judge", "ZapHandler", "shared_zap_handler"]
@@ -149,5 +149,4 @@ def _forget_after_fork() -> None:
     _shared_guard = threading.Lock()
 
 
-if hasattr(os, "register_at_fork"):
-    os.register_at_fork(after_in_child=_forget_after_fork)
+on_fork(in_child=_forget_after_fork)

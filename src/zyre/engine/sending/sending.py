@@ -18,11 +18,11 @@ from zyre.engine import clock
 from zyre.engine.background_thread import EngineAlarm
 from zyre.engine.direct.links import DirectLinks
 from zyre.engine.sending.batching import LARGEST_COPIED, Batches, PeerBatch
-from zyre.engine.sending.hard_exit import flush_at_hard_exit
 from zyre.engine.sending.large_sending import LargeSending
 from zyre.engine.sending.waiting_senders import FullLinks
 from zyre.identity import NOBODY, PeerId
 from zyre.large_content import LARGE_FROM
+from zyre.process.hard_exit import flush_at_hard_exit
 from zyre.wire.bundle import Content
 
 __all__ = ["Calling", "Sending"]

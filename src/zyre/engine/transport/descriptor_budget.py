@@ -13,10 +13,12 @@ import threading
 import time
 from collections import deque
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from typing import Final
 
 from zyre.errors import NetworkError
+from zyre.process.forks import on_fork
+from zyre.process.limits import raise_open_limit
 from zyre.support.light.tuples import NamedTuple
 
 try:
@@ -33,7 +35,6 @@ __all__ = [
     "budget",
     "explained",
     "open_limit",
-    "raise_open_limit",
 ]
 
 #: Numbers of the errors which say that the process or the system has no file descriptor or memory left.
@@ -158,19 +159,6 @@ def _raise_default_limit() -> None:
         raise_open_limit(_LIMIT_OF_LINUX)
 
 
-def raise_open_limit(wanted: int) -> bool:
-    """Raise the soft limit for descriptors, as far as the hard one allows. Returns whether it has risen."""
-    if resource is not None:
-        soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
-        highest = wanted if hard == resource.RLIM_INFINITY else min(wanted, hard)
-        for limit in (highest, highest // 2):  # macOS may refuse more than 10,240, whatever the hard limit is
-            if 0 <= soft < limit:
-                with suppress(ValueError, OSError):
-                    resource.setrlimit(resource.RLIMIT_NOFILE, (limit, hard))
-                    return True
-    return False
-
-
 def open_limit() -> int:
     """Return the largest number of file descriptors that this process may open, or a very large number if there is no
     limit.
@@ -196,7 +184,6 @@ def _used() -> int:
 #: The object that reserves file descriptors for all nodes of this process.
 budget = DescriptorBudget()
 
-if hasattr(os, "register_at_fork"):
-    # A forked process needs a new count. It also needs a new lock, because a thread of the parent process may have held
-    # the old lock.
-    os.register_at_fork(after_in_child=budget.__init__)  # type: ignore[misc]
+# A forked process needs a new count. It also needs a new lock, because a thread of the parent process may have held
+# the old lock.
+on_fork(in_child=budget.__init__)  # type: ignore[misc]

@@ -12,16 +12,16 @@ import time
 import weakref
 from collections import deque
 from collections.abc import Callable, Sequence
-from functools import cache
 from typing import Final, TypeAlias
 
 import zmq
 
 from zyre.engine.threads import HAS_GIL
 from zyre.large_content import LARGE_FROM, LargeFrames
+from zyre.process.allocator import keep_memory
 from zyre.wire import bundle, chunk, zre
 
-__all__ = ["COUNTED_FROM", "LAST", "MORE", "LargeSends", "is_passed_on", "keep_memory", "with_large"]
+__all__ = ["COUNTED_FROM", "LAST", "MORE", "LargeSends", "is_passed_on", "with_large"]
 
 # These constants are plain integers, because pyzmq's enumerations take longer than the calls that use them.
 MORE: Final = int(zmq.SNDMORE | zmq.NOBLOCK)
@@ -183,26 +183,6 @@ class LargeSends:
 #: Types of messages for the program. Their frames are passed on without being decoded.
 _PASSED_ON: Final = tuple(bytes((message_id,)) for message_id in (zre.WHISPER, zre.SHOUT, chunk.WHOLE, bundle.BUNDLE))
 _MESSAGE_ID: Final = slice(2, 3)
-#: Smallest and largest number of bytes that ``keep_memory`` allocates. After that, the C library (glibc) keeps up to
-#: twice as many free bytes. It does not adapt to allocations of 32 MiB or more.
-_KEEP_BYTES: Final = 4 << 20
-_MOST_KEPT: Final = (32 << 20) - (64 << 10)
-
-
-def keep_memory(size: int = 0) -> None:
-    """Let the C library (glibc) keep freed memory for the next frames of ``size`` bytes.
-
-    libzmq's thread allocates the memory of received frames, and the reading thread frees it. By default, glibc returns
-    free memory of more than 128 KiB to the kernel, and later gets it back page by page. This costs up to 90 page faults
-    for 1 MiB, and 540 us of CPU instead of 390 us. After a large allocation was freed, glibc raises this limit
-    (mallopt(3), "dynamic mmap threshold").
-    """
-    _allocate_once(_KEEP_BYTES if 4 * size <= _KEEP_BYTES else _MOST_KEPT)
-
-
-@cache
-def _allocate_once(size: int) -> None:
-    bytes(size)
 
 
 def is_passed_on(first: bytes) -> bool:

@@ -24,12 +24,12 @@ from contextlib import suppress
 from typing import Final, TypeVar
 
 from zyre.errors import StoreError
+from zyre.process.forks import abandon_in_child
 from zyre.support.disk.checked_entries import packed, read_entries
 from zyre.support.disk.file_threads import start_file_thread
 from zyre.support.disk.filelock import lock
 from zyre.support.disk.syncing import sync
 from zyre.support.disk.textfiles import make_folder_of
-from zyre.support.forks import abandon_in_child
 
 __all__ = ["APPEND", "SYNC_INTERVAL", "RecordFile", "is_later_version"]
 

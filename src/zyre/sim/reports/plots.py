@@ -25,6 +25,10 @@ if TYPE_CHECKING:
 
 __all__ = ["PicturesMissing", "require_pictures", "save_pictures"]
 
+_SETTINGS = {
+    "text.parse_math": False,  # names can have dollar signs
+    "svg.hashsalt": "zyre",  # gives the SVG files of equal simulations equal contents
+}
 _MOST_LANES = 8
 _MOST_HAPPENINGS = 80
 
@@ -35,23 +39,18 @@ class PicturesMissing(UsageError):
 
 
 def require_pictures() -> Any:
-    """Import matplotlib's pyplot and set it up to draw into files. Raises PicturesMissing if matplotlib is not
-    installed.
-    """
+    """Import matplotlib, and return it. Raises PicturesMissing if it is not installed."""
     try:
         import matplotlib
-        import matplotlib.pyplot
+        import matplotlib.figure  # not pyplot, whose backend and list of figures belong to the program
     except ImportError:
         raise PicturesMissing from None
-    matplotlib.use("Agg")
-    matplotlib.rcParams["text.parse_math"] = False  # names can have dollar signs
-    matplotlib.rcParams["svg.hashsalt"] = "zyre"  # gives the SVG files of equal simulations equal contents
-    return matplotlib.pyplot
+    return matplotlib
 
 
 def save_pictures(scenario: Scenario, result: Result, folder: Path, kind: str = "svg") -> list[Path]:
     """Draw three pictures of a simulation into a folder, as ``svg`` or ``png`` files. Returns their paths."""
-    pyplot = require_pictures()
+    matplotlib = require_pictures()
     folder.mkdir(parents=True, exist_ok=True)
     written = []
     for name, size, draw in (
@@ -59,13 +58,14 @@ def save_pictures(scenario: Scenario, result: Result, folder: Path, kind: str = 
         ("traffic", (9, 4), _draw_traffic),
         ("sequence", (10, 14), _draw_sequence),
     ):
-        figure, axes = pyplot.subplots(figsize=size, layout="constrained")
-        draw(axes, scenario, result)
-        for label in axes.texts:  # a control character in a name would make the SVG file invalid
-            label.set_text(re.sub("[\ufffe\uffff]", "\ufffd", safe(label.get_text())))
         path = folder / f"{name}.{kind}"
-        figure.savefig(path, metadata={"Date": None} if kind == "svg" else None)
-        pyplot.close(figure)
+        with matplotlib.rc_context(_SETTINGS):
+            figure = matplotlib.figure.Figure(figsize=size, layout="constrained")
+            axes = figure.subplots()
+            draw(axes, scenario, result)
+            for label in axes.texts:  # a control character in a name would make the SVG file invalid
+                label.set_text(re.sub("[\ufffe\uffff]", "\ufffd", safe(label.get_text())))
+            figure.savefig(path, metadata={"Date": None} if kind == "svg" else None)
         written.append(path)
     return written
 

@@ -12,8 +12,7 @@ from zyre.sim.reports.metrics import Measures
 from zyre.sim.scenarios.history import begin
 from zyre.sim.scenarios.scenario import Expectations, Scenario
 from zyre.sim.swarm import run_phases
-from zyre.sim.world import CROWD, World
-from zyre.support.garbage_collection import without_collections
+from zyre.sim.world import World
 
 __all__ = ["Result", "run_scenario"]
 
@@ -55,9 +54,7 @@ def run_scenario(
     measures.attend(world)
     broken, unmet = "", []
     try:
-        # turn Python's garbage collector off once for the whole simulation, not again in every ``run_for`` call
-        with without_collections(len(history.members) >= CROWD):
-            run_phases(history, world, watch)
+        run_phases(history, world, watch)
         if scenario.expect.agreement:
             check_agreement(world)
     except CheckFailed as error:

@@ -5,11 +5,12 @@ The child would inherit the locks of these modules without the thread, and hang 
 
 from __future__ import annotations
 
-import os
 import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Final
+
+from zyre.process.forks import on_fork, watch_forks
 
 __all__ = ["delaying_forks"]
 
@@ -23,6 +24,7 @@ _importers: Final[list[int]] = []
 @contextmanager
 def delaying_forks() -> Iterator[None]:
     """Forks of other threads wait for the end of the ``with`` block."""
+    watch_forks()
     thread = threading.get_ident()
     with _changed:
         _importers.append(thread)
@@ -49,5 +51,4 @@ def _in_child() -> None:
     _importers[:] = [thread for thread in _importers if thread == threading.get_ident()]
 
 
-if hasattr(os, "register_at_fork"):
-    os.register_at_fork(before=_before_fork, after_in_parent=_in_parent, after_in_child=_in_child)
+on_fork(before=_before_fork, in_parent=_in_parent, in_child=_in_child)

@@ -11,7 +11,6 @@ up its copies of the loop's sockets, which would keep the parent's ports and con
 from __future__ import annotations
 
 import asyncio
-import atexit
 import os
 import selectors
 import socket
@@ -23,7 +22,8 @@ from contextlib import suppress
 from typing import Any, Final, TypeAlias
 from weakref import WeakSet
 
-from zyre.support.forks import abandon_in_child
+from zyre.process import exits
+from zyre.process.forks import abandon_in_child
 from zyre.support.system.server_loop import new_windows_loop
 
 __all__ = ["LoopThread"]
@@ -65,7 +65,8 @@ class LoopThread(threading.Thread):
         super().start()
         self._has_loop.result()
         if at_exit is not None:
-            self._at_exit = atexit.register(at_exit)
+            self._at_exit = at_exit
+            exits.at_exit(at_exit)
 
     def own(self, one: socket.socket) -> None:
         """Close a socket at the end of the loop, and in a forked child, even if the loop does not watch it then."""
@@ -109,7 +110,7 @@ class LoopThread(threading.Thread):
     def _forget_exit(self) -> None:
         at_exit, self._at_exit = self._at_exit, None
         if at_exit is not None:
-            atexit.unregister(at_exit)
+            exits.cancel_at_exit(at_exit)
 
     def _close_sockets(self) -> None:
         for one in list(self._sockets):

@@ -2,27 +2,30 @@
 
 from __future__ import annotations
 
-import codecs
 import sys
 from typing import Final
 
-__all__ = ["SUBSTITUTE", "as_shown"]
+__all__ = ["as_shown", "substitute"]
 
-#: The name of an error handler for encoding. It escapes all characters but the punctuation of zyre's own texts.
-SUBSTITUTE: Final = "zyre.substitute"
 _PUNCTUATION: Final = str.maketrans({"…": "...", "\u201c": '"', "\u201d": '"'})
 
 
-def _substitute(error: UnicodeError) -> tuple[str, int]:
-    assert isinstance(error, UnicodeEncodeError)
-    lacking = error.object[error.start : error.end]
-    return lacking.translate(_PUNCTUATION).encode("ascii", "backslashreplace").decode(), error.end
-
-
-codecs.register_error(SUBSTITUTE, _substitute)
+def substitute(lacking: str) -> str:
+    """ASCII in place of characters that a terminal lacks: escapes, except for the punctuation of zyre's own texts."""
+    return lacking.translate(_PUNCTUATION).encode("ascii", "backslashreplace").decode()
 
 
 def as_shown(text: str) -> str:
     """Replace the characters that standard output cannot encode."""
     encoding = getattr(sys.stdout, "encoding", None) or "utf-8"
-    return text if text.isascii() else text.encode(encoding, SUBSTITUTE).decode(encoding)
+    if text.isascii() or _can_encode(text, encoding):
+        return text
+    return "".join(character if _can_encode(character, encoding) else substitute(character) for character in text)
+
+
+def _can_encode(text: str, encoding: str) -> bool:
+    try:
+        text.encode(encoding)
+    except UnicodeEncodeError:
+        return False
+    return True

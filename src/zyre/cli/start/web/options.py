@@ -17,7 +17,7 @@ from zyre.cli.common.errors_and_exit_codes import SystemFailure
 from zyre.cli.common.options import Command, NodeSettings, UserPath, combined, node_options, seconds_option
 from zyre.cli.common.privacy import tell_privacy
 from zyre.engine.security.arguments_and_environment import is_secured_by_default
-from zyre.support.garbage_collection import without_collections
+from zyre.process.garbage_collection import without_collections
 
 if TYPE_CHECKING:  # help and completion work without the extra
     from zyre.web.site.local_name import Naming

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import atexit
 import pickle
 import subprocess
 import sys
@@ -12,6 +11,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import Any, Final, TypeVar
 
+from zyre.process.exits import at_exit
 from zyre.support.system.processes import WITHOUT_CTRL_C
 
 __all__ = ["IDLE_SECONDS", "Unreadable", "close_readers", "read_apart"]
@@ -95,8 +95,10 @@ def _ready_reader() -> _Reader:
         raise Unreadable(f"the computer cannot start a further process ({error.strerror})") from error
 
 
-@atexit.register
 def close_readers() -> None:
     """End the idle processes."""
     while _idle:
         _idle.pop().close()
+
+
+at_exit(close_readers)

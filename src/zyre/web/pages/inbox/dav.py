@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import io
-import logging
 import re
 from collections.abc import Callable, Iterable
 from contextlib import suppress
@@ -32,8 +31,6 @@ _SANDBOX: Final = [
     (b"content-security-policy", b"sandbox; default-src 'none'"),
     (b"content-disposition", b"attachment"),
 ]
-
-logging.getLogger("wsgidav").addHandler(logging.NullHandler())  # it logs each broken connection with a traceback
 
 
 def _shorten_destination(environ: dict[str, Any]) -> None:

@@ -1,4 +1,4 @@
-"""Python's garbage collector, which searches for unused objects that refer to each other."""
+"""Pauses Python's garbage collector. Only the ``zyre`` command may do that, because the process is its own."""
 
 from __future__ import annotations
 

@@ -3,7 +3,7 @@
 import gc
 from contextlib import suppress
 
-from zyre.support.garbage_collection import without_collections
+from zyre.process.garbage_collection import without_collections
 
 
 def test_the_collector_is_off_during_the_block():

@@ -1,0 +1,46 @@
+"""Raises the soft limit for open files when a site, a job queue or macOS needs more."""
+
+from __future__ import annotations
+
+import os
+import sys
+from contextlib import suppress
+from typing import Final
+
+from zyre.process.switch import hooks_are_on
+from zyre.process.users import undo_after_last_user
+
+if sys.platform != "win32":
+    import resource
+
+__all__ = ["raise_open_limit"]
+
+#: For each soft limit that zyre has set, the limit that the program had before.
+_former_limits: Final[dict[int, int]] = {}
+
+
+def raise_open_limit(wanted: int) -> bool:
+    """Raise the soft limit for descriptors, as far as the hard one allows. Returns whether it has risen."""
+    if sys.platform == "win32" or not hooks_are_on():  # on Windows, sockets have no such limit
+        return False
+    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    highest = wanted if hard == resource.RLIM_INFINITY else min(wanted, hard)
+    for limit in (highest, highest // 2):  # macOS may refuse more than 10,240, whatever the hard limit is
+        if 0 <= soft < limit:
+            with suppress(ValueError, OSError):
+                resource.setrlimit(resource.RLIMIT_NOFILE, (limit, hard))
+                _former_limits[limit] = _former_limits.pop(soft, soft)
+                undo_after_last_user(_restore_open_limit)
+                return True
+    return False
+
+
+def _restore_open_limit() -> None:
+    """Go back to the program's limit, unless it has set another one since, or now has too many open files for it."""
+    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    former = _former_limits.get(soft)
+    with suppress(ValueError, OSError):
+        # Half of the descriptors must be free, because libzmq aborts the process if it gets none.
+        if former is not None and len(os.listdir("/dev/fd")) <= former // 2:
+            resource.setrlimit(resource.RLIMIT_NOFILE, (former, hard))
+            _former_limits.clear()
