@@ -78,7 +78,7 @@ def test_a_view_shows_a_peer_no_more_than_it_may_see(service, asker, may_see, po
         office.group("STAFF").wait_for(1, PATIENCE)
         office.whisper("payroll", TEXTS["whisper"])
         office.shout("STAFF", TEXTS["shout"])
-        logging.getLogger("database").warning(TEXTS["warning"])
+        logging.getLogger("zyre").warning(TEXTS["warning"])
         expect(payroll, zyre.Shout)
         with node(asker) as asking:
             seen = VIEWS[service](asking, asking.wait_for("payroll", PATIENCE), tmp_path)

@@ -103,7 +103,7 @@ class RecordingService:
             segments = [*past, *_after(self._history(began), began)]
             for roster in (self._host.roster, *(segment.peers for segment in segments)):
                 private.update(known.uuid for known in roster if known.private)
-            warnings = list(recent_warnings.lines.copy()) if self._speaks_for_process else []
+            warnings = self._warnings()
             if not (is_own or is_owner):  # they may quote passwords, file names and values
                 warnings = [line._replace(text=_WITHHELD) for line in warnings]
             records = records_of(segments, warnings, began - last, shown, is_private=self._is_private)
@@ -117,11 +117,13 @@ class RecordingService:
         recorder = self._host.flight_recorder if isinstance(self._host, NodeHost) else None
         return [] if recorder is None else recorder.history(since)
 
-    @property
-    def _speaks_for_process(self) -> bool:
-        """Whether this node reports the warnings of the process, which may have several nodes."""
+    def _warnings(self) -> list[recent_warnings.LogLine]:
+        """The program's warnings for this node. The first node of a process also reports zyre's own, for all nodes."""
         recorder = self._host.flight_recorder if isinstance(self._host, NodeHost) else None
-        return recorder is not None and recorder.is_first
+        if recorder is None:
+            return []
+        of_zyre = recent_warnings.of_zyre.lines.copy() if recorder.is_first else ()
+        return [*of_zyre, *recorder.program_warnings.lines.copy()]
 
     # -- for the program ---------------------------------------------------------------------------------------------
 

@@ -7,9 +7,11 @@ import weakref
 from collections.abc import Collection, Iterable
 from typing import Any, Final
 
+from zyre.engine.node_host import NodeHost
 from zyre.errors import NodeStopped
 from zyre.logs.store import Arguments, LineStore
 from zyre.services.runtime import ServiceNode, runtime_of
+from zyre.support import log_shield
 
 __all__ = ["Handler", "install"]
 
@@ -30,7 +32,9 @@ class Handler(logging.Handler):
         logging.getLogger().addHandler(zyre.logs.Handler(node))
 
     Keeps 1 MiB or 10 minutes in memory, whichever is less. Nothing is sent until a viewer asks. Logging never waits for
-    the network, and never raises an exception because of this handler.
+    the network, and never raises an exception because of this handler. ``zyre collect`` gets the warnings, too.
+
+    As with every handler, only the filters of the logger and of this handler apply, and not those of other handlers.
     """
 
     def __init__(self, node: ServiceNode, level: int | str = logging.NOTSET) -> None:
@@ -38,7 +42,11 @@ class Handler(logging.Handler):
         # This may run in logging.config.dictConfig, which holds the lock of the module logging. So it must not wait for
         # a lock of the node: a thread that holds the node's lock may be waiting for that of logging.
         self._store = store_of(node)
-        self._spawn = runtime_of(node).host.spawn
+        self._store.handlers.add(self)
+        host = runtime_of(node).host
+        self._spawn = host.spawn
+        recorder = host.flight_recorder if isinstance(host, NodeHost) else None
+        self._recorded = None if recorder is None else recorder.program_warnings
 
     def handle(self, record: logging.LogRecord) -> bool:
         """Keep a record, unless a filter of this handler drops it."""
@@ -73,6 +81,8 @@ class Handler(logging.Handler):
             return
         try:
             self._keep(record)
+            if self._recorded is not None and record.name not in log_shield.NAMES:  # the recorder has those already
+                self._recorded.keep(record)
         except Exception:  # a record that the program itself has built, with attributes of wrong types
             self._store.add(logging.NOTSET, "", str(record.name), "(a record that cannot be shown)", None, "", 0)
 
@@ -108,7 +118,8 @@ class Handler(logging.Handler):
 
     def _keep(self, record: logging.LogRecord) -> None:
         message, arguments = record.msg, record.args
-        size = _size(arguments) if type(message) is str else -1
+        # A subclass of LogRecord may hide passwords in its ``getMessage``, so it becomes text at once.
+        size = _size(arguments) if type(message) is str and type(record) is logging.LogRecord else -1
         if size >= 0:
             size += len(message)
         if not 0 <= size <= _LONGEST:

@@ -6,10 +6,12 @@ inserted into its text only when a viewer gets the line.
 
 from __future__ import annotations
 
+import logging
 import secrets
 import threading
 from collections.abc import Callable, Mapping
 from typing import Final, NamedTuple
+from weakref import WeakSet
 
 from zyre.process.forks import abandon_in_child
 
@@ -59,6 +61,8 @@ class LineStore:
         self.life = secrets.randbits(48)
         """A random number that identifies this process of the node, because each process numbers its lines from 0."""
         self.is_open = True
+        self.handlers: WeakSet[logging.Handler] = WeakSet()
+        """The handlers that add lines. Their filters also judge the exception that ends the program."""
         self._now = now
         # Reentrant, because a signal handler or a destructor may log while its thread is in ``add``. So the data must
         # be consistent after each step of ``add``, where such a call can interrupt it.

@@ -5,12 +5,16 @@ from __future__ import annotations
 import logging
 import sys
 import threading
+from typing import Final
 
 from zyre.logs.handler import cut, traceback_of
 from zyre.logs.store import LineStore
 from zyre.support.plain_text import text_of
 
 __all__ = ["add_last_words"]
+
+#: Stands between the text and the traceback while both are the message of one record.
+_SEPARATOR: Final = "\n\f\n"
 
 
 def add_last_words(store: LineStore, error: BaseException | None) -> None:
@@ -26,5 +30,24 @@ def add_last_words(store: LineStore, error: BaseException | None) -> None:
         traceback = traceback_of((type(error), error, error.__traceback__))
     else:  # also after Ctrl-C
         return
-    text = cut(text)
-    store.add(logging.CRITICAL, "CRITICAL", "zyre", text, None, traceback, len(text) + len(traceback))
+    # Most filters that remove passwords change only the message of a record, so the traceback is made a part of it.
+    message = _after_filters(store, text + _SEPARATOR + traceback)
+    if message is not None:
+        text, _, traceback = message.partition(_SEPARATOR)
+        text = cut(text)
+        store.add(logging.CRITICAL, "CRITICAL", "zyre", text, None, traceback, len(text) + len(traceback))
+
+
+def _after_filters(store: LineStore, message: str) -> str | None:
+    """Return the message as the filters of the node's handlers leave it, or None if one of them drops it or fails."""
+    record = logging.LogRecord("zyre", logging.CRITICAL, "", 0, message, (), None)
+    try:
+        for handler in list(store.handlers):
+            kept: object = handler.filter(record)
+            if not kept:
+                return None
+            if isinstance(kept, logging.LogRecord):  # since Python 3.12, a filter can return another record
+                record = kept
+        return record.getMessage()
+    except Exception:
+        return None

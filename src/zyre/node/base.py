@@ -14,8 +14,9 @@ from zyre.config import DISCOVERY_PORT, NodeConfig
 from zyre.core.host import Closed, Host, Life, identify, require_own_process, why_ended
 from zyre.core.profile import NodeProfile
 from zyre.endpoint import Endpoint
+from zyre.engine.receiving import recent_warnings
 from zyre.engine.security.arguments_and_environment import protect_if_asked, target_of
-from zyre.engine.security.secured_marks import privacy_of, using_store
+from zyre.engine.security.secured_marks import Privacy, privacy_of, using_store
 from zyre.engine.storage.identity import begin_life
 from zyre.errors import InvalidType, NodeNotStarted, UsageError, WouldBlock
 from zyre.events import Event
@@ -137,7 +138,7 @@ class BaseNode(Offering, Registering, Sends, Services):
                 with using_store(store, privacy := privacy_of(protection, secrets)):
                     host = open_host(profile, interfaces, seeds, journal_wanted, protection, store, remember, life.kept)
                 node._attach(host, profile.config, protection)
-                node._node_runtime.hides_texts, node._node_runtime.privacy = private, privacy
+                node._set_privacy(privacy, hides_texts=private)
 
             build(self, profile)
             if uuid is None and life.kept is None and journal is None:
@@ -158,6 +159,11 @@ class BaseNode(Offering, Registering, Sends, Services):
         self._handlers = Handlers()
         self._finalizer = weakref.finalize(self, host.stop_soon)
         self._finalizer.atexit = False  # at exit, the engine's background thread says goodbye for all nodes together
+
+    def _set_privacy(self, privacy: Privacy, *, hides_texts: bool) -> None:
+        self._node_runtime.hides_texts, self._node_runtime.privacy = hides_texts, privacy
+        if hides_texts:
+            recent_warnings.private_hosts.add(self._host)
 
     def _note(self, step: Callable[[BaseNode], object]) -> None:
         if (blueprint := self._blueprint) is not None:

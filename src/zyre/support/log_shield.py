@@ -12,20 +12,32 @@ import sys
 import traceback
 from collections.abc import Callable
 from contextlib import suppress
+from functools import partial
 from typing import Final
 
 from zyre.support.plain_text import SafeText, safe, safe_join
 from zyre.support.signals import ends_program
 
-__all__ = ["escape_record", "safe_traceback", "shield_loggers"]
+__all__ = ["NAMES", "escape_record", "safe_traceback", "shield_loggers", "watchers"]
 
-_NAMES: Final = ("zyre", "zyre.gossip")
+NAMES: Final = ("zyre", "zyre.gossip")
+
+#: Functions that get each record of these loggers, after the program's filters and handlers. A handler could do that,
+#: too, but would silence the warnings that Python prints for a program without handlers.
+watchers: Final[list[Callable[[logging.LogRecord], object]]] = []
 
 
 def shield_loggers() -> None:
     """Guard all loggers of zyre. ``import zyre`` calls this."""
-    for logger in map(logging.getLogger, _NAMES):
+    for logger in map(logging.getLogger, NAMES):
         vars(logger)["handle"] = _shield(logger.handle)
+        vars(logger)["callHandlers"] = partial(_call_handlers_and_watchers, logger)
+
+
+def _call_handlers_and_watchers(logger: logging.Logger, record: logging.LogRecord) -> None:
+    type(logger).callHandlers(logger, record)  # looked up each time, because Sentry and others replace this method
+    for watcher in watchers:
+        watcher(record)
 
 
 def _shield(handle: Callable[[logging.LogRecord], None]) -> Callable[[logging.LogRecord], None]:

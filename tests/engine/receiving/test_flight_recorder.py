@@ -9,6 +9,7 @@ from unittest.mock import Mock
 import pytest
 
 import zyre
+import zyre.logs
 from tests.core.rig import Rig
 from tests.support.nodes import expect, meeting
 from zyre.core.messaging.bundles import ReceivedBundle
@@ -78,17 +79,17 @@ def test_the_recorder_can_be_turned_off(monkeypatch):
 
 
 def test_warnings_are_kept_as_text():
-    log = logging.getLogger("recorder.lens")  # of this test alone, because it stays as it is now
-    log.propagate = False
+    log = logging.Logger("lens")
     log.addHandler(logging.NullHandler())
-    with zyre.Node("x", port=0, interface="lo"):
+    with zyre.Node("x", port=0, interface="lo") as node:
+        log.addHandler(zyre.logs.Handler(node))
         changing = ["hot"]
         log.warning("it is %s", changing)
         changing.append("or not")
         log.info("fine")
         log.error("broken %s", Mock(__str__=Mock(side_effect=RuntimeError)))
-    found = [(line.level, line.logger, line.text) for line in recent_warnings.lines if line.logger == "recorder.lens"]
-    assert found[-2:] == [("WARNING", log.name, "it is ['hot']"), ("ERROR", log.name, "broken %s")]
+    found = [(line.level, line.logger, line.text) for line in node._host.flight_recorder.program_warnings.lines]
+    assert found == [("WARNING", log.name, "it is ['hot']"), ("ERROR", log.name, "broken %s")]
 
 
 def test_a_long_flood_leaves_more_than_a_minute(monkeypatch):
@@ -194,7 +195,8 @@ def test_while_the_recorder_pauses_its_queue_still_gives_it_events_about_peers(r
     assert (list(map(type, kept(recorder))), len(queue)) == ([zyre.Join, zyre.Whisper, ReceivedBundle], 2)
 
 
-def test_a_log_record_below_a_warning_is_not_kept(recorder):
+def test_a_log_record_below_a_warning_is_not_kept():
+    warnings = recent_warnings.RecentWarnings()
     for level in (logging.INFO, None):
-        logging.getLogRecordFactory()("recorder.calm", level, "", 0, "fine", (), None)
-    assert "recorder.calm" not in {line.logger for line in recent_warnings.lines}
+        warnings.keep(logging.LogRecord("calm", level, "", 0, "fine", (), None))
+    assert not warnings.lines

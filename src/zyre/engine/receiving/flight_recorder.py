@@ -156,6 +156,8 @@ class FlightRecorder:
         self.paused_until = 0.0
         """Until this time, messages are only counted."""
         self.skipped = 0
+        self.program_warnings = recent_warnings.RecentWarnings()
+        """The warnings that the program has given to this node's ``zyre.logs.Handler``."""
         self._number = next(_numbers)
         _open[self._number] = None
         weakref.finalize(self, _open.pop, self._number, None).atexit = False
@@ -297,7 +299,7 @@ class FlightRecorder:
     def abandon(self) -> None:
         """In a forked child process, leave the memory to the nodes that the child creates."""
         _open.pop(self._number, None)
-        recent_warnings.lines.clear()
+        recent_warnings.of_zyre.lines.clear()
 
     # -- for zyre.recording ------------------------------------------------------------------------------------------
 

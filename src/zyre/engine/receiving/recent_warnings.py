@@ -1,28 +1,31 @@
-"""Keeps the latest warnings and errors that the program has logged, for the flight recorder.
+"""Keeps the latest warnings and errors for the flight recorder, whose history peers may ask for.
 
-A log handler could do this, too, but would change the output of the program: ``logging.basicConfig`` does nothing if a
-handler exists already. So the lines are taken where ``logging`` creates its records.
+Only zyre's own loggers are watched. The program's loggers may have passwords and personal data, so their lines reach
+the recorder only through a ``zyre.logs.Handler``, after its filters.
 """
 
 from __future__ import annotations
 
 import logging
 from collections import deque
-from typing import Any, Final
+from typing import Final
+from weakref import WeakSet
 
+from zyre.core.host import Host
 from zyre.engine import clock
+from zyre.support import log_shield
 from zyre.support.light.tuples import NamedTuple
 
-__all__ = ["LogLine", "lines", "watch"]
+__all__ = ["LogLine", "RecentWarnings", "of_zyre", "private_hosts", "watch"]
 
 #: Number of lines that are kept, and the number of characters after which a line is cut. All lines together take less
 #: than 1 MiB.
-_MOST: Final = 500
-_LONGEST: Final = 1000
+_MAX_LINES: Final = 500
+_MAX_CHARACTERS: Final = 1000
 
 
 class LogLine(NamedTuple):
-    """A line of the program's log. ``time`` comes from ``engine.clock.now``."""
+    """A line of a log. ``time`` comes from ``engine.clock.now``."""
 
     time: float
     level: str
@@ -30,30 +33,36 @@ class LogLine(NamedTuple):
     text: str
 
 
-lines: Final[deque[LogLine]] = deque(maxlen=_MOST)
-_watched: list[object] = []
-"""The function that ``watch`` has installed, or nothing before the first call."""
+class RecentWarnings:
+    """The latest lines with the level WARNING or above. Any thread may add one."""
+
+    def __init__(self) -> None:
+        self.lines: deque[LogLine] = deque(maxlen=_MAX_LINES)
+
+    def keep(self, record: logging.LogRecord) -> None:
+        """Keep the text of a record that has passed all filters. A record with a lower level is ignored."""
+        if not isinstance(record.levelno, int) or record.levelno < logging.WARNING:
+            return
+        try:
+            text = record.getMessage()  # at once, because the arguments may change later
+        except Exception:  # wrong arguments, which ``logging`` itself reports without raising an exception
+            text = str(record.msg) if isinstance(record.msg, str) else type(record.msg).__name__
+        self.lines.append(LogLine(clock.now(), str(record.levelname), str(record.name), text[:_MAX_CHARACTERS]))
+
+
+#: The lines of zyre's own loggers, which all nodes of the process share.
+of_zyre: Final = RecentWarnings()
+#: The nodes with ``private=True``.
+private_hosts: Final[WeakSet[Host]] = WeakSet()
 
 
 def watch() -> None:
-    """Begin to keep warnings. Later calls do nothing."""
-    if _watched:
-        return
-    create = logging.getLogRecordFactory()
-
-    def create_and_keep(name: str, level: Any, *arguments: Any, **more: Any) -> logging.LogRecord:
-        record = create(name, level, *arguments, **more)
-        if isinstance(level, int) and level >= logging.WARNING:
-            _keep(record)
-        return record
-
-    _watched.append(create_and_keep)
-    logging.setLogRecordFactory(create_and_keep)
+    """Begin to keep the warnings of zyre's own loggers. Later calls do nothing."""
+    if _keep_own_warning not in log_shield.watchers:
+        log_shield.watchers.append(_keep_own_warning)
 
 
-def _keep(record: logging.LogRecord) -> None:
-    try:
-        text = record.getMessage()  # at once, because the arguments may change later
-    except Exception:  # wrong arguments, which ``logging`` itself reports without raising an exception
-        text = str(record.msg) if isinstance(record.msg, str) else type(record.msg).__name__
-    lines.append(LogLine(clock.now(), record.levelname, record.name, text[:_LONGEST]))
+def _keep_own_warning(record: logging.LogRecord) -> None:
+    # A record does not say which node has logged it. Beside a private node, another one would give its texts away.
+    if record.levelno >= logging.WARNING and all(host.life.over for host in list(private_hosts)):
+        of_zyre.keep(record)
