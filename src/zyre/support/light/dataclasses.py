@@ -17,6 +17,7 @@ from reprlib import recursive_repr
 from typing import TYPE_CHECKING, Any, Final
 
 from zyre.support.light.deferred import Deferred, deferred_operator
+from zyre.support.light.known_pythons import IS_KNOWN_PYTHON
 
 __all__ = ["dataclass", "field", "field_names", "replace"]
 
@@ -264,7 +265,7 @@ def _field(**options: Any) -> _Field:
     return _Field(options)
 
 
-if TYPE_CHECKING:
+if TYPE_CHECKING or not IS_KNOWN_PYTHON:
     from dataclasses import dataclass, field, replace
 else:
     dataclass, field, replace = _dataclass, _field, _replace

@@ -9,9 +9,11 @@ from __future__ import annotations
 import sys
 from typing import TYPE_CHECKING
 
+from zyre.support.light.known_pythons import IS_KNOWN_PYTHON
+
 __all__ = ["blake2b", "compare_digest", "sha256"]
 
-if TYPE_CHECKING:
+if TYPE_CHECKING or not IS_KNOWN_PYTHON:
     from hashlib import blake2b, sha256
     from hmac import compare_digest
 else:

@@ -10,6 +10,8 @@ import sys
 from collections import namedtuple
 from typing import TYPE_CHECKING, Any, Final, get_type_hints
 
+from zyre.support.light.known_pythons import IS_KNOWN_PYTHON
+
 __all__ = ["NamedTuple", "field_types"]
 
 _standard: Final[Any] = namedtuple  # type checkers accept only literal fields
@@ -41,10 +43,14 @@ def _represent(self: Any) -> str:
     return f"{self.__class__.__name__}({', '.join(map('{}={!r}'.format, self._fields, tuple.__iter__(self)))})"
 
 
+def _new_arguments(self: Any) -> tuple[object, ...]:
+    return tuple(self)
+
+
 _COMMON: Final = {
     "__slots__": (),
     "__repr__": _represent,
-    "__getnewargs__": _WIDEST.__getnewargs__,
+    "__getnewargs__": _new_arguments,
     "_asdict": _WIDEST._asdict,
     **{name: _Placeholder(name) for name in _COMPILED},
 }
@@ -68,7 +74,7 @@ def field_types(kind: type) -> dict[str, Any]:
     return {name: eval(text, scope) for name, text in kind.__annotations__.items()}
 
 
-if TYPE_CHECKING:
+if TYPE_CHECKING or not IS_KNOWN_PYTHON:
     from typing import NamedTuple
 else:
 

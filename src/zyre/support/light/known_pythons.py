@@ -1,0 +1,16 @@
+"""The Pythons on which the stand-ins of this package are used.
+
+They imitate details of the standard library, which any new version may change. So on another Python, their modules
+export the standard classes and functions, and a node only starts more slowly.
+"""
+
+from __future__ import annotations
+
+import sys
+from typing import Final
+
+__all__ = ["IS_KNOWN_PYTHON", "KNOWN_VERSIONS"]
+
+#: Versions of CPython. Add one only together with its build in tests/systems/pythons/setup.py.
+KNOWN_VERSIONS: Final = ((3, 11), (3, 12), (3, 13), (3, 14), (3, 15))
+IS_KNOWN_PYTHON: Final = sys.implementation.name == "cpython" and sys.version_info[:2] in KNOWN_VERSIONS
