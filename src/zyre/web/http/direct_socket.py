@@ -9,11 +9,17 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import lru_cache
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from starlette.types import Scope
-from uvicorn.protocols.websockets.websockets_sansio_impl import WebSocketsSansIOProtocol
 from websockets.frames import Frame, Opcode
+
+from zyre.web.http.uvicorn_internals import WEBSOCKET
+
+if TYPE_CHECKING:
+    from uvicorn.protocols.websockets.websockets_sansio_impl import WebSocketsSansIOProtocol
+else:
+    WebSocketsSansIOProtocol = WEBSOCKET.load()
 
 __all__ = ["DirectSocket", "direct_socket_of"]
 
@@ -75,7 +81,7 @@ class DirectSocket(WebSocketsSansIOProtocol):
 
 
 def direct_socket_of(scope: Scope) -> DirectSocket | None:
-    """Return the short way to a WebSocket, or None if another server runs the route."""
+    """Return the short way to a WebSocket, or None if the route runs on plain ASGI, as in another server."""
     socket: DirectSocket | None = (scope.get("extensions") or {}).get(_EXTENSION, {}).get("socket")
     return socket
 

@@ -6,8 +6,8 @@ Pages, browsers and WebDAV clients repeat a request after a cut. They take an er
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Callable, Iterable
 
-import uvicorn
 from starlette.requests import ClientDisconnect
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
@@ -17,17 +17,19 @@ __all__ = ["CutAtEnd"]
 
 
 class CutAtEnd:
-    """ASGI middleware around all that ``server`` serves."""
+    """ASGI middleware around all that a server serves. ``connections`` returns the protocol objects of that server."""
 
-    def __init__(self, app: ASGIApp, server: uvicorn.Server) -> None:
-        self._app, self._server = app, server
+    def __init__(
+        self, app: ASGIApp, is_ending: Callable[[], bool], connections: Callable[[], Iterable[object]]
+    ) -> None:
+        self._app, self._is_ending, self._connections = app, is_ending, connections
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         """Pass a request to the application."""
 
         async def send_or_cut(message: Message) -> None:
             # The end may have caused any error: Ctrl-C also reaches the programs that a route has started.
-            if self._server.should_exit and message.get("status", 0) >= 400:
+            if self._is_ending() and message.get("status", 0) >= 400:
                 self._cut(scope)
             await send(message)
 
@@ -36,12 +38,12 @@ class CutAtEnd:
         except ClientDisconnect:
             pass  # a phone that leaves is no error of the program
         except asyncio.CancelledError:
-            if not self._server.should_exit:
+            if not self._is_ending():
                 raise
             self._cut(scope)
 
     def _cut(self, scope: Scope) -> None:
-        for connection in self._server.server_state.connections:
+        for connection in self._connections():
             if isinstance(connection, PageConnection) and connection.scope is scope:
                 connection.cycle.disconnected = True  # otherwise uvicorn logs that the answer is missing
                 connection.transport.abort()

@@ -7,7 +7,7 @@ import logging
 import socket
 import threading
 from collections.abc import Awaitable, Callable
-from typing import Final
+from typing import Any, Final
 
 import uvicorn
 from starlette.types import ASGIApp
@@ -20,6 +20,7 @@ from zyre.web.http.direct_socket import DirectSocket
 from zyre.web.http.idle_connections import BACKLOG, PageConnection, report_loop_error
 from zyre.web.http.interrupted_requests import CutAtEnd
 from zyre.web.http.tls_files import CertificateWatch
+from zyre.web.http.uvicorn_internals import has_internals, open_connections, plain_protocols
 
 __all__ = ["ServerThread"]
 
@@ -30,8 +31,10 @@ _ACCEPTING: Final = 5
 #: Connections that the system keeps until they are accepted. A whole hall asks for a new slide at the same moment, and
 #: each connection beyond this number would be delayed by seconds.
 _UNACCEPTED: Final = 4096
-#: Calls of ``on_tick`` in a second.
-_TICKS: Final = 10
+#: Seconds between two calls of ``tick``.
+_TICK_INTERVAL: Final = 1.0
+#: Seconds between two checks whether uvicorn has started, for which it has no event.
+_START_POLL_INTERVAL: Final = 0.001
 _THREAD: Final = "zyre web"
 #: The complaints of uvicorn about a download that the gate has ended, and about requests that run at the end.
 _CUT: Final = ("ASGI callable returned without completing response.", "Cancel %s running task")
@@ -40,7 +43,7 @@ _warnings: set[str] = set()
 """The warnings of uvicorn that were logged."""
 
 
-class ServerThread(uvicorn.Server):
+class ServerThread:
     """Serves ``app`` until ``stop``. ``tls`` are the files of a certificate and its key, and ``largest`` is the size
     limit of a WebSocket frame. The event loop calls ``begin`` first, and ``farewell`` before it closes the connections.
     It calls ``tick`` once a second. Raises NetworkError."""
@@ -55,13 +58,16 @@ class ServerThread(uvicorn.Server):
         farewell: Callable[[], Awaitable[None]] = lambda: asyncio.sleep(0),
         tick: Callable[[], None] = lambda: None,
     ) -> None:
+        self.should_exit = False
+        """Whether ``stop`` was called."""
+        protocols: dict[str, Any] = (
+            {"http": PageConnection, "ws": DirectSocket} if has_internals() else plain_protocols()
+        )
         config = uvicorn.Config(
-            CutAtEnd(app, self),
+            CutAtEnd(app, lambda: self.should_exit, lambda: open_connections(self._server)),
             lifespan="off",
             loop="asyncio",
-            http=PageConnection,
             backlog=BACKLOG,
-            ws=DirectSocket,
             ws_per_message_deflate=False,  # each frame would be compressed again for each guest
             ws_max_size=largest,
             log_config=None,
@@ -69,49 +75,56 @@ class ServerThread(uvicorn.Server):
             proxy_headers=False,  # uvicorn would believe every program on this computer
             server_header=False,
             timeout_graceful_shutdown=1,  # otherwise the server would wait for pages to disconnect
+            **protocols,
         )
         if tls is not None:
             config.ssl_certfile, config.ssl_keyfile = tls
         for logger in ("uvicorn.error", "uvicorn.access"):
             logging.getLogger(logger).addFilter(_is_for_program)
-        super().__init__(config)
+        self._server = uvicorn.Server(config)
         self._is_ready = threading.Event()
         self._begin, self._farewell, self._tick = begin, farewell, tick
         self._certificate = None if tls is None else CertificateWatch(*tls)
-        self._thread = LoopThread(_THREAD, lambda: self.serve([listener]))
+        self._thread = LoopThread(_THREAD, lambda: self._run(listener))
         self._thread.own(listener)
         self._thread.start()
         if not self._is_ready.wait(_PATIENCE):
             raise NetworkError("the web server did not start")
 
-    async def startup(self, sockets: list[socket.socket] | None = None) -> None:
-        """Begin to accept connections."""
+    async def _run(self, listener: socket.socket) -> None:
+        """Run uvicorn's server in a task. Its methods for the start and the end are undocumented, so none of them is
+        overridden."""
         asyncio.get_running_loop().set_exception_handler(report_loop_error)
         self._begin()
-        await super().startup(sockets)
-        for listener in sockets or ():
-            listener.listen(_UNACCEPTED)
+        serving = asyncio.create_task(self._server.serve([listener]))
+        while not (self._server.started or serving.done()):
+            await asyncio.wait([serving], timeout=_START_POLL_INTERVAL)
+        if serving.done():
+            return serving.result()  # raises the cause
+        listener.listen(_UNACCEPTED)
         self._is_ready.set()
+        stopping = asyncio.create_task(self._thread.stopping.wait())
+        while not (stopping.done() or serving.done()):
+            self._do_periodic_work()
+            await asyncio.wait([stopping, serving], timeout=_TICK_INTERVAL, return_when=asyncio.FIRST_COMPLETED)
+        await self._close(listener, serving)
 
-    async def on_tick(self, counter: int) -> bool:
-        """Do the periodic work. Returns whether the server should end."""
-        if counter % _TICKS == 0:
-            self._tick()
-            if self._certificate is not None and self.config.ssl is not None:
-                self._certificate.update(self.config.ssl)
-        return await super().on_tick(counter)
+    def _do_periodic_work(self) -> None:
+        self._tick()
+        context = getattr(self._server.config, "ssl", None)  # undocumented, too
+        if self._certificate is not None and context is not None:
+            self._certificate.update(context)
 
-    async def shutdown(self, sockets: list[socket.socket] | None = None) -> None:
-        """Close all connections."""
+    async def _close(self, listener: socket.socket, serving: asyncio.Task[None]) -> None:
         # asyncio leaves a connection open if its server is closed just after accepting it, and pages reconnect at once.
-        for listener in sockets or ():
-            stop_accepting(listener)
+        stop_accepting(listener)
         for _ in range(_ACCEPTING):
             await asyncio.sleep(0)
         await self._farewell()
-        await super().shutdown(sockets)
+        self._server.should_exit = True
+        await serving
         await self._farewell()  # for pages that have connected during the first one
-        for connection in list(self.server_state.connections):  # a slow phone would wait for the rest of its answer
+        for connection in open_connections(self._server):  # a slow phone would wait for the rest of its answer
             connection.transport.abort()
 
     @property
