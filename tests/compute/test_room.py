@@ -181,6 +181,29 @@ with Client() as client:
 
 
 @pytest.mark.full
+@pytest.mark.skipif(sys.version_info < (3, 14), reason="needs Python 3.14, which evaluates annotations late")
+def test_own_code_travels_with_annotations_that_are_undefined(one: Machine, tmp_path: Path) -> None:
+    write(
+        tmp_path / "shapes.py",
+        """
+from dataclasses import dataclass
+@dataclass
+class Square:
+    side: Length
+    def area(self) -> Area: return self.side ** 2
+""",
+    )
+    program = """
+from dask.distributed import Client
+from shapes import Square
+def twice(area: Area) -> Area: return 2 * area
+with Client() as client:
+    print(client.submit(twice, client.submit(Square.area, Square(3))).result())
+"""
+    assert run_program(write(tmp_path / "program.py", program)) == "18\n"
+
+
+@pytest.mark.full
 def test_a_missing_package_is_named_with_the_machine_that_lacks_it(port: int, tmp_path: Path) -> None:
     """Without zyre, the worker ends and the program waits without end, as it does with joblib in any Dask cluster."""
     pytest.importorskip("joblib")

@@ -82,7 +82,7 @@ BANNED_MODULES = {
     "socket", "subprocess", "sys", "tempfile", "threading", "time", "uuid", "zmq",
 }  # fmt: skip
 #: Standard modules that some of the supported versions lack.
-OF_SOME_PYTHONS = {"_sha2", "_sha256"}
+OF_SOME_PYTHONS = {"_sha2", "_sha256", "annotationlib"}
 BANNED_CALLS = {"open", "print", "input", "eval", "exec", "__import__", "breakpoint", "hash"}
 
 LONGEST_FUNCTION = 70

@@ -16,12 +16,15 @@ import pickle
 import sys
 import sysconfig
 import threading
+from functools import partial
 from types import FunctionType, ModuleType
-from typing import Any, Final
+from typing import Any, Final, ForwardRef
 
 import cloudpickle  # type: ignore[import-untyped]
 from dask.base import normalize_token
 from distributed.protocol.serialize import pickle_dumps, pickle_loads, register_serialization_family
+
+from zyre.support.system.signatures import annotations_as_text
 
 __all__ = ["send_own_modules"]
 
@@ -84,6 +87,25 @@ def _is_package_folder(path: str) -> bool:
     return not {"site-packages", "dist-packages"}.isdisjoint(path.split(os.sep))
 
 
+def _tolerate_undefined_annotations() -> None:
+    """cloudpickle 3.1 evaluates the annotations of each function that it sends by value. Since Python 3.14, that fails
+    if they use a name from ``if TYPE_CHECKING:``. Such a function gets the texts of its annotations instead."""
+    usual = cloudpickle.Pickler.reducer_override
+
+    def reduce(pickler: Any, x: Any) -> Any:
+        if isinstance(x, ForwardRef):  # in a field of a dataclass, it holds a class's namespace, which cannot be sent
+            return partial(ForwardRef, module=x.__forward_module__), (x.__forward_arg__,)
+        try:
+            return usual(pickler, x)
+        except NameError:
+            if not isinstance(x, FunctionType):
+                raise
+        x.__annotations__ = annotations_as_text(x)
+        return usual(pickler, x)
+
+    cloudpickle.Pickler.reducer_override = reduce
+
+
 def send_own_modules() -> None:
     """From now on, let Dask send the modules beside the user's script by value. A second call does nothing."""
     global _is_done
@@ -92,6 +114,8 @@ def send_own_modules() -> None:
             return
         _is_done = True
     own = _OwnModules()
+    if sys.version_info >= (3, 14):
+        _tolerate_undefined_annotations()
 
     def dumps(x: Any, context: Any = None) -> Any:
         header, frames = pickle_dumps(x, context)

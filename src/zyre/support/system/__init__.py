@@ -1,1 +1,1 @@
-"""Hides differences between operating systems: socket options, child processes, command lines, event loops."""
+"""Hides differences between systems and Pythons: socket options, child processes, event loops, annotations."""

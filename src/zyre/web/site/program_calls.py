@@ -23,6 +23,7 @@ from starlette.responses import Response
 from starlette.routing import Route
 
 from zyre.arrays.large_integers import has_long_number, warn_of_value
+from zyre.support.system.signatures import annotated_name, signature_of
 from zyre.web.access.gate import entry_of
 from zyre.web.access.link_validity import Grant, NotAdmitted
 from zyre.web.access.received_links import Right
@@ -123,12 +124,11 @@ async def _arguments(request: Request) -> dict[str, Any]:
 def _checked(function: Callable[..., Any], arguments: Mapping[str, Any], texts: set[str]) -> dict[str, Any]:
     """Return the arguments for a function, with the types that it names. Those in ``texts`` come from a query, and are
     converted. The argument ``version`` only changes an address, so that browsers do not use their cache."""
-    signature = inspect.signature(function)
+    signature = signature_of(function)
     given = {name: value for name, value in arguments.items() if name != "version" or name in signature.parameters}
     signature.bind(None, **given)
     for name, parameter in signature.parameters.items():
-        hint = parameter.annotation
-        kind = _TYPES.get((hint if isinstance(hint, str) else getattr(hint, "__name__", "")).partition("[")[0])
+        kind = _TYPES.get(annotated_name(parameter))
         if kind is None or name not in given:
             continue
         value = json.loads(with_stand_ins(given[name])) if name in texts and kind is not str else given[name]

@@ -1,0 +1,41 @@
+"""Reads the signatures of users' functions.
+
+Since Python 3.14, annotations are evaluated when they are first read (PEP 649). So a correct program may annotate with
+names that do not exist at run time, such as those that it imports under ``if TYPE_CHECKING:``.
+"""
+
+from __future__ import annotations
+
+import inspect
+import sys
+from collections.abc import Callable
+
+__all__ = ["annotated_name", "annotations_as_text", "signature_of"]
+
+
+def signature_of(function: Callable[..., object]) -> inspect.Signature:
+    """Like ``inspect.signature``, but an undefined name in an annotation raises no error."""
+    if sys.version_info >= (3, 14):
+        from annotationlib import Format
+
+        return inspect.signature(function, annotation_format=Format.FORWARDREF)
+    else:
+        return inspect.signature(function)
+
+
+def annotations_as_text(function: Callable[..., object]) -> dict[str, object]:
+    """The annotations that a function would have with ``from __future__ import annotations``. Before Python 3.14,
+    they are returned as they are, because they have been evaluated already."""
+    if sys.version_info >= (3, 14):
+        from annotationlib import Format, get_annotations
+
+        return dict(get_annotations(function, format=Format.STRING))
+    else:
+        return inspect.get_annotations(function)
+
+
+def annotated_name(parameter: inspect.Parameter) -> str:
+    """The name of a parameter's type without its arguments: "list" for ``list[Song]``, even if Song is undefined."""
+    hint = getattr(parameter.annotation, "__forward_arg__", parameter.annotation)
+    name = hint if isinstance(hint, str) else getattr(hint, "__name__", "")
+    return name.partition("[")[0]
