@@ -138,3 +138,5 @@ def test_files_that_differ_only_in_their_ending_are_all_offered(tmp_path):
 def test_languages_in_names():
     found = map(split_language, ("ger.forced", "2_English", "pt_BR", "en-hi", "director"))
     assert list(found) == [("de", "forced"), ("en", ""), ("pt-BR", ""), ("en", "hi"), ("", "director")]
+    tags = [split_language(name)[0] for name in ("zh_Hant_TW", "zht", "sr-Latn.forced", "iw", "nob")]
+    assert tags == ["zh-Hant-TW", "zh-Hant", "sr-Latn", "he", "no"]

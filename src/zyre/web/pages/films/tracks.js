@@ -1,5 +1,6 @@
 // Names and chooses sound tracks and subtitles. A choice is remembered for its film, and as a language for others.
 import { format, remembered, t } from "./page.js";
+import { isWrittenAlike, partsOf } from "./zyre-kit.js";
 import { isWebKit, needsConversion } from "./zyre-safari.js";
 
 /** @typedef {import("./computer.js").Film} Film */
@@ -74,7 +75,18 @@ export function namesOf(tracks, unnamed) {
 }
 
 /** @param {Track} track @param {string} other */
-const speaks = ({ language = "" }, other = "") => Boolean(language) && language.split("-")[0] === other.split("-")[0];
+const speaks = ({ language = "" }, other = "") =>
+  Boolean(language) && partsOf(language).language === partsOf(other).language;
+
+/** Returns the criteria that choose among the forms of one language: first the script, and then the region.
+ * @param {string} wish @returns {((track: Track) => unknown)[]} */
+function closestTo(wish = "") {
+  const { region } = partsOf(wish);
+  const regions = [region, ...(region && region !== "ES" ? ["419"] : []), undefined]; // 419 is Latin America
+  /** @param {string | undefined} one @returns {(track: Track) => unknown} */
+  const isFor = (one) => (track) => speaks(track, wish) && partsOf(track.language ?? "").region === one;
+  return [({ language }) => language && isWrittenAlike(language, wish), ...regions.map(isFor)];
+}
 
 /** The text by which a track is recognized in the next episode. @param {Track} track */
 const signature = ({ language = "", title = "", isForced }) => [language, isForced ? "forced" : "", title].join("|");
@@ -87,6 +99,7 @@ function likeChosen(chosen) {
     (track) => (track.language || track.title) && signature(track) === chosen,
     (track) => speaks(track, language) && Boolean(track.isForced) === Boolean(forced),
     (track) => speaks(track, language),
+    ...closestTo(language),
   ];
 }
 
@@ -127,6 +140,7 @@ export function chooseSubtitles({ id }, about, sound) {
     (track) => understands && track.isForced && speaks(track, spoken),
     ...navigator.languages.map((language) => (/** @type {Track} */ track) => speaks(track, language)),
     ({ isForced }) => !isForced,
+    ...navigator.languages.flatMap(closestTo),
   ]);
 }
 

@@ -8,7 +8,7 @@ export { recognize } from "./zyre-refusals.js";
 export { sendFiles } from "./zyre-sending.js";
 export { fillStage, isStage, Stage } from "./zyre-stage.js";
 export { useKeptLanguages } from "./zyre-switch.js";
-export { borrowTexts } from "./zyre-texts.js";
+export { borrowTexts, isWrittenAlike, partsOf } from "./zyre-texts.js";
 
 export const counted = (number, noun) => `${number.toLocaleString("en")} ${noun}${number === 1 ? "" : "s"}`;
 export const sleep = (seconds) => new Promise((resolve) => setTimeout(resolve, seconds * 1000));

@@ -4,7 +4,7 @@
 /** @typedef {Record<string, string>} Texts */
 /** @typedef {{language: string, languages: string[], texts: Texts, english: Texts}} Catalogue */
 
-const RIGHT_TO_LEFT = /^(ar|ckb|dv|fa|he|ps|sd|ug|ur|yi)\b/;
+const RIGHT_TO_LEFT = /^(Adlm|Arab|Hebr|Nkoo|Rohg|Syrc|Thaa)$/; // scripts
 const PATIENCE = 15_000; // ms for a catalogue in a crowded Wi-Fi; then the page goes on in its present language
 const BYTE_UNITS = ["kilobyte", "megabyte", "gigabyte", "terabyte"];
 /** @type {[Intl.RelativeTimeFormatUnit, number][]} each with its seconds */
@@ -28,6 +28,26 @@ let loading;
 const formatters = new Map();
 
 export const catalogue = () => present;
+
+/** Returns today's code of a language, with its written or likely script: "iw" is "he", and "zh-TW" has "Hant".
+ * @param {string} tag @returns {{language: string, script?: string, region?: string}} */
+export function partsOf(tag) {
+  try {
+    const written = new Intl.Locale(tag);
+    const { language, script } = written.maximize();
+    return { language: language === "no" ? "nb" : language, script, region: written.region };
+  } catch {
+    return { language: tag.split("-")[0] ?? "" }; // a browser may pass on a name of its system, such as en-US@posix
+  }
+}
+
+/** Whether two tags name one language in one script. @param {string} tag @param {string} other */
+export function isWrittenAlike(tag, other) {
+  const [one, two] = [partsOf(tag), partsOf(other)];
+  return one.language === two.language && one.script === two.script;
+}
+
+const isRightToLeft = () => RIGHT_TO_LEFT.test(partsOf(present.language).script ?? "");
 
 /** Returns the language that the guest has chosen with the switch, if any. */
 export function chosenLanguage() {
@@ -63,7 +83,7 @@ export async function loadLanguage(site, language = "", cache) {
 /** Adds the texts of another page, or throws. @param {string | URL} site */
 export async function borrowTexts(site) {
   const { language, texts, english } = await fetchCatalogue(catalogueUrl(site, present.language));
-  if (language !== present.language) return;
+  if (partsOf(language).language !== partsOf(present.language).language) return;
   present = { ...present, texts: { ...texts, ...present.texts }, english: { ...english, ...present.english } };
 }
 
@@ -79,13 +99,14 @@ export async function needTexts(site) {
   await loading;
 }
 
-/** Returns the language with the browser's region, such as de-CH. */
+/** Returns the language with the browser's region, such as de-CH, unless the catalogue is for one country. */
 function locale() {
-  const own = globalThis.navigator?.languages?.find((tag) => `${tag}-`.startsWith(`${present.language}-`));
+  const isForCountry = partsOf(present.language).region?.length === 2; // es-419 is for a continent
+  const own = globalThis.navigator?.languages?.find((tag) => isWrittenAlike(tag, present.language));
   try {
-    return Intl.getCanonicalLocales(own)[0] ?? present.language;
+    return Intl.getCanonicalLocales(isForCountry ? [] : own)[0] ?? present.language;
   } catch {
-    return present.language; // a browser may pass on a name of its system, such as en-US@posix
+    return present.language;
   }
 }
 
@@ -111,7 +132,7 @@ export const format = {
     return locale();
   },
   get isRightToLeft() {
-    return RIGHT_TO_LEFT.test(present.language);
+    return isRightToLeft();
   },
   number,
   /** @param {number} part */
@@ -143,7 +164,7 @@ export const format = {
 
 /** Keeps a name in another script from changing the order of the words around it. @param {string} text */
 function isolated(text) {
-  return text && RIGHT_TO_LEFT.test(present.language) ? `\u2068${text}\u2069` : text;
+  return text && isRightToLeft() ? `\u2068${text}\u2069` : text;
 }
 
 /** Returns a text with its placeholders, if the present language has it. @param {string} key @param {Values} values */
