@@ -19,7 +19,10 @@ import pytest
 from tests.house.checks import modules
 from zyre.support.light import hashes
 from zyre.support.light.dataclasses import field, field_names
+from zyre.support.light.known_pythons import IS_KNOWN_PYTHON
 from zyre.support.light.tuples import field_types
+
+needs_stand_ins = pytest.mark.skipif(not IS_KNOWN_PYTHON, reason="this Python gets the standard classes")
 
 SAMPLES = """
 from __future__ import annotations
@@ -118,6 +121,7 @@ def test_first_and_later_uses_give_the_standard_results(use, monkeypatch):
     assert results(SAMPLES) == results(standard(SAMPLES))
 
 
+@needs_stand_ins
 def test_an_interrupted_first_comparison_raises_and_can_be_repeated(monkeypatch):
     value = load(SAMPLES, monkeypatch)["Value"]
     one, other = value(1), value(1)
@@ -128,6 +132,7 @@ def test_an_interrupted_first_comparison_raises_and_can_be_repeated(monkeypatch)
     assert one == other
 
 
+@needs_stand_ins
 def test_an_unknown_option_is_refused():
     with pytest.raises(TypeError, match="kw_only"):
         field(kw_only=True)
