@@ -88,6 +88,23 @@ def test_nothing_stays_changed(use):
     assert run(BEFORE, USES[use], "print(changes_since(before))") == ["[]"]
 
 
+def test_a_site_leaves_the_loggers_of_the_programs_own_web_server_alone(tmp_path):
+    (tmp_path / "index.html").write_text("<!doctype html><title>Menu</title>")
+    libraries = """
+        import logging, urllib.request, uvicorn, zyre.web
+        logging.basicConfig(level=logging.INFO, stream=sys.stdout, format="%(name)s")
+        logging.getLogger("zyre").setLevel(logging.ERROR)
+        logging.getLogger("uvicorn.access").addHandler(logging.NullHandler())
+        """
+    program = f"""
+        with node() as host, zyre.web.serve(host, {str(tmp_path)!r}) as site:
+            urllib.request.build_opener(urllib.request.ProxyHandler({{}})).open(site.url).close()
+            logging.getLogger("uvicorn.access").info("a request to the program's own server")
+        print(changes_since(before))
+        """
+    assert run(libraries, BEFORE, program) == ["uvicorn.access", "[]"]
+
+
 @pytest.mark.only_on_linux("batches large frames only in shared memory")
 def test_os_exit_is_given_back_after_a_flood():
     assert run(BEFORE, FLOOD, "print(changes_since(before))") == ["[]"]

@@ -39,6 +39,7 @@ class PageConnection(H11Protocol):
     connections, the one that has waited longest for a request is closed first."""
 
     def connection_made(self, transport: asyncio.Transport) -> None:  # type: ignore[override]
+        self.access_log = False  # uvicorn turns it on whenever the program has a log handler
         """Begin to wait for a request."""
         super().connection_made(transport)
         self._waits_since = time.monotonic()

@@ -13,6 +13,8 @@ import uvicorn
 from starlette.types import ASGIApp
 
 from zyre.errors import NetworkError
+from zyre.process.loggers import filter_logger_for
+from zyre.process.users import remove_user
 from zyre.support.log_shield import escape_record
 from zyre.support.system.loop_thread import LoopThread
 from zyre.support.system.server_loop import stop_accepting
@@ -20,7 +22,7 @@ from zyre.web.http.direct_socket import DirectSocket
 from zyre.web.http.idle_connections import BACKLOG, PageConnection, report_loop_error
 from zyre.web.http.interrupted_requests import CutAtEnd
 from zyre.web.http.tls_files import CertificateWatch
-from zyre.web.http.uvicorn_internals import has_internals, open_connections, plain_protocols
+from zyre.web.http.uvicorn_internals import QuietConfig, has_internals, open_connections, plain_protocols
 
 __all__ = ["ServerThread"]
 
@@ -63,7 +65,7 @@ class ServerThread:
         protocols: dict[str, Any] = (
             {"http": PageConnection, "ws": DirectSocket} if has_internals() else plain_protocols()
         )
-        config = uvicorn.Config(
+        config = QuietConfig(
             CutAtEnd(app, lambda: self.should_exit, lambda: open_connections(self._server)),
             lifespan="off",
             loop="asyncio",
@@ -79,14 +81,14 @@ class ServerThread:
         )
         if tls is not None:
             config.ssl_certfile, config.ssl_keyfile = tls
-        for logger in ("uvicorn.error", "uvicorn.access"):
-            logging.getLogger(logger).addFilter(_is_for_program)
         self._server = uvicorn.Server(config)
         self._is_ready = threading.Event()
         self._begin, self._farewell, self._tick = begin, farewell, tick
         self._certificate = None if tls is None else CertificateWatch(*tls)
-        self._thread = LoopThread(_THREAD, lambda: self._run(listener))
+        self._thread = LoopThread(_THREAD, lambda: self._run(listener), on_end=lambda: remove_user(self))
         self._thread.own(listener)
+        for logger in ("uvicorn.error", "uvicorn.access"):
+            filter_logger_for(self, logger, _is_for_program)
         self._thread.start()
         if not self._is_ready.wait(_PATIENCE):
             raise NetworkError("the web server did not start")

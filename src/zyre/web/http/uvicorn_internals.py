@@ -10,9 +10,26 @@ from typing import Any, Final, NamedTuple
 
 import uvicorn
 
-__all__ = ["HTTP", "INTERNALS", "WEBSOCKET", "Internal", "has_internals", "open_connections", "plain_protocols"]
+__all__ = [
+    "HTTP",
+    "INTERNALS",
+    "WEBSOCKET",
+    "Internal",
+    "QuietConfig",
+    "has_internals",
+    "open_connections",
+    "plain_protocols",
+]
 
 _log = logging.getLogger("zyre")
+
+
+class QuietConfig(uvicorn.Config):
+    """Settings for a server that shares its process. Even with ``log_config=None``, uvicorn would add a log level, and
+    ``access_log=False`` would remove the handlers that the program's own uvicorn server logs its requests with."""
+
+    def configure_logging(self) -> None:
+        """Leave the loggers as they are."""
 
 
 class Internal(NamedTuple):
@@ -43,7 +60,7 @@ class Internal(NamedTuple):
 HTTP: Final = Internal(
     "uvicorn.protocols.http.h11_impl",
     "H11Protocol",
-    attributes=("connections", "cycle", "scope", "transport"),
+    attributes=("access_log", "connections", "cycle", "scope", "transport"),
     methods={"on_response_complete": 0},
 )
 WEBSOCKET: Final = Internal(
@@ -98,7 +115,7 @@ def _can_load(settings: dict[str, Any]) -> bool:
         """Is never called."""
 
     try:
-        uvicorn.Config(app, log_config=None, **settings).load()
+        QuietConfig(app, log_config=None, **settings).load()
     except Exception:  # an unknown value and a missing module raise different classes, one of them uvicorn's own
         return False
     return True
