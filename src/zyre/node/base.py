@@ -14,7 +14,6 @@ from zyre.config import DISCOVERY_PORT, NodeConfig
 from zyre.core.host import Closed, Host, Life, identify, require_own_process, why_ended
 from zyre.core.profile import NodeProfile
 from zyre.endpoint import Endpoint
-from zyre.engine.receiving import recent_warnings
 from zyre.engine.security.arguments_and_environment import protect_if_asked, target_of
 from zyre.engine.security.secured_marks import Privacy, privacy_of, using_store
 from zyre.engine.storage.identity import begin_life
@@ -163,7 +162,9 @@ class BaseNode(Offering, Registering, Sends, Services):
     def _set_privacy(self, privacy: Privacy, *, hides_texts: bool) -> None:
         self._node_runtime.hides_texts, self._node_runtime.privacy = hides_texts, privacy
         if hides_texts:
-            recent_warnings.private_hosts.add(self._host)
+            from zyre.engine.receiving.recent_warnings import private_hosts  # ``import zyre`` does not load the engine
+
+            private_hosts.add(self._host)
 
     def _note(self, step: Callable[[BaseNode], object]) -> None:
         if (blueprint := self._blueprint) is not None:
