@@ -14,7 +14,7 @@ EXTRAS = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["option
 FEATURES = set(EXTRAS) - {"all", "test", "bench", "docs", "dev", "fuzz", "program"}
 #: Hides the packages of all extras.
 BARE = """import sys
-sys.modules.update(dict.fromkeys('''starlette uvicorn websockets segno PIL pi_heif wsgidav a2wsgi cryptography spake2
+sys.modules.update(dict.fromkeys('''starlette uvicorn websockets segno PIL pillow_heif wsgidav a2wsgi cryptography spake2
     pycrdt pathspec watchfiles paho nats distributed dask mcap dns msgspec matplotlib'''.split()))
 """
 ALL_HELP = """

@@ -76,10 +76,10 @@ def test_the_installed_libraries_read_photos(machine, tmp_path):
     for path in photos:
         landscape(1, (120, 80)).save(path, compression="tiff_lzw")
     program = """if True:
-        import pathlib, sys, pi_heif, PIL.ImageCms
+        import pathlib, sys, pillow_heif, PIL.ImageCms
         from zyre.web.files.media.previews import shrink
         assert all(shrink(pathlib.Path(name), 64) for name in sys.argv[1:])
-        assert PIL.ImageCms.createProfile("sRGB") and "libde265" in pi_heif.libheif_info()["decoders"]
+        assert PIL.ImageCms.createProfile("sRGB") and "libde265" in pillow_heif.libheif_info()["decoders"]
     """
     run(*machine.python, "-c", program, *photos)
 

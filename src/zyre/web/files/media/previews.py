@@ -14,7 +14,7 @@ from hashlib import blake2b
 from pathlib import Path
 from typing import BinaryIO, Final
 
-import pi_heif
+import pillow_heif
 from PIL import Image, ImageOps, UnidentifiedImageError
 
 from zyre.support.disk.busy_files import remove_file, replace_file
@@ -72,7 +72,7 @@ _CAUSES: Final = {
     rb"": "its format is not JPEG, PNG, HEIC, AVIF, WebP, GIF, TIFF or BMP",
 }
 
-pi_heif.register_heif_opener()
+pillow_heif.register_heif_opener()
 
 
 def open_picture(path: Path | BinaryIO) -> Image.Image:
