@@ -1,6 +1,7 @@
 """Photos, films and songs as people have them, made with Pillow and ffmpeg."""
 
 import colorsys
+import io
 import random
 import shutil
 import subprocess
@@ -51,6 +52,14 @@ def photo(path, size=(1200, 800), orientation=1, **options):
     path.parent.mkdir(parents=True, exist_ok=True)
     landscape(path.name, size).save(path, exif=exif(orientation).tobytes(), **options)
     return path
+
+
+def heic(size=(120, 80), orientation=1):
+    """The content of a photo in the format of iPhones."""
+    from pillow_heif import from_pillow  # not all computers have it
+
+    from_pillow(landscape("heic", size)).save(data := io.BytesIO(), exif=exif(orientation).tobytes())
+    return data.getvalue()
 
 
 def ffmpeg(*arguments):

@@ -18,10 +18,10 @@ from tests.web.http_client import LOCAL
 class Host(Command):
     """Runs ``zyre web ARGUMENTS`` on loopback. ``url`` is the link for guests."""
 
-    def __init__(self, *arguments, port, interface="lo"):
+    def __init__(self, *arguments, port, interface="lo", first=""):
         if "--http" not in arguments and not in_private_network():  # other tests would take port 8080 during a restart
             arguments += ("--http", 0)
-        super().__init__("web", *arguments, "--interface", interface, "--port", port, "--json")
+        super().__init__("web", *arguments, "--interface", interface, "--port", port, "--json", first=first)
         self.serving = self.record("serving")
         self.url = self.serving["url"]
 

@@ -9,7 +9,7 @@ from itertools import count
 import pytest
 from PIL import Image, ImageChops, ImageOps, ImageStat
 
-from tests.pages.content import PLACE, TAKEN, exif, ffmpeg, landscape, needs_ffmpeg
+from tests.pages.content import PLACE, TAKEN, exif, ffmpeg, heic, landscape, needs_ffmpeg
 from tests.pages.place_cases import iptc, picture, pictures, resource, with_route, with_segments
 from zyre.web.files.media.previews import PICTURES
 from zyre.web.pages.review import other_writers
@@ -37,10 +37,10 @@ def expected(data, box):
 @ALL_EDITS
 @pytest.mark.parametrize("ending", PICTURES)
 def test_each_kind_of_picture_is_edited_exactly_or_refused(ending, box):
-    kind = Image.registered_extensions()[ending]
+    kind = (Image.registered_extensions() | {".heic": "HEIF", ".heif": "HEIF"})[ending]
     if kind in ("GIF", "AVIF", "HEIF"):
         with pytest.raises(Refusal, match="cannot be changed here"):
-            edited(picture(kind.replace("HEIF", "AVIF")), box)  # Pillow writes no HEIF
+            edited(heic() if kind == "HEIF" else picture(kind), box)
         return
     for notes in (b"", *(exif(orientation).tobytes() for orientation in range(1, 9))):
         after = edited(before := picture(kind, exif=notes, subsampling=0), box)

@@ -12,7 +12,7 @@ from tests.pages.films.test_keeping import HAS_FALLBACK, switch_off
 from tests.pages.languages import MADE_UP, flaws, open_in
 from tests.support.nodes import until
 from tests.web.engines import in_engines
-from zyre.web.files.media.previews import _CAUSES
+from zyre.web.files.media.shrinking import _CAUSES
 from zyre.web.site.app import PAGES
 
 

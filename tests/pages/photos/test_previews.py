@@ -8,8 +8,8 @@ import zlib
 import pytest
 from PIL import Image, ImageCms, PngImagePlugin
 
-from tests.pages.content import exif, ffmpeg, needs_ffmpeg, photo
-from zyre.web.files.media.previews import shrink
+from tests.pages.content import TAKEN, exif, ffmpeg, heic, needs_ffmpeg, photo
+from zyre.web.files.media.previews import shrink, taken_at
 from zyre.web.files.media.reading import Unreadable
 
 SIZE = (256, 32)
@@ -157,9 +157,22 @@ def test_a_photo_in_hdr_is_not_pale(kind):
 
 def test_a_jpeg_above_the_limit_of_pillow_is_shown(tmp_path, monkeypatch):
     path = photo(tmp_path / "a.jpg")
+    usual = small(path)
     monkeypatch.setattr(Image, "MAX_IMAGE_PIXELS", 100_000)
-    assert small(path).width == 64
-    assert Image.MAX_IMAGE_PIXELS == 100_000
+    assert small(path).tobytes() == usual.tobytes()
+
+
+def test_a_photo_of_an_iphone_is_upright_and_has_its_time(tmp_path):
+    (path := tmp_path / "IMG_0001.HEIC").write_bytes(heic((128, 64), orientation=6))
+    assert small(path).size == (32, 64)
+    assert f"{taken_at(path):%Y:%m:%d %H:%M:%S}" == TAKEN
+
+
+def test_the_limit_of_pillow_also_holds_for_heic(monkeypatch):
+    data = heic()
+    monkeypatch.setattr(Image, "MAX_IMAGE_PIXELS", 1000)
+    with pytest.raises(Unreadable, match="it is too large"):
+        small(data)
 
 
 def huge_jpeg(side, **options):
@@ -177,6 +190,7 @@ BAD = {
     "head.jpg": (saved(ramp(), "JPEG")[:30], "it is damaged or cut off"),
     "cut.jpg": (saved(ramp(), "JPEG")[:-90], "it is damaged or cut off"),
     "cut.webp": (saved(ramp(), "WEBP")[:-30], "it is damaged or cut off"),
+    "cut.heic": (b"\0\0\0\x18ftypheic\0\0\0\0mif1heic", "it is damaged or cut off"),
     "letter.jpg": (b"%PDF-1.4 and more", "it is a PDF"),
     "other.png": (saved(ramp(), "PPM"), "its format is not JPEG"),
     "huge.png": (huge_png(), "it is too large"),

@@ -10,9 +10,10 @@ from __future__ import annotations
 import math
 from collections.abc import Callable
 from functools import cache
-from typing import Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple
 
-from PIL.ImageFilter import Color3DLUT
+if TYPE_CHECKING:
+    from PIL.ImageFilter import Color3DLUT
 
 __all__ = ["mapping_filters", "mapping_table", "needs_mapping"]
 
@@ -96,6 +97,8 @@ def mapping_filters(curve: str, primaries: str) -> list[str]:
 @cache
 def mapping_table(curve: str, primaries: str) -> Color3DLUT:
     """Return the filter of Pillow for a photo."""
+    from PIL.ImageFilter import Color3DLUT  # films are converted without Pillow
+
     steps = [_linear(curve, point / (_POINTS - 1)) for point in range(_POINTS)]
     colours = ((red, green, blue) for blue in steps for green in steps for red in steps)
     mixed = (

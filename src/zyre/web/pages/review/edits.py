@@ -10,6 +10,7 @@ from typing import Any, Final
 from PIL import Image
 
 from zyre.web.files.media.previews import UNREADABLE, open_picture
+from zyre.web.files.media.reading import Unreadable
 from zyre.web.files.media.segments import PNG, png_chunks, riff_chunks
 from zyre.web.files.media.tiff import Tiff
 from zyre.web.pages.review.edit_jpeg import edited_jpeg
@@ -54,7 +55,7 @@ def edited(data: bytes, box: Box | None) -> bytes:
                 return turned_tiff(data, orientation)
             pixels = changed(picture, 1 if kind == "TIFF" else orientation, box)  # Pillow loads a TIFF upright
         return _verified(_WRITERS[kind](data, pixels), pixels)
-    except UNREADABLE:
+    except (Unreadable, *UNREADABLE):
         raise Refusal(
             "This picture cannot be read. Perhaps the camera still writes it.", code="photo-unreadable"
         ) from None

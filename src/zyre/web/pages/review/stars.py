@@ -18,6 +18,7 @@ from PIL.ExifTags import Base
 from zyre.support.disk.syncing import write_file
 from zyre.support.folders.walk import Walk
 from zyre.web.files.media.previews import PICTURES, UNREADABLE, open_picture
+from zyre.web.files.media.reading import Unreadable
 from zyre.web.pages.review.other_writers import read_settled, replace_unchanged
 from zyre.web.pages.review.xmp import rating_in, stars_of, stars_of_percent, with_rating
 from zyre.web.site.page import Refusal
@@ -55,7 +56,7 @@ def read_stars(path: Path) -> int:
     for sidecar in sidecars:
         if (stars := rating_in(_start_of(sidecar))) is not None:
             return stars
-    with suppress(*UNREADABLE), path.open("rb") as file, open_picture(file) as picture:
+    with suppress(Unreadable, *UNREADABLE), path.open("rb") as file, open_picture(file) as picture:
         return (_stars_in_gif(path) if picture.format == "GIF" else _stars_within(picture)) or 0
     return 0
 

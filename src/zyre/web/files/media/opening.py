@@ -1,0 +1,99 @@
+"""Opens pictures without changing Pillow's formats and limits, because the program around zyre may use them, too."""
+
+from __future__ import annotations
+
+import io
+import re
+import struct
+from pathlib import Path
+from typing import BinaryIO, Final
+
+from PIL import Image, UnidentifiedImageError
+from PIL.JpegImagePlugin import JpegImageFile
+
+from zyre.support.installation import missing_module
+from zyre.web.files.media.reading import Unreadable
+from zyre.web.files.media.segments import jpeg_segments
+from zyre.web.files.media.thread_warnings import without_warnings
+
+__all__ = ["UNREADABLE", "open_huge_jpeg", "open_picture"]
+
+#: The errors with which Pillow refuses a file.
+UNREADABLE: Final = (
+    *(OSError, ValueError, TypeError, SyntaxError, EOFError, RuntimeError, LookupError, ArithmeticError),
+    *(struct.error, Image.DecompressionBombError),
+)
+#: Pillow would run Ghostscript for some other formats.
+_FORMATS: Final = ("JPEG", "PNG", "GIF", "WEBP", "AVIF", "TIFF", "BMP")
+#: The start of a HEIF file, with the brands that libheif reads (ISO/IEC 23008-12).
+_HEIF: Final = re.compile(rb"....ftyp(hei[cxms]|hev[cxms]|mif1|msf1)", re.DOTALL)
+#: Most pixels of a JPEG that is decoded at an eighth of its size. Phones take photos with 200 million.
+_LARGEST_JPEG: Final = 1_000_000_000
+#: Bytes in which the size of such a JPEG is searched. Notes, a colour profile and a depth map may come before it.
+_MAX_HEADER_BYTES: Final = 64 << 20
+#: The markers of a JPEG's frame header, unless it is progressive: those cannot be decoded with less memory.
+_SEQUENTIAL_FRAMES: Final = (b"\xc0", b"\xc1")
+
+
+def open_picture(source: Path | BinaryIO) -> Image.Image:
+    """Open a picture. Raises one of ``UNREADABLE``, or Unreadable if the package for its format is missing."""
+    with without_warnings():  # about over 90 megapixels, and about damaged notes
+        try:
+            return Image.open(source, formats=_FORMATS)
+        except UnidentifiedImageError:
+            if not _HEIF.match(_start_of(source)):
+                raise
+            return _open_heif(source)
+
+
+def _start_of(source: Path | BinaryIO) -> bytes:
+    if isinstance(source, Path):
+        with source.open("rb") as file:
+            return file.read(16)
+    source.seek(0)
+    start = source.read(16)
+    source.seek(0)
+    return start
+
+
+def _open_heif(source: Path | BinaryIO) -> Image.Image:
+    """Use the plugin's class directly. Once registered, it would let every ``Image.open`` of the process read HEIF."""
+    try:
+        from pillow_heif import HeifImageFile
+    except ModuleNotFoundError as error:
+        raise Unreadable(f"the computer lacks {missing_module(error.name, 'web')}") from None
+    picture: Image.Image = HeifImageFile(source)
+    limit = Image.MAX_IMAGE_PIXELS
+    if limit is not None and picture.width * picture.height > 2 * limit:  # the rule of Image.open
+        with picture:  # unlike close(), this leaves a caller's file open
+            raise Image.DecompressionBombError
+    return picture
+
+
+def open_huge_jpeg(file: BinaryIO) -> Image.Image:
+    """Open a JPEG above Pillow's limit, for a caller that reduces it. Raises DecompressionBombError for other files."""
+    file.seek(0)
+    with without_warnings():
+        return _HugeJpeg(file)
+
+
+class _HugeJpeg(JpegImageFile):
+    """Pillow checks its limit while it reads the header. So it gets a copy of the header that claims a single pixel."""
+
+    def _open(self) -> None:
+        file = self.fp
+        assert file is not None
+        header = bytearray(file.read(_MAX_HEADER_BYTES))
+        frames = [segment.body.start for segment in jpeg_segments(header) if segment.name in _SEQUENTIAL_FRAMES]
+        if not header.startswith(b"\xff\xd8") or len(frames) != 1:
+            raise Image.DecompressionBombError
+        height, width = struct.unpack_from(">xHH", header, frames[0])
+        if width * height > _LARGEST_JPEG:
+            raise Image.DecompressionBombError
+        struct.pack_into(">HH", header, frames[0] + 1, 1, 1)
+        self.fp = io.BytesIO(header)
+        super()._open()
+        self.fp = file
+        self._size = (width, height)
+        # Before Pillow 13.1, the tile has the size, too.
+        self.tile = [tile._replace(extents=(0, 0, width, height)) if tile.extents else tile for tile in self.tile]

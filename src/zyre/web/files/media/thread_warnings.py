@@ -1,0 +1,43 @@
+"""Ignores the warnings of one thread.
+
+``warnings.catch_warnings`` is not safe with threads: it also hides the warnings of all others, and at its end it
+discards the filters that they have added meanwhile.
+"""
+
+from __future__ import annotations
+
+import re
+import sys
+import threading
+import warnings
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from typing import Any
+
+__all__ = ["without_warnings"]
+
+
+class _InOneThread(threading.local):
+    """Stands in for the pattern of a filter. It matches nothing, except in a thread that has set its own ``match``."""
+
+    match = re.compile("(?!)").match
+
+
+@contextmanager
+def without_warnings() -> Iterator[None]:
+    """Put a filter that only applies to this thread before the program's filters, and remove it afterwards."""
+    if getattr(sys.flags, "context_aware_warnings", False):  # the default of free-threaded Pythons; safe with threads
+        with warnings.catch_warnings(action="ignore"):
+            yield
+        return
+    pattern = _InOneThread()
+    pattern.match = re.compile("").match
+    entry = ("ignore", pattern, Warning, None, 0)
+    filters: Any = warnings.filters  # another thread may replace the list meanwhile
+    filters.insert(0, entry)
+    try:
+        yield
+    finally:
+        del pattern.match
+        with suppress(ValueError):  # the program has called resetwarnings()
+            filters.remove(entry)
