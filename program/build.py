@@ -40,8 +40,7 @@ def install() -> Path:
     """Make an environment with zyre and nothing that a developer has added. Returns its Python."""
     folder = WORK / "environment"
     python = folder / ("Scripts/python.exe" if sys.platform == "win32" else "bin/python")
-    if not python.exists():
-        venv.create(folder, with_pip=True)
+    venv.create(folder, with_pip=True, clear=True)  # a former requirement would stay, and its metadata be bundled
     run(python, "-m", "pip", "install", "--disable-pip-version-check", "--no-compile", f"{ROOT}[program]")
     return python
 
@@ -85,8 +84,8 @@ def _without_owner(entry: tarfile.TarInfo) -> tarfile.TarInfo:
 
 
 def main() -> None:
-    if sys.platform == "linux" and not shutil.which("objdump"):
-        sys.exit("program: PyInstaller needs objdump; on Debian, run: apt install binutils libpython3-dev")
+    if sys.platform == "linux" and not (shutil.which("objdump") and shutil.which("cc")):
+        sys.exit("program: the build needs objdump and cc; on Debian, run: apt install gcc libpython3-dev")
     say("installing zyre with all extras")
     python = install()
     say("collecting Python and the packages, which takes a minute or two")

@@ -14,7 +14,7 @@ debootstrap --variant=minbase "${1:-bookworm}" "$work/bare" >"$work/log" || { ta
 cp -a "$work/bare" "$work/builder"
 cp /etc/hosts /etc/resolv.conf "$work/builder/etc/"
 inside builder sh -c 'apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq \
-    --no-install-recommends python3-venv libpython3-dev binutils make' >"$work/log" 2>&1 || { tail "$work/log"; exit 1; }
+    --no-install-recommends python3-venv libpython3-dev gcc make' >"$work/log" 2>&1 || { tail "$work/log"; exit 1; }
 cp /etc/ssl/certs/ca-certificates.crt "$work/builder/etc/ssl/certs/" # a mirror of this network may need them
 mkdir "$work/builder/zyre"
 cp -r src program Makefile pyproject.toml README.md LICENSE "$work/builder/zyre/"

@@ -61,12 +61,15 @@ analysis = Analysis(
     hiddenimports=modules,
     datas=files,
     excludes=UNUSED + OPTIONAL,
+    module_collection_mode={"zeroconf": "py"},  # its LGPL asks that users get the source, and can replace it
     hooksconfig={"matplotlib": {"backends": ["Agg", "SVG"]}},
 )
 analysis.datas = [entry for entry in analysis.datas if not entry[0].endswith("direct_url.json")]  # the builder's paths
 # This hook would let matplotlib search all fonts at each start. It is meant for folders that are unpacked each time.
 analysis.scripts = [entry for entry in analysis.scripts if sys.platform == "win32" or entry[0] != "pyi_rth_mplconfig"]
 analysis.scripts = [entry for entry in analysis.scripts if entry[0] != "pyi_rth_zyre"]  # start.py does more
+without_x265 = runpy.run_path(str(Path(SPECPATH, "without_x265.py")))["without_x265"]
+analysis.binaries = without_x265(analysis.binaries, Path(workpath))
 analysis.datas.append(write_licences([*analysis.scripts, *analysis.pure, *analysis.binaries, *analysis.datas]))
 archive = PYZ(analysis.pure)
 if sys.platform == "win32":  # it has no shell that could unpack the folder once

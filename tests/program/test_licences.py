@@ -25,3 +25,9 @@ def test_a_file_of_unknown_origin_is_marked(tmp_path, monkeypatch):
     monkeypatch.setenv("PATH", str(tmp_path))  # a search by dpkg takes seconds
     text = licences.licences_of([str(tmp_path / "libodd.so")])
     assert text.partition("\nlibodd.so\n")[2].lstrip("=\n").startswith(licences.NO_LICENCE)
+
+
+def test_the_gpl_is_named_only_for_a_program_with_x265(tmp_path, monkeypatch):
+    monkeypatch.setenv("PATH", str(tmp_path))
+    assert licences.UNDER_THE_GPL in licences.licences_of([str(tmp_path / "libx265-1234.so.217")])
+    assert licences.UNDER_THE_GPL not in licences.licences_of([click.__file__])

@@ -13,7 +13,7 @@ import pytest
 from tests.cli.command import PROGRAM, Command, run
 from tests.compute.room import Machine, run_program
 from tests.house.checks import ROOT
-from tests.pages.content import photo
+from tests.pages.content import heic, photo
 from tests.pages.host import Guest, Host
 from tests.support.patience import PATIENCE, patience
 from zyre.cli import READY_PAGES
@@ -103,6 +103,16 @@ def test_all_pages_and_modules_run_without_libraries_of_this_computer(home, port
         assert any("libpython" in path for path in mapped), "the process is the program itself, not a parent of it"
         assert {path for path in mapped if str(home) not in path and not SYSTEM_LIBRARIES.search(path)} == set()
         assert "Traceback" not in host.stop()
+
+
+def test_it_shows_photos_of_iphones_without_the_encoder_under_the_gpl(home, port):
+    with Host("photos", home / "wall", port=port) as host, Guest(host.url) as guest:
+        assert guest.upload("a.heic", heic()).is_success
+        assert guest.post("preview", name="a.heic").content.startswith(b"\xff\xd8")
+        assert "Traceback" not in host.stop()
+    (inner,) = home.glob(".cache/zyre/*/_internal")
+    assert [path for path in inner.rglob("libx265*") if path.stat().st_size > 100_000] == []
+    assert (inner / "zeroconf/_core.py").exists(), "its LGPL asks for the source"
 
 
 def test_programs_that_it_starts_get_the_users_libraries(port, monkeypatch):
