@@ -8,12 +8,12 @@ BIN    := $(VENV)/bin
 # Packages for tests are installed with --no-compile, which halves the time. Python compiles the used modules, once.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: demo test release version program program-check docs npm install-check lowest lab full windows arm test-peers lint types check bench scale swarm presence order fuzz clean help python-version
+.PHONY: demo test release version program program-check docs npm install-check newest-python wheels lowest lab full windows arm test-peers lint types check bench scale swarm presence order fuzz clean help python-version
 
 help:
 	@echo "make demo    four nodes find each other on this machine, and one dies"
 	@echo "make test    the quick tests, in a few minutes"
-	@echo "make release  builds and checks all that users get, in dist/VERSION (PARTS='wheel source npm board program')"
+	@echo "make release  builds and checks all that users get, in dist/VERSION (PARTS='requirements wheel source npm board program')"
 	@echo "make version  copies the number in src/zyre/version.py to the npm package and the file for boards"
 	@echo "make program  dist/zyre: the command in one file, for computers without Python"
 	@echo "make lab     tests with browsers, foreign peers and networks with faults (Linux)"
@@ -22,7 +22,9 @@ help:
 	@echo "make arm     Debian for arm64 and armhf under qemu: installation, wire formats, stores, and talks with x86"
 	@echo "make docs    the documentation as a web site with a search, in build/site"
 	@echo "make npm     zyre.js as a package for Node.js, Deno and Bun, in dist"
-	@echo "make install-check  wheel, source package, clone and git URL, with all Pythons from 3.11 to 3.14 that are here"
+	@echo "make install-check  wheel, source package, clone and git URL, with all Pythons from 3.11 to 3.15 that are here"
+	@echo "make newest-python  README's lines and examples with the newest Python of conda-forge (needs micromamba)"
+	@echo "make wheels  asks pip whether each requirement has a wheel for each supported computer"
 	@echo "make lowest  the quick tests with the lowest versions of all packages"
 	@echo "make program-check  builds dist/zyre, and tests it"
 	@echo "make check   lint and types, of Python and JavaScript (needs Node.js and npm)"
@@ -78,8 +80,14 @@ npm: $(VENV)/.run
 	file=$$($(BIN)/zyre npm) && mv -v "$$file" "dist/$${file%-*}.tgz"
 
 # Builds and installs the package as users do, with every Python that is here.
-install-check: $(BIN)/python
+install-check: $(VENV)/.test
 	$(BIN)/python -m tests.installation
+
+newest-python: $(VENV)/.test
+	$(BIN)/python -m tests.installation.newest_python
+
+wheels: $(VENV)/.test
+	$(BIN)/python -m tests.installation.wheels
 
 # The quick tests with the lowest version of each package that pyproject.toml allows. Those need Python 3.11 or 3.12.
 lowest: | python-version

@@ -6,9 +6,12 @@ import sys
 from collections.abc import Iterable
 from pathlib import Path
 
-from tests.installation import run
+from tests.installation.environments import run
 
 from release.version import ROOT, VERSION
+
+#: The wheel does not need it. Without it, the source package fails to install, which its check notices.
+_BUILD_HOOK = "src/hatch_build.py"
 
 
 def require(condition: object, problem: str) -> None:
@@ -27,7 +30,7 @@ def require_tracked(packed: Iterable[str]) -> None:
     # The clone may belong to another user, as under sudo.
     tracked, names = set(run(ROOT, "git", "-c", "safe.directory=*", "ls-files", "-z").split("\0")), set(packed)
     require(names <= tracked, f"git does not track {', '.join(sorted(names - tracked))}: add or remove these files")
-    missing = sorted(name for name in tracked - names if name.startswith("src/"))
+    missing = sorted(name for name in tracked - names if name.startswith("src/") and name != _BUILD_HOOK)
     require(not missing, f"the package lacks {', '.join(missing)}")
 
 

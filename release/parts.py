@@ -14,13 +14,19 @@ import tarfile
 import zipfile
 from pathlib import Path
 
-from program.licences import NO_LICENCE
+from program.licences import NO_LICENCE, UNDER_THE_GPL
 from tests.devices.boards import PROGRAMS, compile_module
-from tests.installation import build, check, install, run
+from tests.installation.environments import build, check, install, run
+from tests.installation.wheels import check_wheels
 from tests.peers.zyrejs_setup import NPM
 
 from release.checks import require, require_tests, require_tracked, require_version
 from release.version import ROOT, VERSION
+
+
+def requirements(folder: Path) -> list[Path]:
+    require(check_wheels(folder), "pip would compile some packages: correct the markers in pyproject.toml")
+    return []
 
 
 def wheel(folder: Path) -> list[Path]:
@@ -74,9 +80,10 @@ def program(folder: Path) -> list[Path]:
         NO_LICENCE not in licences.read_text("utf-8"),
         f"dist/zyre-LICENSES.txt has parts with {NO_LICENCE!r}. Those of system libraries need Debian or Ubuntu",
     )
+    require(UNDER_THE_GPL not in licences.read_text("utf-8"), "the program has x265, which only Linux can leave out")
     require_version(run(folder, "env", f"XDG_CACHE_HOME={folder}", file, "--version"))
     require_tests("tests/program/test_program.py", "ZYRE_TEST_PROGRAM", file)
     return [file, licences]
 
 
-PARTS = {part.__name__: part for part in (wheel, source, npm, board, program)}
+PARTS = {part.__name__: part for part in (requirements, wheel, source, npm, board, program)}

@@ -14,8 +14,8 @@ EXTRAS = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["option
 FEATURES = set(EXTRAS) - {"all", "test", "bench", "docs", "dev", "fuzz", "program"}
 #: Hides the packages of all extras.
 BARE = """import sys
-sys.modules.update(dict.fromkeys('''starlette uvicorn websockets segno PIL pillow_heif wsgidav a2wsgi cryptography spake2
-    pycrdt pathspec watchfiles paho nats distributed dask mcap dns msgspec matplotlib'''.split()))
+sys.modules.update(dict.fromkeys('''starlette uvicorn websockets segno PIL pillow_heif wsgidav a2wsgi cryptography
+    spake2 pycrdt pathspec watchfiles paho nats distributed dask mcap dns msgspec matplotlib'''.split()))
 """
 ALL_HELP = """
 import click
@@ -53,7 +53,9 @@ def test_pages_say_what_is_missing(arguments, words):
 
 
 def test_all_has_every_feature():
-    assert set(re.findall(r"\w+", EXTRAS["all"][0])) - {"zyre"} == FEATURES
+    extras, mcap = EXTRAS["all"]  # a reference to the extra mcap would lose its marker in the build
+    assert set(re.findall(r"\w+", extras)) - {"zyre"} == FEATURES - {"mcap"}
+    assert [mcap.partition(";")[0]] == EXTRAS["mcap"]
 
 
 def test_the_readme_names_every_extra():

@@ -56,6 +56,7 @@ PARTS = {
     "large-cluster": [_run("pytest", ALONE)],
     "released-tests": [_run("tests.compatibility.released_tests")],
     "program": [["make", "--no-print-directory", "program-check"]],
+    "wheels": [_run("tests.installation.wheels")],
     "pythons": [_run("tests.systems.pythons")],
     "user": [
         _run("tests.systems.ordinary_user", "--ubuntu", *_PARALLEL, "-m", "not slow"),

@@ -7,12 +7,19 @@ import os
 import re
 import sys
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from zyre.support.plain_text import command_below
 from zyre.support.system.command_lines import command_line
 
-__all__ = ["how_to_install", "install_command", "is_one_file", "missing_module"]
+if TYPE_CHECKING:
+    from zyre.support.system.wheels import Interpreter
+
+__all__ = ["how_to_install", "install_command", "is_one_file", "missing_module", "missing_wheels"]
+
+#: The packages of compiled modules whose names differ.
+_PACKAGES: Final = {"PIL": "pillow", "pillow_heif": "pillow-heif"}
+_OTHER_COMPUTERS: Final = "docs/reference/installation.md#other-computers"
 
 
 def is_one_file() -> bool:
@@ -24,19 +31,52 @@ def how_to_install(extra: str) -> str:
     """The end of a message such as "X needs Y; ...". The command has an indented line of its own, for copying."""
     if is_one_file():
         return f"this one-file program lacks the extra '{extra}': build it again with 'make program'"
-    return f"it comes with the extra '{extra}'. Run:{command_below(install_command(extra))}"
+    return missing_wheels(extra) or _run_installer(extra)
+
+
+def missing_wheels(extra: str) -> str:
+    """The end of a message if pip would have to compile an extra on this computer, and otherwise nothing."""
+    return _without_wheels(_packages_of(extra))
 
 
 def missing_module(name: str | None, extra: str = "all") -> str:
     """The end of a message such as "X needs ...". No extra brings a module of Python itself."""
     if name in sys.stdlib_module_names:
         return f"the module {name}, which this Python was built without"
-    return f"{name}; {how_to_install(extra)}"
+    if is_one_file():
+        return f"{name}; {how_to_install(extra)}"
+    module = str(name).partition(".")[0]
+    return f"{name}; {_without_wheels([_PACKAGES.get(module, module)]) or _run_installer(extra)}"
 
 
 def install_command(extra: str) -> str:
     """The shell command that adds an extra."""
     return "make program" if is_one_file() else command_line([*_installer(), *_requirement(extra)])
+
+
+def _run_installer(extra: str) -> str:
+    return f"it comes with the extra '{extra}'. Run:{command_below(install_command(extra))}"
+
+
+def _without_wheels(requirements: list[str]) -> str:
+    """Name the packages that an extra has left out on this computer. Installing it again would not bring them."""
+    from zyre.support.system.wheels import this_interpreter
+
+    here = this_interpreter()
+    packages = [name for name in dict.fromkeys(map(_name_of, requirements)) if not _has_wheel(name, here)]
+    if not packages:
+        return ""
+    names = " and ".join(packages)
+    if all(_has_wheel(name, here._replace(python_version="3.11")) for name in packages):  # this Python is too new
+        command = command_line([*_installer(), "--only-binary", ":all:", *packages])
+        return f"zyre knows no wheel of {names} for {here}. If there is one by now, run:{command_below(command)}"
+    return f"there is no wheel of {names} for {here}; see {_OTHER_COMPUTERS}"
+
+
+def _has_wheel(package: str, interpreter: Interpreter) -> bool:
+    """A package that lacks wheels for some computers has a marker in at least one extra."""
+    markers = [one.marker for one in _requirements() if one.marker and _name_of(one.text) == package]
+    return not markers or any(interpreter.gets(package, marker) for marker in markers)
 
 
 def _installer() -> list[str]:
@@ -74,16 +114,33 @@ def _requirement(extra: str) -> list[str]:
 
 def _packages_of(extra: str) -> list[str]:
     """The requirements of an extra, for a copy without an origin. Under the name zyre, an index may have anything."""
-    from importlib.metadata import requires
+    from zyre.support.system.wheels import this_interpreter
 
-    lines = (line.replace('"', "'").partition(";") for line in requires("zyre") or ())
-    return [package for package, _, marker in lines if f"extra == '{extra}'" in marker and _is_needed(marker)]
+    here = this_interpreter()
+    listed = (one for one in _requirements() if one.extra == extra)
+    return [one.text for one in listed if not one.marker or here.gets(_name_of(one.text), one.marker)]
 
 
-def _is_needed(marker: str) -> bool:
-    """Whether a requirement applies to this Python. A backport cannot be installed on the versions that have it."""
-    below = re.search(r"python_version < '3\.(\d+)'", marker)
-    return below is None or sys.version_info < (3, int(below[1]))
+class _Requirement(NamedTuple):
+    text: str
+    marker: str
+    extra: str
+
+
+def _requirements() -> list[_Requirement]:
+    """The requirements of all extras. The metadata has them as "TEXT; MARKER and extra == 'EXTRA'"."""
+    from importlib.metadata import PackageNotFoundError, requires
+
+    try:
+        lines = [line.replace('"', "'") for line in requires("zyre") or ()]
+    except PackageNotFoundError:  # a clone on PYTHONPATH
+        return []
+    matches = (re.fullmatch(r"(.+?); (?:(.+) and )?extra == '(.+)'", line) for line in lines)
+    return [_Requirement(*found.groups("")) for found in matches if found]
+
+
+def _name_of(requirement: str) -> str:
+    return re.split(r"[^\w.-]", requirement)[0]
 
 
 def _origin() -> dict[str, Any]:

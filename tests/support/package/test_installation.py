@@ -10,7 +10,9 @@ from packaging.requirements import Requirement
 
 from zyre.cli.common.line_wrapping import fit
 from zyre.support import installation
-from zyre.support.installation import how_to_install
+from zyre.support.installation import how_to_install, missing_module
+from zyre.support.system import wheels
+from zyre.support.system.wheels import Interpreter
 
 
 @pytest.fixture
@@ -20,6 +22,7 @@ def command(monkeypatch, tmp_path):
     monkeypatch.setattr(sys, "executable", "/env/bin/python")
     monkeypatch.setattr(shutil, "which", lambda name: str(tmp_path / "env" / "bin" / name))
     monkeypatch.setattr("importlib.util.find_spec", lambda name: object())
+    monkeypatch.setattr(wheels, "this_interpreter", lambda: Interpreter("3.11", "linux", "x86_64"))
 
     def command(extra="web", **origin):
         monkeypatch.setattr(installation, "_origin", lambda: origin)
@@ -97,3 +100,32 @@ def test_a_backport_is_named_only_for_the_pythons_that_need_it(monkeypatch):
     lines = ["needed>=1; python_version < '3.99' and extra == 'x'", "old; python_version < '3.11' and extra == 'x'"]
     monkeypatch.setattr("importlib.metadata.requires", lambda name: lines)
     assert installation._packages_of("x") == ["needed>=1"]
+
+
+@pytest.mark.parametrize(
+    ("interpreter", "module", "extra"),
+    [
+        (Interpreter("3.13", "win32", "ARM64"), "pycrdt", "documents"),
+        (Interpreter("3.15", "linux", "x86_64", is_free_threaded=True), "pycrdt", "documents"),
+        (Interpreter("3.13", "linux", "armv7l"), "cryptography.x509", "security"),
+        (Interpreter("3.13", "android", "aarch64"), "cryptography", "localsend"),
+    ],
+)
+def test_no_command_is_advised_for_a_package_without_a_wheel(monkeypatch, interpreter, module, extra):
+    monkeypatch.setattr(wheels, "this_interpreter", lambda: interpreter)
+    for message in (how_to_install(extra), missing_module(module, "web")):
+        assert f"there is no wheel of {module.partition('.')[0]}" in message
+        assert str(interpreter) in message
+        assert "pip" not in message
+    assert "Run:" in missing_module("starlette", "web")
+    assert "Run:" in how_to_install("share")  # it can do without watchfiles
+
+
+def test_a_later_python_may_have_got_its_wheel_meanwhile(command, monkeypatch):
+    monkeypatch.setattr(wheels, "this_interpreter", lambda: Interpreter("3.99", "linux", "x86_64"))
+    assert missing_module("PIL", "web").endswith("pip install --only-binary :all: pillow")
+
+
+def test_an_intel_mac_is_advised_the_last_cryptography_with_its_wheel(command, monkeypatch):
+    monkeypatch.setattr(wheels, "this_interpreter", lambda: Interpreter("3.13", "darwin", "x86_64"))
+    assert "'cryptography<49'" in command("security")

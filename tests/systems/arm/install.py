@@ -13,10 +13,12 @@ import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
 
+from tests.installation.requirements import requirements_of
 from tests.support.conda import NotInstalled
 from tests.systems.arm.debian import output_of
 from tests.systems.arm.machines import CLONE, MACHINES, PROJECT, QEMU_RELEASE, TEST_PACKAGES, native_root
 from tests.systems.arm.wheels import WHEELS, provide_wheels
+from zyre.support.system.wheels import Interpreter
 
 AUTHORITIES = "/etc/ssl/certs/ca-certificates.crt"
 APT = "sudo apt install "
@@ -54,10 +56,18 @@ def follow(machine, steps):
     create, pip_install = last.split(" && ")
     add_packages(machine, *BASE, *(name for line in apt_lines for name in line.removeprefix(APT).split()))
     environment = pip_environment(machine)
-    provide_wheels(machine, shlex.split(pip_install)[-1], environment)
+    provide_wheels(machine, requirements_in(pip_install, machine), environment)
     if not machine.outside(f"{CLONE}/.venv/bin/pip").exists():
         output_of(*machine.shell(create), env=environment)
     output_of(*machine.shell(pip_install), env=environment | {"PIP_NO_INDEX": "yes", "PIP_FIND_LINKS": WHEELS})
+
+
+def requirements_in(pip_install, machine):
+    """What a command asks for. The host's pip downloads it, and would evaluate zyre's markers for its own processor."""
+    *packages, clone = (word for word in shlex.split(pip_install)[2:] if not word.startswith("-"))
+    (library,) = machine.outside("/usr/lib").glob("python3.*")
+    interpreter = Interpreter(library.name.removeprefix("python"), "linux", machine.uname)
+    return [*packages, *map(str, requirements_of(clone.strip(".[]").split(","), interpreter))]
 
 
 def start_anew_if_changed(machine, steps):

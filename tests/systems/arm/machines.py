@@ -74,5 +74,7 @@ class Machine:
 # The processors are those of a Pi 4 and a Pi 2.
 MACHINES = [
     Machine("64 bits", Root("bookworm", "arm64"), "aarch64", "qemu-aarch64", "cortex-a72", 64),
-    Machine("32 bits", Root("trixie", "armhf"), "armv7l", "qemu-arm", "cortex-a7", 32, ("cffi", "pillow", "pillow_heif")),
+    Machine(
+        "32 bits", Root("trixie", "armhf"), "armv7l", "qemu-arm", "cortex-a7", 32, ("cffi", "pillow", "pillow_heif")
+    ),
 ]

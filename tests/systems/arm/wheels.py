@@ -21,14 +21,14 @@ TARGET = "arm-linux-gnueabihf"
 GLIBC = range(17, 37)
 
 
-def provide_wheels(machine, requirement, environment):
+def provide_wheels(machine, requirements, environment):
     machine.outside(WHEELS).mkdir(exist_ok=True)
     _add_native_pip(machine)
-    _compile(machine, environment)
+    _compile(machine, requirements, environment)
     tags = ["linux", "manylinux2014", *(f"manylinux_2_{minor}" for minor in GLIBC)]
     options = ["--only-binary=:all:", *(f"--platform={tag}_{machine.uname}" for tag in tags)]
     with _system_packages_as_wheels(machine):
-        _native_pip(machine, environment, "download", *options, "-f", WHEELS, "-d", WHEELS, requirement, "hatchling")
+        _native_pip(machine, environment, "download", *options, "-f", WHEELS, "-d", WHEELS, *requirements, "hatchling")
 
 
 def _add_native_pip(machine):
@@ -59,7 +59,7 @@ def _system_packages_as_wheels(machine):
             wheel.unlink()
 
 
-def _compile(machine, environment):
+def _compile(machine, requirements, environment):
     missing = [name for name in machine.compiled if not any(machine.outside(WHEELS).glob(f"{name}-*.whl"))]
     if not missing:
         return
@@ -78,7 +78,8 @@ def _compile(machine, environment):
     }
 
     def build(name):
-        _native_pip(machine, settings, "wheel", "--no-deps", "--no-binary", name, "-w", WHEELS, name)
+        limited = [one for one in requirements if one.replace("-", "_").startswith(f"{name}<")]
+        _native_pip(machine, settings, "wheel", "--no-deps", "--no-binary", name, "-w", WHEELS, name, *limited)
 
     with ThreadPoolExecutor() as pool:
         list(pool.map(build, missing))

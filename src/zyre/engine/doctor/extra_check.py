@@ -7,7 +7,7 @@ from importlib.util import find_spec
 
 from zyre.diagnosis import Finding
 from zyre.engine.direct.ciphers import ciphers
-from zyre.support.installation import install_command
+from zyre.support.installation import install_command, missing_wheels
 from zyre.support.light.dataclasses import replace
 
 __all__ = ["check_extra"]
@@ -20,4 +20,7 @@ def check_extra() -> Iterator[Finding]:
     cost = "'zyre invite' and 'zyre enroll' do not work"
     if not ciphers():
         cost = f"encrypted messages between computers take about twice as long, and {cost}"
-    yield replace(Finding.of("no-security-extra", "security", detail=cost), remedy=install_command("security"))
+    if obstacle := missing_wheels("security"):
+        yield Finding.of("no-security-extra", "security", detail=f"{cost}; {obstacle}")
+    else:
+        yield replace(Finding.of("no-security-extra", "security", detail=cost), remedy=install_command("security"))

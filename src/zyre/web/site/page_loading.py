@@ -17,11 +17,15 @@ from zyre.web.files.single_page import group_of
 from zyre.web.site.app import PAGES
 from zyre.web.site.page import Page, Surroundings
 
-__all__ = ["first_file", "own_page", "ready_page", "start_program"]
+__all__ = ["MissingPackage", "first_file", "own_page", "ready_page", "start_program"]
 
 _PROGRAM: Final = "program.py"
 #: Names that the home page needs for itself.
 _RESERVED: Final = ("home", "calls", "files", "documents")
+
+
+class MissingPackage(InvalidConfig):
+    """A ready page needs a package that is not installed. Other pages can run without it."""
 
 
 def ready_page(name: str, surroundings: Surroundings) -> Page:
@@ -50,7 +54,9 @@ def start_program(page: Page, **options: Any) -> None:
         try:
             module = importlib.import_module(f"zyre.web.pages.{page.name}.program")
         except ModuleNotFoundError as error:
-            raise InvalidConfig(f"the page {page.name} needs {missing_module(error.name, 'web')}") from None
+            raise MissingPackage(f"the page {page.name} needs {missing_module(error.name, 'web')}") from None
+        except InvalidConfig as error:  # some parts of zyre name their missing package themselves
+            raise MissingPackage(f"the page {page.name} cannot start: {error}") from None
     elif path.is_file() and (spec := importlib.util.spec_from_file_location(f"zyre_page_{page.name}", path)):
         module = sys.modules[spec.name] = importlib.util.module_from_spec(spec)
         assert spec.loader is not None
