@@ -49,12 +49,12 @@ class Index:
     def _source_versions(self, name, python_version=None):
         """The versions that any computer may try, because they have source or a wheel of plain Python."""
         python = ("--python-version", python_version) if python_version else ("--ignore-requires-python",)
-        done = self._pip("index", "versions", "--json", "--platform", "any", *python, name)
+        done = self._pip("index", "versions", "--platform", "any", *python, name)
         if "No matching distribution" in done.stderr:
             return []
         if done.returncode:
             raise SystemExit(done.stderr)
-        return [*map(Version, json.loads(done.stdout)["versions"])]
+        return [*map(Version, re.search(r"Available versions: (.*)", done.stdout)[1].split(", "))]
 
     def newest_wheels(self, wanted, computer):
         """For each name in ``wanted``, the metadata of the newest allowed wheel, or None."""
@@ -109,13 +109,19 @@ def compiled_on(computer, direct, index):
     for name, (allowed, wheel) in sorted(_resolve(index, direct, computer).items()):
         if wheel is None:
             yield f"{name}{allowed} has no wheel"
-            continue
-        newer = allowed & SpecifierSet(f">{wheel['version']}")
-        if name not in OPTIONALLY_COMPILED and any(newer.filter(index.source_versions(name))):
-            # Only now, ask for each Python: the newer version may not support this one.
-            for version in newer.filter(index.source_versions(name, computer.interpreter.python_version)):
-                yield f"{name} {version} has no wheel; the last one is of {wheel['version']}"
-                break
+        elif name not in OPTIONALLY_COMPILED and (newer := _newer_source(name, allowed, wheel, computer, index)):
+            yield f"{name} {newer} has no wheel; the last one is of {wheel['version']}"
+
+
+def _newer_source(name, allowed, wheel, computer, index):
+    """The version that pip would compile although there is this wheel, or None."""
+    newer = allowed & SpecifierSet(f">{wheel['version']}")
+    if not any(newer.filter(index.source_versions(name))):  # one answer serves all Pythons
+        return None
+    newest = max(newer.filter(index.source_versions(name, computer.interpreter.python_version)), default=None)
+    # The version may have been released, with its wheel, during this run.
+    has_wheel = newest and index.newest_wheels({name: SpecifierSet(f"=={newest}")}, computer)[name]
+    return None if has_wheel else newest
 
 
 def build_without_compiler(folder, python):
