@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import pickle
 import subprocess
 import sys
@@ -22,6 +23,8 @@ _Result = TypeVar("_Result")
 IDLE_SECONDS: Final = 120.0
 #: Processes at the same time. The second one serves other phones while one file uses up its time.
 _MOST_PROCESSES: Final = 2
+#: The allocator of a free-threaded Python would reserve 1 GiB at the start, which is above the child's limit of memory.
+_SMALL_ARENAS: Final = {"MIMALLOC_ARENA_RESERVE": "32MiB"}
 
 
 class Unreadable(Exception):
@@ -37,6 +40,7 @@ class _Reader:
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             stderr=subprocess.DEVNULL,
+            env={**os.environ, **_SMALL_ARENAS},
             start_new_session=True,  # Ctrl-C is for the server; the child ends with its input
             creationflags=WITHOUT_CTRL_C,
         )
