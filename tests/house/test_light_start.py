@@ -15,6 +15,8 @@ STAND_INS = {
     **{f"dataclasses.{name}": "dataclasses" for name in ("dataclass", "field", "replace")},
     "typing.NamedTuple": "tuples",
 }
+#: The build loads the second one before zyre is installed. A node loads it only for an error message.
+EXEMPT = ("support.light", "support.system.wheels")
 #: Each takes several milliseconds, or more than 0.1 MB.
 HEAVY = {"_hashlib", "asyncio", "dataclasses", "ifaddr", "inspect", "pathlib", "subprocess", "urllib"}
 
@@ -57,7 +59,7 @@ def test_the_packages_of_a_node_define_light_classes():
     found = {
         name: complaints(path.read_text("utf-8"))
         for name, path in modules().items()
-        if (package(name) in PACKAGES or path.parent == SRC) and not name.startswith("support.light")
+        if (package(name) in PACKAGES or path.parent == SRC) and not name.startswith(EXEMPT)
     }
     assert {name: texts for name, texts in found.items() if texts} == {}
 

@@ -17,6 +17,7 @@ BUILDS = {
     "3.12": "python=3.12",
     "3.13": "python=3.13.*=*_cp313",
     "3.14": "python=3.14.*=*_cp314",
+    "3.15": "python=3.15.*=*_cp315",
     "3.14t": "python-freethreading=3.14",
 }
 IN_THE_GATE = "3.13"

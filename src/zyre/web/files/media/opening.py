@@ -62,7 +62,7 @@ def _open_heif(source: Path | BinaryIO) -> Image.Image:
         from pillow_heif import HeifImageFile
     except ModuleNotFoundError as error:
         raise Unreadable(f"the computer lacks {missing_module(error.name, 'web')}") from None
-    picture: Image.Image = HeifImageFile(source)
+    picture: Image.Image = HeifImageFile(source)  # type: ignore[no-untyped-call]
     limit = Image.MAX_IMAGE_PIXELS
     if limit is not None and picture.width * picture.height > 2 * limit:  # the rule of Image.open
         with picture:  # unlike close(), this leaves a caller's file open

@@ -20,7 +20,7 @@ __all__ = ["without_warnings"]
 class _InOneThread(threading.local):
     """Stands in for the pattern of a filter. It matches nothing, except in a thread that has set its own ``match``."""
 
-    match = re.compile("(?!)").match
+    match: Any = re.compile("(?!)").match
 
 
 @contextmanager
