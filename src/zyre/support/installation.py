@@ -16,7 +16,14 @@ from zyre.support.system.command_lines import command_line
 if TYPE_CHECKING:
     from zyre.support.system.wheels import Interpreter
 
-__all__ = ["how_to_install", "install_command", "is_one_file", "missing_module", "missing_wheels"]
+__all__ = [
+    "how_to_install",
+    "install_command",
+    "is_one_file",
+    "missing_module",
+    "missing_module_for_guests",
+    "missing_wheels",
+]
 
 #: The packages of compiled modules whose names differ.
 _PACKAGES: Final = {"PIL": "pillow", "pillow_heif": "pillow-heif"}
@@ -46,8 +53,18 @@ def missing_module(name: str | None, extra: str = "all") -> str:
         return f"the module {name}, which this Python was built without"
     if is_one_file():
         return f"{name}; {how_to_install(extra)}"
-    module = str(name).partition(".")[0]
-    return f"{name}; {_without_wheels([_PACKAGES.get(module, module)]) or _run_installer(extra)}"
+    return f"{name}; {_without_wheels([_package_of(name)]) or _run_installer(extra)}"
+
+
+def missing_module_for_guests(name: str | None, extra: str) -> str:
+    """Like ``missing_module``, but in one line and without the command, which has paths of this computer."""
+    from zyre.support.system.wheels import this_interpreter
+
+    if name in sys.stdlib_module_names or is_one_file():
+        return missing_module(name, extra)
+    if _has_wheel(package := _package_of(name), this_interpreter()):
+        return f"{name}; it comes with the extra '{extra}'"
+    return f"{name}; there is no wheel of {package} for it; see {_OTHER_COMPUTERS}"
 
 
 def install_command(extra: str) -> str:
@@ -138,6 +155,11 @@ def _requirements() -> list[_Requirement]:
         return []
     matches = (re.fullmatch(r"(.+?); (?:(.+) and )?extra == '(.+)'", line) for line in lines)
     return [_Requirement(*found.groups("")) for found in matches if found]
+
+
+def _package_of(module: str | None) -> str:
+    top = str(module).partition(".")[0]
+    return _PACKAGES.get(top, top)
 
 
 def _name_of(requirement: str) -> str:

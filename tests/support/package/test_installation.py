@@ -10,7 +10,7 @@ from packaging.requirements import Requirement
 
 from zyre.cli.common.line_wrapping import fit
 from zyre.support import installation
-from zyre.support.installation import how_to_install, missing_module
+from zyre.support.installation import how_to_install, missing_module, missing_module_for_guests
 from zyre.support.system import wheels
 from zyre.support.system.wheels import Interpreter
 
@@ -119,6 +119,10 @@ def test_no_command_is_advised_for_a_package_without_a_wheel(monkeypatch, interp
         assert "pip" not in message
     assert "Run:" in missing_module("starlette", "web")
     assert "Run:" in how_to_install("share")  # it can do without watchfiles
+
+
+def test_guests_learn_no_path_of_the_computer(command):
+    assert missing_module_for_guests("pillow_heif", "web") == "pillow_heif; it comes with the extra 'web'"
 
 
 def test_a_later_python_may_have_got_its_wheel_meanwhile(command, monkeypatch):

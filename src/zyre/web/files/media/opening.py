@@ -11,7 +11,7 @@ from typing import BinaryIO, Final
 from PIL import Image, UnidentifiedImageError
 from PIL.JpegImagePlugin import JpegImageFile
 
-from zyre.support.installation import missing_module
+from zyre.support.installation import missing_module_for_guests
 from zyre.web.files.media.reading import Unreadable
 from zyre.web.files.media.segments import jpeg_segments
 from zyre.web.files.media.thread_warnings import without_warnings
@@ -61,7 +61,7 @@ def _open_heif(source: Path | BinaryIO) -> Image.Image:
     try:
         from pillow_heif import HeifImageFile
     except ModuleNotFoundError as error:
-        raise Unreadable(f"the computer lacks {missing_module(error.name, 'web')}") from None
+        raise Unreadable(f"the computer lacks {missing_module_for_guests(error.name, 'web')}") from None
     picture: Image.Image = HeifImageFile(source)  # type: ignore[no-untyped-call]
     limit = Image.MAX_IMAGE_PIXELS
     if limit is not None and picture.width * picture.height > 2 * limit:  # the rule of Image.open
