@@ -61,7 +61,7 @@ RULES = {
     "use support.environment.environment_with": Rule(
         r"\benv=(?!environment_with\()|os\.putenv|os\.environ\[.*\] =",
         "run(command, env=os.environ | texts)",
-        ("web.site.wifi", "compute.child_processes"),  # own settings
+        ("web.site.wifi", "compute.child_processes", "web.files.media.reading"),  # own settings
     ),
     "use support.system.dates, because time_t may end in 2038": Rule(
         r"fromtimestamp\(|time\.(localtime|gmtime|ctime)\([^)]|os\.utime\(.*,",
