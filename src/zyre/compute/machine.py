@@ -42,9 +42,9 @@ from zyre.node import Node
 from zyre.services.runtime import runtime_of
 from zyre.support.deadline import take_from
 from zyre.support.plain_text import counted
-from zyre.support.system.processors import usable_processors
+from zyre.support.system.processors import container_memory, usable_processors
 
-__all__ = ["Machine", "News", "Settings", "cores_for_work", "divide"]
+__all__ = ["Machine", "News", "Settings", "cores_for_work", "divide", "memory_share"]
 
 #: Seconds that a new node looks for a scheduler before it stands for election.
 _LISTEN: Final = 1.0
@@ -80,6 +80,17 @@ def divide(cores: int, threads: int | None = None) -> tuple[int, int]:
     return max(1, cores // threads), min(threads, cores)
 
 
+def memory_share(processes: int, threads: int) -> float:
+    """Return the memory of each process: the part of the usable memory that corresponds to its threads. The parts never
+    add up to more than the whole, even if there are more threads than cores.
+
+    The result is what Dask takes as ``memory_limit``: bytes in a container, and otherwise a fraction of the memory.
+    """
+    part = threads / max(usable_processors(), processes * threads)
+    limit = container_memory()
+    return part if limit is None else int(limit * part)
+
+
 @dataclass(frozen=True)
 class Settings:
     """How a machine takes part in the cluster."""
@@ -92,8 +103,7 @@ class Settings:
     host_only: bool = False
     """Whether to listen only at the address of the node."""
     memory: int | None = None
-    """Memory of each process in bytes. With None, each gets a part of the computer's memory that corresponds to its
-    threads."""
+    """Memory of each process in bytes. With None, each gets its ``memory_share``."""
     nice: int = 10
     """Priority of the workers: 0 is that of other programs, 19 the lowest."""
     may_schedule: bool = True
@@ -408,7 +418,7 @@ class Machine:
                 "node": _tag(self._node.uuid),
                 "threads": self._settings.threads,
                 "nice": self._settings.nice,
-                "memory": self._settings.memory or "auto",
+                "memory": self._settings.memory or memory_share(self._settings.processes, self._settings.threads),
                 "ports": self._ports(),
                 "security": self._security_of(authority),
             }
