@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 from typing import Any, Final, NamedTuple, TypeAlias
 
 from zyre.errors import DecodeError
-from zyre.filemq.server import DIGEST_HEADER, DIGEST_OPTION, MARKS_HEADER, ORIGIN_HEADER
+from zyre.filemq.server import DIGEST_HEADER, DIGEST_OPTION, MARKS_HEADER, ORIGIN_HEADER, VOLUME_HEADER
 from zyre.filemq.wire import (
     HUGZ,
     HUGZ_OK,
@@ -112,21 +112,30 @@ class _Arriving:
     sha1: Any = field(default_factory=hashlib.sha1)
 
 
-def _origin(headers: Mapping[str, str]) -> str:
-    return headers.get(ORIGIN_HEADER, "")[:MOST_KEY]  # it is stored
+def _origin(headers: Mapping[str, str], endpoint: str) -> str:
+    """Return the words that identify the published folder. Two origins with a common word are the same folder.
+
+    The first word depends on the server's host name, which a new container changes. The second depends on its disk.
+    Cloned computers have equal disks, so that word also depends on the ``endpoint`` at which the server is reached.
+    """
+    origin = headers.get(ORIGIN_HEADER, "")[:MOST_KEY]  # it is stored
+    if origin and (volume := headers.get(VOLUME_HEADER)):
+        origin += " " + hashlib.sha256(ascii((volume, endpoint)).encode()).hexdigest()[:16]
+    return origin
 
 
 class Client:
     """The state machine of a subscription to all files below ``path``. ``digests`` has the SHA-1 hashes of the files
-    that the client has. The caller keeps it up to date."""
+    that the client has. The caller keeps it up to date. ``endpoint`` is that of the server."""
 
-    def __init__(self, path: str, digests: Mapping[str, str]) -> None:
+    def __init__(self, path: str, digests: Mapping[str, str], endpoint: str = "") -> None:
         self.counters: Counter[str] = Counter()
         self.problem = ""
         """The reason why there is no connection, for the user; empty if there is one."""
         self.is_subscribed = False
         self._path = path.rstrip("/") + "/"
         self._digests = digests
+        self._endpoint = endpoint
         self._is_open = False
         self._connect_at = 0.0
         self._delay = 0.0
@@ -220,7 +229,11 @@ class Client:
             self.counters["stale"] += 1
             return effects
         if part.deleted:
-            return [*effects, *self._drop("its end did not arrive"), Delete(name, _origin(part.headers))]
+            return [
+                *effects,
+                *self._drop("its end did not arrive"),
+                Delete(name, _origin(part.headers, self._endpoint)),
+            ]
         if part.offset == 0:
             effects += self._drop("its end did not arrive")
             self._arriving, self._skipped = _Arriving(name), ""
@@ -268,7 +281,8 @@ class Client:
         digest = arriving.sha1.hexdigest().upper()
         if expected is None or expected == digest:
             self.counters["files"] += 1
-            return Complete(arriving.name, digest, self._marks(headers.get(MARKS_HEADER, "[]")), _origin(headers))
+            marks = self._marks(headers.get(MARKS_HEADER, "[]"))
+            return Complete(arriving.name, digest, marks, _origin(headers, self._endpoint))
         self._skipped = arriving.name
         return Discard(arriving.name, "it arrived damaged" if expected else "")
 

@@ -232,7 +232,8 @@ class Inbox:
         return bool(received.digest) and _digest(path) != received.digest
 
     def _is_of_other_server(self, name: str, origin: str) -> bool:
-        return bool(origin) and name in self._received and self._received[name].origin not in ("", origin)
+        former = self._received[name].origin if name in self._received else ""
+        return bool(origin and former) and set(origin.split(" ")).isdisjoint(former.split(" "))
 
     def _keep_own(self, name: str, path: Path, origin: str) -> None:
         """Before a file is replaced, rename it if it did not come from the server, or was changed here."""

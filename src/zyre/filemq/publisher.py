@@ -62,9 +62,7 @@ class Publisher(Worker):
         super().__init__()
         self._prefix = path.rstrip("/") + "/"
         self._interval = interval
-        self._server = Server(
-            hashlib.sha256(os.fsencode(f"{platform.node()} {self.folder.resolve()}")).hexdigest()[:16]
-        )
+        self._server = Server(*_origins_of(self.folder.resolve()))
         self._held: dict[bytes, Send] = {}
         """For each client with a full queue, the next message. It is sent when there is space in the queue."""
         self._scan: Scan | None = None
@@ -244,3 +242,14 @@ class Publisher(Worker):
         except zmq.ZMQError:  # the client has gone
             self._server.forget(message.client)
         return True
+
+
+def _origins_of(folder: Path) -> tuple[str, str]:
+    """Return the values of the headers ORIGIN and VOLUME. The second is empty if the folder's disk has no identity."""
+
+    def digest(owner: str) -> str:
+        return hashlib.sha256(os.fsencode(f"{owner} {folder}")).hexdigest()[:16]
+
+    file_system = os.statvfs(folder).f_fsid if hasattr(os, "statvfs") else 0
+    inode = folder.stat().st_ino
+    return digest(platform.node()), digest(f"{file_system}:{inode}") if file_system and inode else ""

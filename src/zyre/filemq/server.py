@@ -35,7 +35,17 @@ from zyre.filemq.wire import (
 from zyre.support.folders.changes import State
 from zyre.support.folders.settling import Settling
 
-__all__ = ["DIGEST_HEADER", "DIGEST_OPTION", "MARKS_HEADER", "ORIGIN_HEADER", "Job", "Read", "Send", "Server"]
+__all__ = [
+    "DIGEST_HEADER",
+    "DIGEST_OPTION",
+    "MARKS_HEADER",
+    "ORIGIN_HEADER",
+    "Job",
+    "Read",
+    "Send",
+    "Server",
+    "VOLUME_HEADER",
+]
 
 #: Option that clients of this package add to a subscription: the server then sends the SHA-1 digest of each file after
 #: its last part.
@@ -47,6 +57,8 @@ DIGEST_HEADER: Final = "SHA-1"
 MARKS_HEADER: Final = "MARKS"
 #: Identifies the published folder, in that message and in the deletion of a file that the server has never seen.
 ORIGIN_HEADER: Final = "ORIGIN"
+#: Comes with that header. It identifies the folder by its disk, which stays the same under a new host name.
+VOLUME_HEADER: Final = "VOLUME"
 
 #: Largest number of clients at the same time: each needs memory for the names of the files that it waits for.
 _MOST_CLIENTS: Final = 1000
@@ -124,8 +136,8 @@ def _is_within(name: str, places: Collection[str]) -> bool:
 class Server:
     """The state machine that publishes one folder. The names of files begin with "/"."""
 
-    def __init__(self, origin: str = "") -> None:
-        self._origin = {ORIGIN_HEADER: origin} if origin else {}
+    def __init__(self, origin: str = "", volume: str = "") -> None:
+        self._origin = {name: value for name, value in ((ORIGIN_HEADER, origin), (VOLUME_HEADER, volume)) if value}
         self.counters: Counter[str] = Counter()
         self.marks: Collection[tuple[str, str]] = ()
         """The marks of the last listing; see ``zyre.support.folders.marks``."""

@@ -61,7 +61,7 @@ class Subscriber(Worker):
         self.folder = Path(user_path(folder)).absolute()
         self._keep_deleted = keep_deleted
         self._inbox = Inbox(self.folder)
-        self._client = Client(path, self._inbox.digests)
+        self._client = Client(path, self._inbox.digests, str(self._server))
         self._counters: Counter[str] = Counter()
         self._refusal = ""
         self._changes: queue.Queue[Change | None] = queue.Queue(_MOST_CHANGES)
