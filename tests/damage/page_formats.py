@@ -55,6 +55,13 @@ def site_name(folder):
         return {"name": name.host}
 
 
+def private_page(folder):
+    from zyre.web.site.private_group import private_group
+
+    with lone_node() as node:
+        return {"group": private_group(node, "DIARY", folder / "diary.page", True, ())}
+
+
 def ended_links(folder, key="present"):
     from zyre.web.access.link_history import links_in_use
 
@@ -175,6 +182,7 @@ FORMATS = [
     Site(partial(edition, is_fresh=True), edition, ("site.edition",), part="edition"),
     Site(partial(lineage, is_fresh=True), lineage, ("zyre-lineage.secret",), part="lineage"),
     Site(site_name, site_name, (".names/*.name",), is_renewed=True, part="name"),
+    Site(private_page, private_page, ("diary.private",), is_renewed=True, part="private"),
     ReadyPage(camera, camera, ("camera.page/camera.secret",), is_renewed=True, part="camera"),
     ReadyPage(partial(inbox, new_guests=guests), inbox, ("inbox.page/accounts.secret",), touched(100), part="inbox"),
     ReadyPage(partial(door, new_guests=guests), door, ("door.page/*.door",), touched(100), part="door"),

@@ -1,5 +1,6 @@
 """One test for each difference of macOS: ``ZYRE_TEST_SYSTEM=macos pytest tests/systems/macos/cases.py``."""
 
+import hashlib
 import os
 import resource
 import socket
@@ -203,13 +204,16 @@ def test_a_private_page_keeps_its_group_in_a_network_that_renames_the_computer(m
 
 
 def test_a_private_page_opens_the_state_that_was_stored_under_the_host_name(monkeypatch, tmp_path):
+    def named_after_the_host(node, group, folder, *_):
+        return f"{group} " + hashlib.blake2b(f"{socket.gethostname()} {folder!r}".encode(), digest_size=3).hexdigest()
+
     def private_state(node):
         page = Page("inbox", tmp_path, SimpleNamespace(node=node, data=tmp_path, ties=None))
         page.keep_private()
         return page.state
 
     with meeting("ann") as node, monkeypatch.context() as earlier_version:
-        earlier_version.setattr("zyre.web.site.page.lasting_host_id", socket.gethostname)
+        earlier_version.setattr("zyre.web.site.page.private_group", named_after_the_host)
         private_state(node)["stars"] = 5
     with meeting("ann") as node:
         assert private_state(node)["stars"] == 5

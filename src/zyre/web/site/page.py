@@ -4,12 +4,10 @@ from __future__ import annotations
 
 import json
 import logging
-import socket
 import threading
 from collections.abc import Callable, Mapping
 from contextlib import AbstractContextManager, ExitStack
 from functools import cached_property
-from hashlib import blake2b
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple, TypeVar
 
@@ -19,11 +17,11 @@ from zyre.node.node import Node
 from zyre.services.circles import Circles
 from zyre.support.deadline import require_seconds
 from zyre.support.folders.left_out import LeftOut
-from zyre.support.system.identifiers import lasting_host_id
 from zyre.web.access.ties import PAGE, Contents, Standing, Ties
 from zyre.web.files.shared_folder import SharedFolder, Sharing
 from zyre.web.half_characters import with_stand_ins
 from zyre.web.limits import WebLimits
+from zyre.web.site.private_group import private_group
 from zyre.web.stores.gateway_machine import runner_of
 from zyre.web.stores.registry import state_file
 
@@ -138,12 +136,14 @@ class Page:
         self.on_link: Callable[[str], None] = lambda url: None
         """Called with the link for guests, when the server runs, and again when its address has changed."""
         self._ends = ExitStack()
+        self._is_data_new = False
         self._unreadable = LeftOut("cannot be read")
 
     @cached_property
     def data(self) -> Path:
         """A folder for the files of this program. It stays after the end."""
         folder = self.surroundings.data / f"{self.name}.page"
+        self._is_data_new = not folder.exists()
         folder.mkdir(parents=True, exist_ok=True)
         return folder
 
@@ -170,12 +170,8 @@ class Page:
         """Keep this page on this computer: no other one takes it over, and the links of others do not open it. The page
         gets a group of its own, so call this before the first use of ``state``."""
         self.is_private = True
-        by_name, lasting = (
-            f"{self.group} " + blake2b(f"{computer} {self.data!r}".encode(), digest_size=3).hexdigest()
-            for computer in (socket.gethostname(), lasting_host_id())
-        )
-        # They differ on a Mac, where earlier versions have stored the state under the host name.
-        self.group = by_name if state_file(self.surroundings.data, by_name).exists() else lasting
+        folder = self.data
+        self.group = private_group(self.node, self.group, folder, self._is_data_new, self.ties.private)
         self.ties.close(self.group, is_private=True)
 
     def keep_personal(self) -> None:
