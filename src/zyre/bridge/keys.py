@@ -23,6 +23,7 @@ from zyre.errors import InvalidConfig, StoreError
 from zyre.services.own_certificate import damage_in_pem, self_signed
 from zyre.support.disk.damage import report_damage, set_aside
 from zyre.support.disk.syncing import make_private, write_file
+from zyre.support.disk.textfiles import user_path
 from zyre.support.folders.walk import files_in
 from zyre.support.installation import how_to_install
 
@@ -42,7 +43,7 @@ class BridgeKeys:
     exist. A damaged key is kept under another name, and replaced. Raises InvalidConfig, StoreError."""
 
     def __init__(self, directory: str | os.PathLike[str]) -> None:
-        self.directory = Path(directory).expanduser()
+        self.directory = Path(user_path(directory))
         self.damaged: dict[Path, str] = {}
         """Certificates of other bridges that cannot be used, each with the reason."""
         own = self.directory / "own.pem"

@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import IO, Final
 
 from zyre.support.disk.filelock import lock
+from zyre.support.disk.temporary import temporary_place
 
 __all__ = ["Scratch"]
 
@@ -27,8 +28,9 @@ class Scratch:
     """
 
     def __init__(self) -> None:
-        _remove_left_behind(Path(tempfile.gettempdir()))
-        self.folder = Path(tempfile.mkdtemp(prefix=_PREFIX))
+        place = temporary_place()
+        _remove_left_behind(place)
+        self.folder = Path(tempfile.mkdtemp(prefix=_PREFIX, dir=place))
         self._lock: IO[bytes] = open(self.folder / _LOCK, "wb")  # noqa: SIM115  # closed by close()
         lock(self._lock.fileno())
 

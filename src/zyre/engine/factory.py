@@ -127,7 +127,7 @@ def _known_peers(path: str | os.PathLike[str] | None) -> Callable[[Host], KnownP
 
     from zyre.engine.discovery.known_peers import KnownPeers
 
-    full = Path(path).expanduser().absolute()  # the program may change its folder later
+    full = Path(user_path(path)).absolute()  # the program may change its folder later
     try:
         make_folder_of(full)
     except OSError:  # the node works without this file, and reports later that it cannot write it

@@ -29,6 +29,7 @@ from zyre.files.wire import ENDED, Message, decode
 from zyre.identity import PeerId
 from zyre.services.runtime import ServiceNode
 from zyre.support.disk.drives import DriveFolder
+from zyre.support.disk.textfiles import user_path
 from zyre.support.signals import ShieldedLock
 
 if TYPE_CHECKING:
@@ -184,7 +185,7 @@ class Files:
         for name, limit in (("most_bytes", most_bytes), ("keep_free", keep_free)):
             if limit:
                 require_positive(name, limit)
-        path = Path(folder).expanduser().absolute()
+        path = Path(user_path(folder)).absolute()
         try:
             DriveFolder(path).make()
         except FileExistsError:
@@ -208,7 +209,7 @@ class Files:
 
     def accept_offer(self, offer: Offer, folder: str | os.PathLike[str] | None = None) -> Incoming:
         """Receive the files of an offer, into the folder of ``receive`` or another one."""
-        inbox = self._inbox if folder is None else Inbox(self.own_node, Path(folder).expanduser().absolute(), None)
+        inbox = self._inbox if folder is None else Inbox(self.own_node, Path(user_path(folder)).absolute(), None)
         if inbox is None:
             raise UsageError("say where to: accept_offer(offer, folder), or call receive(folder) first")
         with self._guard:

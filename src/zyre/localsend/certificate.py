@@ -8,7 +8,6 @@ from __future__ import annotations
 import hashlib
 import os
 import ssl
-import tempfile
 from pathlib import Path
 from typing import IO, Final
 
@@ -18,7 +17,8 @@ from zyre.services.own_certificate import damage_in_pem, self_signed
 from zyre.support.disk.damage import DamagedSettings, give_up
 from zyre.support.disk.filelock import lock
 from zyre.support.disk.syncing import write_file
-from zyre.support.disk.textfiles import make_folder_of
+from zyre.support.disk.temporary import path_with
+from zyre.support.disk.textfiles import make_folder_of, user_path
 from zyre.support.installation import how_to_install
 
 __all__ = ["Identity", "fingerprint_of"]
@@ -40,14 +40,10 @@ class Identity:
     def __init__(self, path: str | os.PathLike[str] | None = None) -> None:
         self._lock: IO[bytes] | None = None
         if path is None:
-            descriptor, name = tempfile.mkstemp(suffix=".pem")
-            os.close(descriptor)
-            try:
-                self._load(Path(name), _create())
-            finally:
-                os.unlink(name)
+            with path_with(_create().encode()) as made:
+                self._load(made, "")
             return
-        file = Path(path).expanduser()
+        file = Path(user_path(path))
         make_folder_of(file)
         self._lock = open(f"{file}.lock", "ab")  # noqa: SIM115  # closed by close()
         try:

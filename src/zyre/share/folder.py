@@ -39,6 +39,7 @@ from zyre.share.watching import Watcher
 from zyre.share.wire import PIECE, Question, decode_page
 from zyre.support.closing import Closing
 from zyre.support.deadline import take_from
+from zyre.support.disk.textfiles import user_path
 from zyre.support.folders.marks import CONTROL, label
 from zyre.valid_names import check_group
 
@@ -450,7 +451,7 @@ def _checked(folder: str | os.PathLike[str]) -> Path:
     InvalidConfig if the folder does not exist or cannot be written."""
     if not os.fspath(folder):
         raise InvalidConfig("the folder to share has an empty path: write '.' to share the current folder")
-    path = Path(folder).expanduser().absolute()
+    path = Path(user_path(folder)).absolute()
     if not path.is_dir():
         missing = "is a file" if path.exists() else "does not exist; create it first, or connect its drive"
         raise InvalidConfig(f"the folder {path} {missing}")

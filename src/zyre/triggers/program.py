@@ -11,16 +11,15 @@ import secrets
 import shutil
 import signal
 import sys
-import tempfile
 import threading
 import time
 from collections.abc import Sequence
-from contextlib import suppress
 from dataclasses import dataclass
 from typing import IO, Any, Final
 
 from zyre.errors import InvalidConfig
 from zyre.events import Refused
+from zyre.support.disk.temporary import temporary_file
 from zyre.support.system.command_lines import quote
 from zyre.support.system.processes import UserProgram
 from zyre.triggers.machine import Batch
@@ -155,9 +154,7 @@ def _needs_interpreter(name: str) -> str:
 
 def _input_file() -> IO[bytes]:
     """A file for standard input. Unlike with a pipe, writing never waits for a program that reads nothing."""
-    with suppress(AttributeError, OSError):  # Python may lack the call, and a sandbox may refuse it
-        return open(os.memfd_create("zyre-events", os.MFD_CLOEXEC), "w+b")
-    return tempfile.TemporaryFile()
+    return temporary_file(is_small=True)
 
 
 def _variables(batch: Batch) -> dict[str, str | None]:

@@ -29,6 +29,7 @@ import click
 import zyre
 from zyre.cli.common.line_wrapping import fit
 from zyre.cli.common.terminal import say, warn
+from zyre.support.disk.textfiles import home_advice
 from zyre.support.installation import missing_module
 
 __all__ = ["EPILOG", "ExitCode", "NoResult", "SystemFailure", "exit_codes"]
@@ -120,7 +121,7 @@ def exit_codes() -> Iterator[None]:
         raise WrongUsage(f"this needs {missing_module(error.name)}") from None
     except OSError as error:
         if error.filename is not None:
-            raise SystemFailure(f"{error.filename}: {error.strerror}") from None
+            raise SystemFailure(f"{error.filename}: {error.strerror}{home_advice(error)}") from None
         if error.errno not in _FULL:  # neither a named file nor a full disk, so it is a bug
             raise
         _be_silent()
@@ -128,11 +129,12 @@ def exit_codes() -> Iterator[None]:
 
 
 def _for_the_shell(error: zyre.ZyreError) -> str:
-    """In an error message, replace Python arguments by the command-line options of the same meaning."""
+    """In an error message, replace Python arguments by the command-line options of the same meaning. If the
+    home folder is the obstacle, add the remedy."""
     message = str(error)
     for argument, option in _OPTIONS.items():
         message = message.replace(argument, option)
-    return message
+    return message + home_advice(error)
 
 
 def _be_silent() -> None:

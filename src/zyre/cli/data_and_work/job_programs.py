@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 import signal
 import subprocess
-import tempfile
 import threading
 import time
 from contextlib import suppress
@@ -19,6 +18,7 @@ from zyre.cli.common.sending import forget_events
 from zyre.cli.common.terminal import warn
 from zyre.cli.common.waiting import deadline_after
 from zyre.jobs import Job, Jobs
+from zyre.support.disk.temporary import temporary_file
 from zyre.support.plain_text import safe_join
 from zyre.support.system.processes import UserProgram
 from zyre.triggers.program import runnable, signal_name
@@ -87,7 +87,7 @@ class JobPrograms:
     def _do(self, job: Job) -> None:
         """Run the program for a job, and report the outcome."""
         # Files instead of pipes: so a long input or output cannot block the program, and takes no memory.
-        with tempfile.TemporaryFile() as given, tempfile.TemporaryFile() as result:
+        with temporary_file() as given, temporary_file() as result:
             given.write(job.content[-1] if job.content else b"")
             given.seek(0)
             try:

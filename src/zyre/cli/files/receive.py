@@ -29,6 +29,7 @@ from zyre.files.values import Offer, Progress
 from zyre.services.runtime import runtime_of
 from zyre.support.closing import Closing
 from zyre.support.deadline import wait_in_pieces
+from zyre.support.disk.textfiles import user_path
 
 __all__ = ["ask", "receive", "while_it_runs"]
 
@@ -75,7 +76,7 @@ def receive(
     deadline = deadline_after(seconds)
     reports = _Reports(output, deadline, as_json=as_json)
     with reports, tell_privacy(settings.node("receive", groups), as_json) as node, refusals_reported(node):
-        path = Path(folder).expanduser().absolute()
+        path = Path(user_path(folder)).absolute()
         privacy = runtime_of(node).privacy
         with using(path, path / FOLDER_MARK, privacy) if yes else nullcontext():  # a question protects, too
             inbox = node.files.receive(folder, "always" if yes else _ask)

@@ -118,7 +118,7 @@ def share(
 
 def _keep_strangers_out(node: zyre.Node, folder: str, name: str, ask: Ask | None, ask_again: bool) -> None:
     """In an open cluster without a name, let only accepted computers into a folder, if it is one that asks."""
-    path = Path(folder).expanduser().absolute()
+    path = Path(user_path(folder)).absolute()
     if is_private(node) or runtime_of(node).host.machine.cluster or not (folder and path.is_dir()):
         return  # for a wrong folder, ``SharedFolder`` has the message
     answers = Answers(path)

@@ -36,6 +36,7 @@ from zyre.engine.security.authority import (
     new_request,
 )
 from zyre.security.credential import NAME, SIGNING_KEY
+from zyre.support.disk.textfiles import user_path
 from zyre.support.environment import from_environment
 from zyre.support.installation import how_to_install
 from zyre.support.plain_text import safe_join
@@ -122,7 +123,7 @@ def authority(directory: str, name: str | None, node: str | None, as_json: bool)
 
     To add another machine, run 'zyre invite' here and 'zyre enroll' there.
     """
-    cluster = name or _as_name(Path(directory).expanduser().resolve().name) or "cluster"
+    cluster = name or _as_name(Path(user_path(directory)).resolve().name) or "cluster"
     request = new_request(node or default_name())  # first, because it rejects an invalid name
     founded = Authority.found(directory, cluster)
     certificate = founded.issue(request)
@@ -232,7 +233,7 @@ def _members_among(names: tuple[str, ...], directory: str) -> tuple[str, ...]:
     """Choose the names and keys that mean members, and not devices."""
     if not _may_have_devices():
         return names
-    if not (Path(directory).expanduser() / ISSUED_FOLDER).exists():
+    if not (Path(user_path(directory)) / ISSUED_FOLDER).exists():
         return ()
     issued = Authority(directory).issued(*names)
     known = {word for member in issued for word in (member.metadata.get(NAME), member.public_key)}

@@ -29,6 +29,7 @@ from zyre.engine.security.inviting import Invitation
 from zyre.security.certificate import Certificate
 from zyre.security.credential import NAME
 from zyre.security.invitation_codes import read_code
+from zyre.support.disk.textfiles import user_path
 from zyre.support.plain_text import safe_join
 from zyre.support.system.server_loop import run_server
 
@@ -132,7 +133,7 @@ def enroll(
     """
     if click.get_current_context().args:
         raise click.UsageError("run 'zyre enroll' alone: it asks for the code, because other users can see arguments")
-    folder = Path(directory).expanduser()
+    folder = Path(user_path(directory))
     if (folder / "node.cert").exists() and not renew:
         raise click.UsageError(
             f"{folder} already has a membership: use --renew for a new key, or another directory for --membership"

@@ -11,7 +11,6 @@ import os
 import re
 import stat
 import sys
-import tempfile
 from collections.abc import Mapping
 from contextlib import suppress
 from hashlib import sha256
@@ -20,6 +19,7 @@ from typing import Any, Self
 
 from zyre.support.disk.busy_files import remove_file, replace_file
 from zyre.support.disk.filelock import lock
+from zyre.support.disk.temporary import temporary_place
 from zyre.support.event_json import json_line
 from zyre.support.folders.walk import Walk
 
@@ -149,7 +149,7 @@ class NodeFiles:
         """Windows cannot lock a directory. Lock a temporary file that is named after it, which Windows deletes."""
         name = sha256(os.fsencode(self.path.resolve())).hexdigest()[:32]
         flags = os.O_RDWR | os.O_CREAT | getattr(os, "O_TEMPORARY", 0)
-        descriptor = os.open(Path(tempfile.gettempdir(), f"zyre-dir-{name}"), flags, 0o600)
+        descriptor = os.open(temporary_place() / f"zyre-dir-{name}", flags, 0o600)
         try:
             lock(descriptor)
         except BlockingIOError:

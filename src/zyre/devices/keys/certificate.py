@@ -10,11 +10,10 @@ from __future__ import annotations
 import hashlib
 import secrets
 import ssl
-import tempfile
-from pathlib import Path
 from typing import Final
 
 from zyre.errors import InvalidConfig
+from zyre.support.disk.temporary import path_with
 from zyre.support.installation import how_to_install
 
 __all__ = ["HostCertificate"]
@@ -60,9 +59,7 @@ class HostCertificate:
         password = secrets.token_hex().encode()
         key = self._key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, BestAvailableEncryption(password))
         context = _server_context()
-        with tempfile.TemporaryDirectory(prefix="zyre-") as folder:
-            path = Path(folder, "host.pem")
-            path.write_bytes(key + ssl.DER_cert_to_PEM_cert(self.der).encode())
+        with path_with(key + ssl.DER_cert_to_PEM_cert(self.der).encode()) as path:
             context.load_cert_chain(path, password=password)
         return context
 

@@ -45,6 +45,7 @@ from zyre.security.keys import decode_key, encode_key
 from zyre.security.revocation import MOST_REVOKED, NONE_REVOKED, Revocations, read_revocations
 from zyre.support.disk.damage import DamagedSettings, give_up, report_damage
 from zyre.support.disk.filelock import lock
+from zyre.support.disk.textfiles import user_path
 from zyre.support.folders.walk import files_in
 from zyre.support.light.dataclasses import dataclass
 from zyre.wire.zpl import Setting
@@ -110,7 +111,7 @@ def check_member_name(name: str) -> str:
 
 def load_member(directory: Pathname) -> Member:
     """Read the directory that makes this computer a member. Raises InvalidConfig, InvalidKey, OSError."""
-    folder = Path(directory).expanduser().absolute()
+    folder = Path(user_path(directory)).absolute()
     cluster, authority = read_authority(folder)
     path = folder / NODE
     remedy = "zyre keys renew" if (folder / _AUTHORITY_SECRET).exists() else "zyre enroll --renew"
@@ -183,7 +184,7 @@ def join_cluster(directory: Pathname, cluster: str, authority: VerifyingKey, cer
     """Write the directory that makes this computer a member. This replaces a certificate that is already there. Raises
     OSError.
     """
-    folder = Path(directory).expanduser()
+    folder = Path(user_path(directory))
     folder.mkdir(mode=0o700, parents=True, exist_ok=True)
     _write_authority(folder, cluster, authority.octets)  # first, so that programs of the former cluster stop writing
     try:
@@ -222,7 +223,7 @@ class Authority:
     """
 
     def __init__(self, directory: Pathname) -> None:
-        self.directory = Path(directory).expanduser()
+        self.directory = Path(user_path(directory))
         self.cluster, self.public = read_authority(self.directory)
         path = self.directory / _AUTHORITY_SECRET
         if not path.exists():
@@ -242,7 +243,7 @@ class Authority:
         """Create an authority for a new cluster. Raises InvalidConfig if the directory already has keys of a cluster or
         of a node.
         """
-        folder = Path(directory).expanduser()
+        folder = Path(user_path(directory))
         check_member_name(cluster)
         if (folder / _AUTHORITY_SECRET).exists():
             raise InvalidConfig(

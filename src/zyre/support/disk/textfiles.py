@@ -9,10 +9,21 @@ from __future__ import annotations
 import codecs
 import errno
 import io
+import logging
 import os
+from functools import cache
 from typing import Final
 
-__all__ = ["LONGEST_TEXT", "decode_text", "make_folder_of", "not_utf8", "read_bytes", "read_text", "user_path"]
+__all__ = [
+    "LONGEST_TEXT",
+    "decode_text",
+    "home_advice",
+    "make_folder_of",
+    "not_utf8",
+    "read_bytes",
+    "read_text",
+    "user_path",
+]
 
 #: Maximum size of a text file in bytes. Hand-written files are far shorter, and a wrong path must not fill the memory.
 LONGEST_TEXT: Final = 4 << 20
@@ -20,7 +31,35 @@ LONGEST_TEXT: Final = 4 << 20
 
 def user_path(path: str | os.PathLike[str]) -> str:
     """Replace ``~`` in a path, as shells do. Paths from systemd, Docker and .env files may still contain it."""
-    return os.path.expanduser(os.fspath(path))
+    expanded = os.path.expanduser(os.fspath(path))
+    if expanded[:2] in ("~", "~/"):
+        _warn_of_missing_home()
+    return expanded
+
+
+@cache  # once for each process
+def _warn_of_missing_home() -> None:
+    """A container may run with a user id that has neither HOME nor an entry in /etc/passwd. Then ``~`` stays the name
+    of a folder in the working directory, in which earlier versions have stored such a user's data."""
+    logging.getLogger("zyre").warning(
+        "this user has no home folder, so '~' is a folder of that name in the working directory; set HOME to the "
+        "folder that is to keep zyre's files"
+    )
+
+
+def home_advice(error: BaseException | None) -> str:
+    """If an error, or its cause, was raised because zyre cannot create its files in the home folder, return the remedy
+    as the end of a sentence. Otherwise return an empty text."""
+    home = os.path.abspath(os.path.expanduser("~"))
+    own_files = (os.path.join(home, ".zyre"), os.path.join(home, "Zyre"))
+    while error is not None and not os.access(home, os.W_OK):
+        if isinstance(error, OSError) and isinstance(error.filename, str | os.PathLike):
+            path = os.path.abspath(error.filename)
+            # If the home folder is missing, the error names the first folder above it that cannot be created.
+            if path.startswith(own_files) or os.path.join(home, "").startswith(os.path.join(path, "")):
+                return "; set HOME to a folder in which this user may write, such as a container's volume"
+        error = error.__context__
+    return ""
 
 
 def make_folder_of(path: str | os.PathLike[str]) -> None:

@@ -8,7 +8,6 @@ import signal
 import socket
 import subprocess
 import sys
-import tempfile
 import threading
 import time
 from contextlib import suppress
@@ -16,6 +15,7 @@ from typing import IO, Any, Self
 
 from zyre.cli.start.demo.chronicle import Report
 from zyre.support.closing import Closing
+from zyre.support.disk.temporary import temporary_file
 from zyre.support.system.processes import WITHOUT_CTRL_C
 
 __all__ = ["NAMES", "Actor", "Cast"]
@@ -36,7 +36,7 @@ class Actor:
         self.name = name
         self.uuid = ""
         self._heard = heard
-        self._errors: IO[bytes] = tempfile.TemporaryFile()  # noqa: SIM115  # it is closed by end()
+        self._errors: IO[bytes] = temporary_file()  # it is closed by end()
         self._process = subprocess.Popen(
             [sys.executable, "-m", "zyre.cli.start.demo", name, str(port)],
             stdin=subprocess.PIPE,

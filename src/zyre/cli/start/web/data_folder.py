@@ -22,7 +22,7 @@ from zyre.cli.common.terminal import warn
 from zyre.errors import StoreError
 from zyre.support.disk.checked_text import read_or_give_up, write_checked
 from zyre.support.disk.filelock import lock
-from zyre.support.disk.textfiles import user_path
+from zyre.support.disk.textfiles import home_advice, user_path
 from zyre.web.access.link_history import last_key
 from zyre.web.access.new_links import new_key
 from zyre.web.edition import Edition
@@ -89,7 +89,8 @@ def open_site_store(
         except OSError as error:
             if given is not None:
                 raise StoreError(f"the store {given} cannot be used: {error.strerror}") from None
-            warn(f"zyre: {_HOME} cannot be used ({error.strerror}), so the shared state is not stored")
+            problem = f"{_HOME} cannot be used ({error.strerror}), so the shared state is not stored"
+            warn(f"zyre: {problem}{home_advice(error)}")
             store = SiteStore(None, new_key(), new_key(), claim=Claim().renewed() if is_fresh else Claim())
         yield store
 

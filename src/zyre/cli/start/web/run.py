@@ -5,11 +5,11 @@ from __future__ import annotations
 import logging
 import math
 import shutil
-import tempfile
 import time
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractContextManager, ExitStack, suppress
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import Any, Final, NamedTuple
 
 import zyre
@@ -21,6 +21,7 @@ from zyre.cli.start.web.options import SiteSettings
 from zyre.cli.start.web.screen import Code, Screen, side_by_side
 from zyre.engine.security.secured_marks import FOLDER_MARK, using
 from zyre.services.runtime import runtime_of
+from zyre.support.disk.temporary import temporary_place
 from zyre.support.plain_text import safe_join
 from zyre.web.access.link_history import LinkHistory, links_in_use
 from zyre.web.access.new_links import new_invitation, new_key
@@ -245,7 +246,7 @@ def run_pages(
         kept = stack.enter_context(
             open_site_store(name, "\0".join(places), None, has_new_keys=settings.keep_link is False, key=settings.key)
         )
-        data = kept.data or Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="zyre-")))
+        data = kept.data or Path(stack.enter_context(TemporaryDirectory(prefix="zyre-", dir=temporary_place())))
         data.mkdir(exist_ok=True)
         guest_key, host_key = (
             (kept.guest_key, kept.host_key) if settings.keeps_link(is_lasting) else (new_key(), new_key())

@@ -6,13 +6,13 @@ import os
 import re
 import subprocess
 import sys
-import tempfile
 import threading
 import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import IO, Final
 
+from zyre.support.disk.temporary import temporary_file
 from zyre.support.system.processes import WITHOUT_CTRL_C
 from zyre.web.files.media.ffmpeg import FFMPEG, Coding, probe
 from zyre.web.files.media.film_filters import filters_for_jpegs
@@ -95,7 +95,7 @@ class Source:
     def _read(self, arguments: tuple[str, ...]) -> tuple[bool, str]:
         """Run ffmpeg once. Returns whether it has sent a picture, and its last line."""
         had_picture, command = False, [*FFMPEG, *arguments, *_CODING]
-        with tempfile.TemporaryFile() as log:
+        with temporary_file() as log:
             with self._guard:
                 if self._end.is_set():
                     return False, ""

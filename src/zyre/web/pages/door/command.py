@@ -7,10 +7,10 @@ import os
 import re
 import shutil
 import subprocess
-import tempfile
 from functools import cache
 from typing import IO, Final
 
+from zyre.support.disk.temporary import temporary_file
 from zyre.support.system.processes import UserProgram
 from zyre.web.pages.door.network import hardware_address
 from zyre.web.site.page import Caller, Obstacle, Refusal
@@ -44,7 +44,7 @@ def run_command(command: str, guest: Caller) -> str:
     Refusal."""
     about = {"NAME": guest.name, "UUID": guest.uuid, "ADDRESS": guest.address, "MAC": hardware_address(guest.address)}
     # Files, not pipes: the command may leave a program behind, such as one that locks the door again.
-    with tempfile.TemporaryFile() as output, tempfile.TemporaryFile() as errors:
+    with temporary_file() as output, temporary_file() as errors:
         process = UserProgram(
             command,
             {f"GUEST_{field}": value for field, value in about.items()},

@@ -20,6 +20,7 @@ from starlette.routing import Mount, Route
 
 from zyre.support.closing import Closing
 from zyre.support.disk.syncing import write_file
+from zyre.support.disk.temporary import temporary_place
 from zyre.web.files.languages import LANGUAGE_SCRIPT, language_script
 from zyre.web.files.site_files import SiteFiles
 from zyre.web.http.ports import listen
@@ -41,7 +42,8 @@ class Setup(Closing):
         self._authority, self._port = Authority(household), port
         self.fingerprint = self._authority.fingerprint
         with ExitStack() as stack:
-            path = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="zyre-")), "site.pem")
+            place = temporary_place(self._authority.folder)
+            path = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="zyre-", dir=place)), "site.pem")
             self._path = path
             self._issue(hosts)
             self.tls = (str(path), str(path))

@@ -1,0 +1,85 @@
+"""Finds room for temporary files, also in a container whose root is read-only and that has no ``/tmp`` to write in."""
+
+from __future__ import annotations
+
+import errno
+import os
+import tempfile
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from typing import IO, Final
+
+from zyre.errors import StoreError
+
+__all__ = ["path_with", "system_folder", "temporary_file", "temporary_place"]
+
+#: The folder for temporary files within a folder of the user. Shared folders and pages leave out names like this one.
+_SPARE: Final = ".zyre-temporary"
+#: Docker mounts a small file system in memory here, even with ``--read-only``.
+_SHARED_MEMORY: Final = "/dev/shm"
+_VARIABLES: Final = ("TMPDIR", "TEMP", "TMP")
+_USUAL: Final = ("/tmp", "/var/tmp", "/usr/tmp")
+
+
+def system_folder() -> Path | None:
+    """Return the system's folder for temporary files, or None if there is none in which this user may write."""
+    try:
+        folder = tempfile.gettempdir()
+    except FileNotFoundError:
+        return None
+    # As its last resort, Python takes the working directory. That may be shared or served, and our files contain keys.
+    named = (os.path.abspath(path) for path in (*filter(None, map(os.environ.get, _VARIABLES)), *_USUAL))
+    with suppress(OSError):  # the working directory was deleted
+        if folder == os.getcwd() and folder not in named:
+            return None
+    return Path(folder)
+
+
+def temporary_place(*others: Path) -> Path:
+    """Return a folder in which temporary files and folders can be created. If the system has none, it is a hidden
+    folder within one of ``others``, the home folder or the working directory. Raises StoreError."""
+    if folder := system_folder():
+        return folder
+    for parent in (*others, Path(os.path.expanduser("~")), Path()):
+        with suppress(OSError):
+            folder = parent.absolute() / _SPARE
+            folder.mkdir(mode=0o700, exist_ok=True)
+            if os.access(folder, os.W_OK):
+                return folder
+    if os.access(_SHARED_MEMORY, os.W_OK):
+        return Path(_SHARED_MEMORY)
+    raise StoreError(
+        "there is no folder for temporary files; set TMPDIR or HOME to a folder in which this user may write"
+    )
+
+
+def temporary_file(*, is_small: bool = False) -> IO[bytes]:
+    """Open a file without a name, which a child process can use as its input or output. On Linux, it lies in memory if
+    it ``is_small``, or if the system has no folder for it. Raises OSError."""
+    if is_small or system_folder() is None:
+        with suppress(OSError):
+            return _file_in_memory()
+    return tempfile.TemporaryFile(dir=temporary_place())
+
+
+@contextmanager
+def path_with(data: bytes) -> Iterator[Path]:
+    """Yield the path of a private file that contains ``data``, for the module ``ssl``, which reads keys only from
+    files. Raises OSError."""
+    if system_folder() is None and os.path.isdir("/proc/self/fd"):
+        with temporary_file() as file:
+            file.write(data)
+            file.flush()
+            yield Path(f"/proc/self/fd/{file.fileno()}")
+        return
+    with tempfile.TemporaryDirectory(prefix="zyre-", dir=temporary_place()) as folder:
+        path = Path(folder, "key.pem")
+        path.write_bytes(data)
+        yield path
+
+
+def _file_in_memory() -> IO[bytes]:
+    if not hasattr(os, "memfd_create"):
+        raise OSError(errno.ENOSYS, "this Python has no memfd_create")
+    return open(os.memfd_create("zyre-temporary", os.MFD_CLOEXEC), "w+b")  # a sandbox may refuse the call
