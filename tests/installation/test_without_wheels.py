@@ -60,13 +60,18 @@ def test_a_page_names_its_missing_package(page, port, tmp_path):
     assert_names_the_cause(error, NEEDED_BY[page])
 
 
-def test_the_other_pages_start(port):
-    pages = [page for page in READY_PAGES if page not in NEEDED_BY]
-    with Host("--silent", "--only", ",".join(pages), port=port, first=without(*LEFT_OUT)) as host:
-        for page in pages:
+def test_the_home_page_starts_with_the_other_pages(port):
+    with Host("--silent", port=port, first=without(*LEFT_OUT)) as host:
+        for page in READY_PAGES - NEEDED_BY.keys():
             with Guest(host.url, page) as guest:
                 assert "<title>" in guest.http.get(guest.base).text
-        assert "Traceback" not in host.stop()
+        assert_names_the_cause(host.stop(), "pycrdt")
+
+
+def test_encrypted_pages_name_their_missing_package(port):
+    code, _, error = run("web", "chat", "--encrypt", "--port", port, first=without(*LEFT_OUT))
+    assert code == 2
+    assert_names_the_cause(error, "cryptography")
 
 
 @pytest.mark.parametrize("package", ["pillow", "pillow-heif"])

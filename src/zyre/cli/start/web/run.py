@@ -31,7 +31,7 @@ from zyre.web.files.app_pages import app_groups
 from zyre.web.files.page_sources import PAGE_TYPES
 from zyre.web.site.local_name import Naming
 from zyre.web.site.page import Page, Surroundings
-from zyre.web.site.page_loading import own_page, ready_page, start_program
+from zyre.web.site.page_loading import MissingPackage, own_page, ready_page, start_program
 from zyre.web.site.page_routes import serve_pages
 from zyre.web.site.server import Link, Site, folder_ties, serve_folder
 from zyre.web.site.wifi import Wifi
@@ -303,7 +303,7 @@ def _start_programs(
     for name, options in ready.items():
         try:
             pages.append(start(ready_page(name, surroundings), options))
-        except zyre.StoreError as error:
+        except (zyre.StoreError, MissingPackage) as error:
             if surroundings.is_direct:
                 raise
             _log.warning("the home page starts without %s: %s", name, error)

@@ -20,18 +20,22 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Final
 
-from cryptography import x509
-from cryptography.hazmat.primitives import hashes, serialization
-from cryptography.hazmat.primitives.asymmetric import ec
-
 from zyre.engine.clock import EARLIEST
 from zyre.errors import InvalidConfig
 from zyre.services.own_certificate import damage_in_pem
 from zyre.support.disk.damage import DamagedSettings
 from zyre.support.disk.syncing import make_private, write_file
 from zyre.support.disk.textfiles import read_bytes, user_path
+from zyre.support.installation import how_to_install
 from zyre.support.system.dates import utc_time
 from zyre.web.site.household.secret import household_secret
+
+try:
+    from cryptography import x509
+    from cryptography.hazmat.primitives import hashes, serialization
+    from cryptography.hazmat.primitives.asymmetric import ec
+except ImportError:
+    raise InvalidConfig(f"the certificates of a household need cryptography; {how_to_install('security')}") from None
 
 __all__ = ["Authority"]
 
