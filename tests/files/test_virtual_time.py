@@ -207,7 +207,8 @@ def test_the_wait_for_room_ends_without_the_sender(a, b, clock, note, is_silent)
 def test_a_file_may_fill_the_disk_up_to_the_reserve(a, b, trip, monkeypatch, target, name, free, lacks):
     """On a small disk, the reserve is a tenth."""
     b.inbox.keep_free = None
-    monkeypatch.setattr(shutil, "disk_usage", Mock(side_effect=[Mock(total=1000, free=n) for n in (free, 999)]))
+    answers = [Mock(total=1000, used=1000 - n, free=n) for n in (free, 999)]
+    monkeypatch.setattr(shutil, "disk_usage", Mock(side_effect=answers))
     offer(a, target, trip / name)
     assert (receive(b).progress.state, b.requests.count("paused")) == ("done", lacks)
 

@@ -263,7 +263,7 @@ def test_a_file_takes_the_same_time_among_many_others(tmp_path, monkeypatch):
 
 def test_eight_transfers_may_wait_for_their_senders_for_90_seconds_but_10_after_a_failure(tmp_path, monkeypatch):
     monkeypatch.setattr("zyre.localsend.incoming.time", Mock(monotonic=lambda: 100.0))
-    monkeypatch.setattr("shutil.disk_usage", lambda folder: Mock(free=100 * MIB + OFFER.size))
+    monkeypatch.setattr("shutil.disk_usage", lambda folder: Mock(total=1000 * MIB, free=100 * MIB + OFFER.size))
     inbox = Inbox(tmp_path, "always")
     failed, *_, silent = (inbox.consider(OFFER) for _ in range(8))
     with pytest.raises(Refusal, match="blocked by other transfers"):

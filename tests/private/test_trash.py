@@ -202,14 +202,14 @@ def test_a_trash_gives_way_on_a_full_disk_and_says_so(tmp_path, monkeypatch, cap
     trash = TrashBin(fill(tmp_path, {"film": b"1" * MIB}))
     for digit in b"2345":
         replace(trash, tmp_path / "film", bytes([digit]) * MIB)
-    monkeypatch.setattr(shutil, "disk_usage", lambda path: SimpleNamespace(total=100 * MIB, free=free * MIB))
+    disk_with(monkeypatch, free * MIB)
     trash.make_room(needed * MIB)
     assert "".join(sorted(data[:1].decode() for *_, data in kept(tmp_path))) == left
     assert ("has reached its limit" in caplog.text) == (left != "1234")
 
 
 def disk_with(monkeypatch, free, total=100 * MIB):
-    monkeypatch.setattr(shutil, "disk_usage", lambda path: SimpleNamespace(total=total, free=free))
+    monkeypatch.setattr(shutil, "disk_usage", lambda path: SimpleNamespace(total=total, used=total - free, free=free))
 
 
 def test_a_file_that_must_leave_anyway_displaces_no_older_one(tmp_path, monkeypatch):

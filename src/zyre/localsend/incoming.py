@@ -7,7 +7,6 @@ import hmac
 import logging
 import os
 import secrets
-import shutil
 import threading
 import time
 from collections.abc import Callable, Iterable
@@ -26,6 +25,7 @@ from zyre.localsend.http_server import Body, Refusal
 from zyre.localsend.wire import File, RemoteDevice
 from zyre.support.disk.busy_files import remove_file
 from zyre.support.disk.drives import DriveFolder
+from zyre.support.disk.free_space import disk_space
 from zyre.support.folders.changes import is_unchanged
 from zyre.support.folders.left_out import LeftOut, reason_of
 
@@ -307,13 +307,14 @@ class Inbox(Begun[Incoming]):
     def _require_space(self, offer: Offer) -> None:
         needed = sum(file.size for file in offer.files if self._find_left(offer.device, file) is None)
         try:
-            free = shutil.disk_usage(self.folder).free if self._drive.is_here else None
+            is_here = self._drive.is_here
+            disk = disk_space(self.folder) if is_here else None
         except OSError as error:  # the folder was deleted
             _log.warning("an offer of %s was refused: %s", offer.device.name, error)
-            free = None
-        if free is None:
+            is_here = False
+        if not is_here:
             raise Refusal(500, "the folder for received files is missing: is its drive connected?")
-        if needed + _RESERVE > free:
+        if disk is not None and needed + _RESERVE > disk.free:
             raise Refusal(500, "there is not enough space on the disk")
 
     def find(self, session: str, address: str) -> Incoming:

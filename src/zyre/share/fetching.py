@@ -10,7 +10,6 @@ from __future__ import annotations
 import errno
 import logging
 import os
-import shutil
 import threading
 import time
 from collections import deque
@@ -32,6 +31,7 @@ from zyre.share.patching import Patcher
 from zyre.share.versions import Version
 from zyre.share.wire import CHUNKS, PIECE, SMALL, Question, digest_of, piece_digest
 from zyre.support.disk.busy_files import remove_file
+from zyre.support.disk.free_space import disk_space
 from zyre.support.disk.syncing import sync
 
 if TYPE_CHECKING:
@@ -226,12 +226,19 @@ class Fetcher:
 
     def _wait_for_room(self, version: Version, size: int) -> None:
         """Wait until ``size`` more bytes of a large file fit on the disk."""
-        while True:
-            self._shrink_trash(needed := size + min(_RESERVE, shutil.disk_usage(self._folder).total // 10))
-            if needed <= shutil.disk_usage(self._folder).free:
-                self.paused = ""
-                return
+        while not self._make_room(size):
             self._wait_for_disk(f"{_FULL}: the next file needs {size:,} bytes", version)
+        self.paused = ""
+
+    def _make_room(self, size: int) -> bool:
+        """Let the trash give way, and return whether ``size`` more bytes fit. If the disk does not tell its free space,
+        they are assumed to fit."""
+        if (disk := disk_space(self._folder)) is None:
+            return True
+        needed = size + min(_RESERVE, disk.total // 10)
+        self._shrink_trash(needed)
+        disk = disk_space(self._folder)
+        return disk is None or needed <= disk.free
 
     def _wait_for_disk(self, why: str, version: Version | None) -> None:
         """Wait before the next attempt to write. Raises _Dropped if ``version`` is not wanted any more."""

@@ -22,6 +22,7 @@ from zlib import crc32
 
 from zyre.share.versions import folders_of
 from zyre.support.disk.damage import give_up
+from zyre.support.disk.free_space import file_system_id
 from zyre.support.disk.syncing import replace_text
 
 __all__ = ["Elsewhere", "MountTable", "disk_at"]
@@ -55,9 +56,7 @@ class MountTable:
 def disk_at(path: str) -> str:
     """Return a text that identifies what is mounted at ``path``: the file system, and the folder of it that is shown.
     Raises OSError."""
-    about = os.stat(path)
-    system = os.statvfs(path).f_fsid if hasattr(os, "statvfs") else about.st_dev
-    return f"{system}:{about.st_ino}"
+    return f"{file_system_id(path)}:{os.stat(path).st_ino}"
 
 
 def _unescape(name: bytes) -> str:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import errno
 import logging
 import os
-import shutil
 import threading
 from collections.abc import Callable
 from contextlib import suppress
@@ -23,6 +22,7 @@ from zyre.files.receiving.sender import Changed, Sender, Skipped
 from zyre.files.receiving.status import Status
 from zyre.files.wire import Entry
 from zyre.support.disk.drives import DriveFolder
+from zyre.support.disk.free_space import disk_space
 from zyre.support.folders.left_out import reason_of
 from zyre.support.system.wide_hash import wide_hash
 
@@ -255,7 +255,8 @@ class Target:
         while True:
             others = [] if file is None else [one for one in list(self.open) if one is not file]
             rest = sum(one.entry.size - one.stored for one in others if one not in self.skipped)
-            disk = shutil.disk_usage(self._folder)
+            if (disk := disk_space(self._folder)) is None:  # if the disk is full, the write will tell
+                return
             usual = min(max(_KEEP_FREE, disk.total // 100), disk.total // 10)
             keep = usual if self._keep_free is None else self._keep_free
             lacking = size + rest + keep - disk.free

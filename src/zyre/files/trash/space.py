@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import os
-import sys
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import Final
 
 from zyre.files.trash.batches import BY_RESTORE, TrashedFile
+from zyre.support.disk.free_space import inode_space
 
 __all__ = ["ROOMY", "excess", "excess_files", "fewest_for", "in_between", "reserve", "weight"]
 
@@ -42,11 +41,10 @@ def excess(size: int, free: int, wanted: float) -> float:
 
 
 def excess_files(count: int, trash: Path) -> int:
-    """Return how many of its ``count`` files must leave a trash, for example for lack of inodes. Raises OSError."""
+    """Return how many of its ``count`` files must leave a trash, for example for lack of inodes."""
     too_many = max(0, count - _MOST_FILES)
-    if sys.platform != "win32":
-        disk = os.statvfs(trash)  # a disk without a fixed number of inodes reports 0
-        too_many = max(too_many, int(excess(count, disk.f_favail, ROOMY * disk.f_files)))
+    if (inodes := inode_space(trash)) is not None:
+        too_many = max(too_many, int(excess(count, inodes.free, ROOMY * inodes.total)))
     return too_many
 
 

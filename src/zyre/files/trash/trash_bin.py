@@ -19,6 +19,7 @@ from zyre.files.trash import space
 from zyre.files.trash.batches import LIST, PLAIN, Batch, TrashedFile, batches_in, encode_line
 from zyre.services.storage.lived_time import LivedTime
 from zyre.support.disk.busy_files import FileBusy, link_file, remove_file, rename_file
+from zyre.support.disk.free_space import disk_space
 from zyre.support.disk.syncing import sync
 from zyre.support.folders.names import OWN
 
@@ -194,14 +195,15 @@ class TrashBin:
 
     def _thin_out(self, old_batches: set[Path]) -> None:
         """If the disk is not roomy, delete versions in between, and then the files of old batches."""
-        disk = shutil.disk_usage(self._trash)
-        if disk.free < (wanted := space.ROOMY * disk.total):
+        disk = disk_space(self._trash)
+        if disk is not None and disk.free < (wanted := space.ROOMY * disk.total):
             self._shrink(disk.free, wanted, old_batches)
 
     def make_room(self, size: int) -> None:
         """Delete files for good, if the trash would exceed its limit after ``size`` further bytes on its disk."""
         with self._guard, suppress(OSError):  # there is no trash, or its drive is gone
-            disk = shutil.disk_usage(self._trash)
+            if (disk := disk_space(self._trash)) is None:
+                return
             free, wanted = disk.free - size, space.reserve(disk.total)
             if free < wanted and (self._size is None or space.excess(self._size, free, wanted)):
                 self._shrink(free, wanted, {batch.folder for batch in batches_in(self._trash)})
@@ -258,8 +260,8 @@ def _move(file: str, kept: str, *, may_stay: bool) -> None:
     except OSError as error:
         if error.errno != errno.EXDEV:
             raise
-        disk = shutil.disk_usage(os.path.dirname(kept))
-        if disk.free - os.path.getsize(file) < space.reserve(disk.total) + _ROOM:
+        disk = disk_space(os.path.dirname(kept))
+        if disk is not None and disk.free - os.path.getsize(file) < space.reserve(disk.total) + _ROOM:
             raise OSError(errno.EXDEV, "the trash is on another disk, which has no room for the old file") from None
         draft = f"{kept}.new"
         try:

@@ -1,0 +1,78 @@
+"""Asks how large and how full a disk is, and tells "unknown" from "full".
+
+A file system must fill in every field of ``statvfs``, also if it does not know the value. Network drives and FUSE then
+report 0, -1 or the largest integer. No other module reads these fields, so that nobody takes such a value for a number.
+"""
+
+from __future__ import annotations
+
+import errno
+import os
+import shutil
+from contextlib import suppress
+from typing import Final
+
+from zyre.support.light.tuples import NamedTuple
+
+__all__ = ["Space", "disk_space", "file_system_id", "inode_space"]
+
+#: No disk has this many bytes or inodes. A larger number stands for "no limit", or is -1 without its sign.
+_MAX_TOTAL: Final = 1 << 62
+
+
+class Space(NamedTuple):
+    """The capacity of a disk, and the part of it that this user can still take."""
+
+    total: int
+    free: int
+
+
+def disk_space(path: str | os.PathLike[str]) -> Space | None:
+    """Return the bytes of the disk with ``path``, or None if they are unknown. The caller should then try to write, and
+    delete nothing to make room. Raises OSError if ``path`` is missing."""
+    try:
+        disk = shutil.disk_usage(path)
+    except OSError:
+        os.stat(path)  # if the path is there, only the question has failed
+        return None
+    # If a WebDAV server tells no quota, rclone reports that nothing is used and nothing is free (rclone issue 7073).
+    if disk.free == 0 and disk.used <= 0:
+        return None
+    return _if_possible(disk.total, disk.free)
+
+
+def inode_space(folder: str | os.PathLike[str]) -> Space | None:
+    """Return the inodes of the disk with a writable ``folder``, or None if their number is unknown or has no limit."""
+    try:
+        disk = os.statvfs(folder)
+    except (AttributeError, OSError):  # Windows has no such call
+        return None
+    # CephFS creates inodes on demand. It reports the existing ones as the total, and -1 or 0 as free (Ceph pull request
+    # 23323). Only a trial can tell this 0 from that of a disk which has run out of inodes.
+    if disk.f_favail == 0 and disk.f_files > 0 and not _refuses_new_file(folder):
+        return None
+    return _if_possible(disk.f_files, disk.f_favail)
+
+
+def file_system_id(path: str) -> int:
+    """Return a number that identifies the file system with ``path``. Raises OSError."""
+    try:
+        return os.statvfs(path).f_fsid
+    except (AttributeError, OSError):  # the device's number is the second choice, because a restart can change it
+        return os.stat(path).st_dev
+
+
+def _if_possible(total: int, free: int) -> Space | None:
+    return Space(total, free) if 0 < total < _MAX_TOTAL and 0 <= free <= total else None
+
+
+def _refuses_new_file(folder: str | os.PathLike[str]) -> bool:
+    """Whether an empty file cannot be created, because the disk is full."""
+    probe = os.path.join(folder, f".zyre-{os.urandom(6).hex()}.part")
+    try:
+        os.close(os.open(probe, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600))
+    except OSError as error:
+        return error.errno in (errno.ENOSPC, errno.EDQUOT)
+    with suppress(OSError):
+        os.unlink(probe)
+    return False
