@@ -21,8 +21,9 @@ from typing import Final
 from zyre.files.names import numbered, similar_names
 from zyre.files.trash.trash_bin import TrashBin
 from zyre.files.wire import Entry
-from zyre.support.disk.busy_files import FileBusy, remove_file, rename_file, replace_file
-from zyre.support.disk.syncing import sync, sync_folder
+from zyre.support.disk.busy_files import FileBusy, hard_link, remove_file, rename_to_new, replace_file
+from zyre.support.disk.file_attributes import if_supported
+from zyre.support.disk.syncing import fsync, sync, sync_folder
 from zyre.support.system.dates import set_file_time
 from zyre.support.system.wide_hash import wide_hash
 
@@ -43,8 +44,8 @@ _NEW_FILE: Final = os.O_WRONLY | os.O_CREAT | os.O_EXCL | getattr(os, "O_BINARY"
 #: Whether the time of a file can be set through its descriptor. Windows needs the file's name.
 _HAS_FUTIME: Final = os.utime in os.supports_fd
 
-#: Lock for choosing a free name and renaming a file. Without it, two threads could choose the same name, and one file
-#: would replace the other.
+#: Held while a file gets its name on a disk without hard links. Otherwise, another thread that receives the same file
+#: could find the empty file with which ``rename_to_new`` reserves the name, and keep a second copy.
 _renaming: Final = threading.Lock()
 
 
@@ -109,19 +110,10 @@ def _take_free_name(part: str, path: str, entry: Entry | None) -> str:
                 if isinstance(error, FileNotFoundError) and not os.path.lexists(final):
                     raise
                 continue
-        except OSError:  # a file system without hard links, such as FAT
-            with _renaming:
-                final = next(name for name in numbered(path) if _is_free(name) or _is_received(part, name, entry))
-                replace_file(part, final)
-            return final
         break
     with suppress(FileBusy):  # the file has arrived, and ``remove_forgotten`` deletes its second name
         remove_file(part)
     return final
-
-
-def _is_free(path: str) -> bool:
-    return not os.path.lexists(path)
 
 
 def _is_version(path: str, former: str, entry: Entry) -> bool:
@@ -139,12 +131,23 @@ def _link(part: str, final: str) -> None:
     raise the same error for a name that they do not allow."""
     for _ in range(_ATTEMPTS):
         try:
-            # On Windows, a rename replaces nothing, and a second name could not be removed while the file is open.
-            return rename_file(part, final) if os.name == "nt" else os.link(part, final)
+            return _link_or_rename(part, final)
         except FileNotFoundError:
             if not (os.path.lexists(part) and os.path.isdir(os.path.dirname(final))):
                 raise
     raise FileNotFoundError(errno.ENOENT, os.strerror(errno.ENOENT), final)
+
+
+def _link_or_rename(part: str, final: str) -> None:
+    if os.name != "nt":  # Windows could not remove a second name while the file is open
+        try:
+            return hard_link(part, final)
+        except (FileExistsError, FileNotFoundError):
+            raise
+        except OSError:  # a system or a disk without hard links, such as Android or FAT
+            pass
+    with _renaming:
+        return rename_to_new(part, final)
 
 
 def _is_received(part: str, path: str, entry: Entry | None) -> bool:
@@ -277,13 +280,14 @@ def write_small(
         while written < len(data):
             written += os.write(descriptor, memoryview(data)[written:])
         if executable and hasattr(os, "fchmod"):
-            os.fchmod(descriptor, os.fstat(descriptor).st_mode | 0o111)
+            with if_supported():
+                os.fchmod(descriptor, os.fstat(descriptor).st_mode | 0o111)
         if _HAS_FUTIME:
             set_time(descriptor, mtime_ns)
         if is_single:
             sync(descriptor)
         elif _syncfs() is None:  # Windows and macOS cannot wait for a whole disk
-            os.fsync(descriptor)
+            fsync(descriptor)
     finally:
         os.close(descriptor)
     if not _HAS_FUTIME:
@@ -312,11 +316,13 @@ def sync_disk(folder: Path) -> None:
 
 @cache
 def _syncfs() -> Callable[[int], int] | None:
-    """Return the function ``syncfs`` of Linux, which syncs one file system; None on other systems. Python's ``os`` does
-    not have it."""
-    import ctypes
-
+    """Return the function ``syncfs`` of Linux, which syncs one file system; None on other systems, and if a sandbox
+    refuses it. Python's ``os`` does not have it."""
     try:
-        return ctypes.CDLL(None).syncfs
-    except (AttributeError, OSError, TypeError):
+        import ctypes
+
+        syncfs = ctypes.CDLL(None, use_errno=True).syncfs
+    except (AttributeError, ImportError, OSError, TypeError):
         return None
+    syncfs(-1)  # a call that reaches the kernel fails because of this descriptor
+    return syncfs if ctypes.get_errno() == errno.EBADF else None

@@ -25,6 +25,7 @@ from zyre.files.pieces import PIECE, Pieces, is_zeros
 from zyre.files.wire import Entry
 from zyre.process.forks import abandon_in_child
 from zyre.support.disk.busy_files import is_busy, remove_file, replace_file
+from zyre.support.disk.file_attributes import if_supported
 from zyre.support.disk.filelock import lock, unlock
 from zyre.support.disk.syncing import sync
 
@@ -327,7 +328,8 @@ def _land(part: Path, path: Path, entry: Entry, former: str, inbox: Path | None)
     ``take_name``. Returns the new path. Raises OSError."""
     with suppress(FileNotFoundError):  # if another program has just completed the file, ``take_name`` finds it
         if entry.executable:
-            part.chmod(part.stat().st_mode | 0o111)
+            with if_supported():
+                part.chmod(part.stat().st_mode | 0o111)
         set_time(part, entry.mtime_ns)
     return Path(take_name(str(part), str(path), entry, former, inbox))
 

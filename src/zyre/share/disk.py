@@ -27,8 +27,16 @@ from zyre.share.mounted_disks import Elsewhere, MountTable, disk_at
 from zyre.share.replica import Task
 from zyre.share.versions import Present, Version, folders_of, has_attributes
 from zyre.share.wire import PIECE, digest_of, piece_digest
-from zyre.support.disk.busy_files import FileBusy, is_busy, remove_file, rename_file, replace_file
-from zyre.support.disk.syncing import sync
+from zyre.support.disk.busy_files import (
+    FileBusy,
+    hard_link,
+    is_busy,
+    remove_file,
+    rename_file,
+    rename_to_new,
+    replace_file,
+)
+from zyre.support.disk.file_attributes import copy_file, if_supported
 from zyre.support.folders.changes import Changed, State, is_unchanged, read_part, state_of
 from zyre.support.folders.litter import remove_emptied, remove_if_empty
 from zyre.support.folders.marks import CONTROL, without_echo
@@ -347,7 +355,8 @@ class Disk:
         about = os.stat(target if content is None else content)
         mode = about.st_mode if mode is None or content is None else mode & ~0o7000  # no setuid for new content
         if content is not None and about.st_mtime_ns != version.mtime_ns:
-            set_file_time(content, version.mtime_ns)
+            with if_supported():
+                set_file_time(content, version.mtime_ns)
             about = os.stat(content)
         if bool(mode & stat.S_IXUSR) != version.executable:
             mode = mode | (mode & 0o444) >> 2 if version.executable else mode & ~0o111
@@ -499,9 +508,7 @@ def _rename(source: Path | str, target: str) -> bool:
         if error.errno != errno.EXDEV:
             raise
     new = os.path.join(os.path.dirname(target), _NEW)
-    _copy(source, new, shutil.copy2)
-    with open(new, "r+b") as file:
-        sync(file.fileno())
+    _copy(source, new, copy_file)
     replace_file(new, target)
     remove_file(source)
     return True
@@ -524,11 +531,18 @@ def _is_link(path: str) -> bool:
 
 
 def _duplicate(source: str, target: str | Path) -> None:
-    """Create a hard link to a file, or a copy if the disk has no links."""
+    """Create a hard link to a file, or a copy if the disk has no links. Like a link, the copy appears whole, and
+    replaces no other file."""
     try:
-        os.link(source, target)
+        hard_link(source, target)
     except OSError:
-        _copy(source, target, shutil.copy2)
+        draft = os.path.join(os.path.dirname(target), _NEW)
+        remove_file(draft)
+        try:
+            copy_file(source, draft)
+            rename_to_new(draft, target)
+        finally:
+            remove_file(draft)
 
 
 def _copy(source: str | Path, target: str | Path, copy: Callable[..., object] = shutil.copyfile) -> None:

@@ -21,12 +21,12 @@ pytestmark = [pytest.mark.slow, pytest.mark.only_on_linux("lacks other names")]
 
 #: Patterns of the names that each Python for Linux has, also if it was built for glibc 2.17 or for musl.
 REQUIRED = {
-    "fcntl": "fcntl flock ioctl LOCK_..",
+    "fcntl": "fcntl flock ioctl LOCK_.. F_(WR|UN)LCK",
     "mmap": "",
     "os": """O_(APPEND|CREAT|EXCL|RDONLY|RDWR|TRUNC|WRONLY|NONBLOCK|NOFOLLOW|CLOEXEC) [RWX]_OK SEEK_(SET|END|DATA)
         PRIO_PROCESS P_PID W(EXITED|NOHANG|NOWAIT|STOPPED) PathLike DirEntry _exit access f?chmod f?chown close
         cpu_count curdir devnull dup2? environ fdopen fs(decode|encode|path) [fl]?stat stat_result fsync ftruncate
-        get_terminal_size getcwd gete?uid getpid [gs]etpriority kill(pg)? linesep (sym|un|read)?link listdir lseek
+        get_terminal_size getcwd gete?uid getpid [gs]etpriority kill(pg)? linesep (sym|un|read)link listdir lseek
         makedirs name open path (path)?sep read register_at_fork rename replace scandir strerror supports_fd sysconf
         statvfs urandom utime write""",
     "resource": "RLIMIT_(CORE|DATA|NOFILE) RLIM_INFINITY [gs]etrlimit",
@@ -48,7 +48,7 @@ COMPANIONS = {
     "socket.NETLINK_": "socket.AF_NETLINK",
 }
 #: Python is built without most of these if the headers of a library are missing.
-MODULES = ("_sqlite3", "_ssl", "_hashlib", "_bz2", "_lzma", "_uuid", "_curses", "readline", "mmap")
+MODULES = ("_sqlite3", "_ssl", "_hashlib", "_bz2", "_lzma", "_uuid", "_curses", "readline", "mmap", "_ctypes")
 NEEDED = {"jobs": "_sqlite3"} | dict.fromkeys(("bridge", "dask", "devices", "localsend"), "_ssl")
 
 

@@ -233,7 +233,10 @@ def _may_come(word: str) -> bool:
     try:
         ipaddress.ip_network(word, strict=False)
     except ValueError:
-        return any(word == name for _, name in socket.if_nameindex())  # the interface exists, but has no address yet
+        try:  # the interface may exist, but have no address yet
+            return any(word == name for _, name in socket.if_nameindex())
+        except OSError:  # Android does not let apps list the interfaces in this way
+            return False
     return True
 
 

@@ -103,6 +103,10 @@ class KeptIdentity:
                     file.close()
                     name_holder(error := IdentityInUse(str(self.path)), error.path)
                     raise error from None
+            except OSError:  # the drive has no locks
+                file.close()
+                with self._as_store_error():
+                    raise
             time.sleep(_PAUSE)
         self._lock, self._owner = file, os.getpid()
 

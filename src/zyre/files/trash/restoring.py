@@ -5,7 +5,6 @@ from __future__ import annotations
 import errno
 import json
 import os
-import shutil
 from collections import defaultdict
 from contextlib import suppress
 from datetime import datetime
@@ -17,6 +16,7 @@ from zyre.files.names import free_name
 from zyre.files.trash.batches import BY_RESTORE, IN_CONTROL, PLAIN, RESTORED, Batch, TrashedFile, batches_in
 from zyre.files.trash.trash_bin import TrashBin
 from zyre.support.disk.busy_files import remove_file, rename_file, replace_file
+from zyre.support.disk.file_attributes import copy_file
 from zyre.support.folders.left_out import reason_of
 from zyre.support.folders.marks import CONTROL
 from zyre.support.folders.names import composed
@@ -164,7 +164,7 @@ class Trash:
             return target
         draft = target.with_name(f".zyre-{os.urandom(6).hex()}.part")
         try:
-            shutil.copy2(file.content, draft)
+            copy_file(file.content, draft)
             with trash_bin.replacing(target, BY_RESTORE):
                 replace_file(draft, target)
         finally:
@@ -190,7 +190,7 @@ def _copy_out(file: TrashedFile, folder: str | os.PathLike[str]) -> Path:
     target = free_name(_inside(Path(folder).expanduser().absolute(), file))
     target.parent.mkdir(parents=True, exist_ok=True)
     try:
-        shutil.copy2(file.content, target)
+        copy_file(file.content, target)
     except OSError:
         remove_file(target)
         raise

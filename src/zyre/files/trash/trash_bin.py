@@ -6,7 +6,6 @@ import errno
 import logging
 import math
 import os
-import shutil
 import stat
 import threading
 import time
@@ -19,6 +18,7 @@ from zyre.files.trash import space
 from zyre.files.trash.batches import LIST, PLAIN, Batch, TrashedFile, batches_in, encode_line
 from zyre.services.storage.lived_time import LivedTime
 from zyre.support.disk.busy_files import FileBusy, link_file, remove_file, rename_file
+from zyre.support.disk.file_attributes import copy_file
 from zyre.support.disk.free_space import disk_space
 from zyre.support.disk.syncing import sync
 from zyre.support.folders.names import OWN
@@ -265,9 +265,7 @@ def _move(file: str, kept: str, *, may_stay: bool) -> None:
             raise OSError(errno.EXDEV, "the trash is on another disk, which has no room for the old file") from None
         draft = f"{kept}.new"
         try:
-            shutil.copy2(file, draft)
-            with suppress(PermissionError), open(draft, "r+b") as copy:  # a file may be read-only
-                sync(copy.fileno())
+            copy_file(file, draft)
             rename_file(draft, kept)
             if not may_stay:
                 remove_file(file)

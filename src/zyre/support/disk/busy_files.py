@@ -3,6 +3,8 @@
 Windows refuses all three while a program has the file open: the file is *busy*. Virus scanners, search indexes and our
 own threads open files for a moment, so the calls here try again. Windows also refuses to replace or delete a read-only
 file, where other systems only ask for the permissions of its folder.
+
+Hard links are optional: FAT has none, and Android's Python even lacks ``os.link``.
 """
 
 from __future__ import annotations
@@ -16,7 +18,16 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import Final, TypeAlias
 
-__all__ = ["FileBusy", "is_busy", "link_file", "remove_file", "rename_file", "replace_file"]
+__all__ = [
+    "FileBusy",
+    "hard_link",
+    "is_busy",
+    "link_file",
+    "remove_file",
+    "rename_file",
+    "rename_to_new",
+    "replace_file",
+]
 
 _Path: TypeAlias = "str | os.PathLike[str]"
 
@@ -25,6 +36,9 @@ _ACCESS_DENIED: Final = 5
 _SHARING_VIOLATION: Final = 32
 #: Retry delays in seconds, about one second in all. A file that stays open for longer is probably in a person's use.
 _DELAYS: Final = (0.001, 0.003, 0.01, 0.03, *[0.05] * 20)
+#: Arguments of Linux's renameat2(2): paths are relative to the working folder, and the target must not exist.
+_AT_FDCWD: Final = -100
+_RENAME_NOREPLACE: Final = 1
 
 
 class FileBusy(PermissionError):
@@ -45,12 +59,19 @@ def is_busy(path: _Path) -> bool:
     return False
 
 
+def hard_link(source: _Path, target: _Path) -> None:
+    """Like ``os.link``. Raises OSError, also in a Python that lacks this function."""
+    if not hasattr(os, "link"):
+        raise OSError(errno.ENOTSUP, "this system has no hard links", os.fspath(target))
+    os.link(source, target)
+
+
 def link_file(source: _Path, target: _Path) -> None:
-    """Like ``os.link``. Raises FileBusy without a second try, and OSError."""
+    """Like ``hard_link``, for a file that may be open. Raises FileBusy without a second try, and OSError."""
     if is_busy(source):  # Windows would not remove the new name again
         raise FileBusy.at(source)
     try:
-        os.link(source, target)
+        hard_link(source, target)
     except PermissionError as error:
         if _code(error) == _SHARING_VIOLATION:
             raise FileBusy.at(source) from error
@@ -60,6 +81,34 @@ def link_file(source: _Path, target: _Path) -> None:
 def rename_file(source: _Path, target: _Path) -> None:
     """Like ``os.rename``. Raises FileBusy, OSError."""
     _retry(lambda: os.rename(source, target), source)
+
+
+def rename_to_new(source: _Path, target: _Path) -> None:
+    """Rename a file without replacing another one, also if a program creates that at the same moment. This needs no
+    hard links. Raises FileExistsError if the name is taken, FileBusy, and OSError."""
+    if os.name == "nt":  # a rename replaces nothing there
+        rename_file(source, target)
+    elif not _try_renameat2(source, target):
+        # Reserve the name with an empty file. Readers can see that file for a moment, so this is the last resort.
+        os.close(os.open(target, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600))
+        try:
+            replace_file(source, target)
+        except OSError:
+            with suppress(OSError):
+                if not os.lstat(target).st_size:
+                    os.unlink(target)
+            raise
+
+
+def _try_renameat2(source: _Path, target: _Path) -> bool:
+    """Let Linux check the name and rename the file in one step. Returns False if that has failed for any reason."""
+    try:
+        import ctypes
+
+        renameat2 = ctypes.CDLL(None).renameat2
+    except (AttributeError, ImportError, OSError):
+        return False
+    return bool(renameat2(_AT_FDCWD, os.fsencode(source), _AT_FDCWD, os.fsencode(target), _RENAME_NOREPLACE) == 0)
 
 
 def replace_file(source: _Path, target: _Path) -> None:

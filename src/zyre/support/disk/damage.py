@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Final
 
 from zyre.errors import InvalidConfig, InvalidKey, StoreError
-from zyre.support.disk.busy_files import rename_file
+from zyre.support.disk.busy_files import hard_link, rename_file
 from zyre.support.disk.syncing import create_private, make_private, sync, write_file
 
 __all__ = [
@@ -110,7 +110,7 @@ def keep_copy(path: Path, *, link: bool = False) -> Path:
     kept = _unused_name(path)
     if link:
         with suppress(OSError):  # a drive without links
-            os.link(path, kept)
+            hard_link(path, kept)
             make_private(kept)
             return kept
     with path.open("rb") as source:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import ctypes
 import os
 import plistlib
 import re
@@ -86,6 +85,8 @@ def _disks_in(extents: bytes) -> set[str]:
 
 def _extents_of(mount: Path) -> bytes:
     """Ask Windows for the parts of a volume. Opening it without any access needs no administrator."""
+    import ctypes  # a Python for another system may lack it
+
     extents = ctypes.create_string_buffer(_COUNT.size + _MOST_EXTENTS * _EXTENT.size)
     if sys.platform == "win32":
         import _winapi

@@ -28,11 +28,40 @@ if sys.platform == "win32":  # pragma: no cover  (tests/support/windows.py)
 
 else:
     import fcntl
+    import struct
+
+    #: The errors of ``flock`` on a drive that lacks it, such as Android's shared storage.
+    _NO_FLOCK = (errno.ENOSYS, errno.ENOLCK, errno.ENOTSUP, errno.EOPNOTSUPP)
+    _NO_LOCKS = "its drive cannot lock files, so two programs could overwrite each other's data. Use a local disk"
 
     def lock(descriptor: int) -> None:
-        """Lock an open file. Raises BlockingIOError if another process, or another ``open`` call, has locked it."""
-        fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        """Lock an open file. Raises BlockingIOError if another process, or another ``open`` call, has locked it, and
+        OSError if the drive has no locks."""
+        try:
+            fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except OSError as error:
+            if error.errno not in _NO_FLOCK:
+                raise
+            _set_record_lock(descriptor, fcntl.F_WRLCK)
 
     def unlock(descriptor: int) -> None:
         """Release the lock, also if forked processes still have the file open."""
-        fcntl.flock(descriptor, fcntl.LOCK_UN)
+        try:
+            fcntl.flock(descriptor, fcntl.LOCK_UN)
+        except OSError as error:
+            if error.errno not in _NO_FLOCK:
+                raise
+            _set_record_lock(descriptor, fcntl.F_UNLCK)
+
+    def _set_record_lock(descriptor: int, kind: int) -> None:
+        """Use Linux's "open file description lock". Like that of ``flock``, it belongs to one ``open`` call. The lock of
+        ``lockf`` would belong to the whole process, and let two nodes of one process in."""
+        if not hasattr(fcntl, "F_OFD_SETLK"):
+            raise OSError(errno.ENOLCK, _NO_LOCKS)
+        whole_file = struct.pack("h62x", kind)  # a ``struct flock`` in which all other fields are 0
+        try:
+            fcntl.fcntl(descriptor, fcntl.F_OFD_SETLK, whole_file)
+        except BlockingIOError:
+            raise
+        except OSError as error:
+            raise OSError(errno.ENOLCK, _NO_LOCKS) from error

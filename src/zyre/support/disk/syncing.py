@@ -2,16 +2,29 @@
 
 from __future__ import annotations
 
+import errno
 import os
 import stat
 from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
-from zyre.support.disk.busy_files import remove_file, replace_file
+from zyre.support.disk.busy_files import hard_link, remove_file, rename_to_new, replace_file
 
-__all__ = ["create_private", "make_private", "publish", "replace_text", "sync", "sync_folder", "write_file"]
+__all__ = [
+    "UNSUPPORTED",
+    "create_private",
+    "fsync",
+    "make_private",
+    "publish",
+    "replace_text",
+    "sync",
+    "sync_folder",
+    "write_file",
+]
 
+#: The errors with which a drive says that it lacks a call.
+UNSUPPORTED: Final = frozenset((errno.EINVAL, errno.ENOSYS, errno.ENOTSUP, errno.EOPNOTSUPP))
 _CREATE: Final = os.O_WRONLY | os.O_CREAT | os.O_EXCL | getattr(os, "O_BINARY", 0)
 _PRIVATE: Final = 0o600
 
@@ -23,7 +36,16 @@ def sync(descriptor: int) -> None:
 
         fcntl(descriptor, F_FULLFSYNC)
     except (ImportError, OSError):  # another system, or a network drive that does not support it
+        fsync(descriptor)
+
+
+def fsync(descriptor: int) -> None:
+    """Like ``os.fsync``, but does nothing on a drive that cannot sync. A failed write still raises OSError."""
+    try:
         os.fsync(descriptor)
+    except OSError as error:
+        if error.errno not in UNSUPPORTED:
+            raise
 
 
 def create_private(path: str | os.PathLike[str], flags: int = 0) -> int:
@@ -85,10 +107,9 @@ def _inherit(descriptor: int, path: Path, *, with_mode: bool) -> None:
 def publish(draft: Path, path: Path) -> None:
     """Give a complete file a name that is still free. Raises FileExistsError if another process was first."""
     try:
-        os.link(draft, path)
+        hard_link(draft, path)
     except OSError:  # a drive without links, unless the next line fails as well
-        os.close(create_private(path))
-        replace_file(draft, path)
+        rename_to_new(draft, path)
 
 
 def replace_text(path: Path, text: str) -> None:

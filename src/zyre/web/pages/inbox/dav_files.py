@@ -6,7 +6,6 @@ import errno
 import logging
 import os
 import re
-import shutil
 import stat
 import threading
 import unicodedata
@@ -23,6 +22,7 @@ from wsgidav.fs_dav_provider import FileResource, FilesystemProvider, FolderReso
 from zyre.errors import DecodeError
 from zyre.files.names import Places
 from zyre.support.disk.busy_files import remove_file, rename_file
+from zyre.support.disk.file_attributes import if_supported, move_file
 from zyre.support.disk.syncing import sync
 from zyre.support.folders.left_out import LeftOut
 from zyre.support.folders.other_names import refuse_short_names
@@ -135,7 +135,7 @@ class _Entry(_DAVResource):  # type: ignore[misc]
     def move_recursive(self, dest_path: str) -> None:
         storage, target = self.provider.storage, self.provider.place_of(dest_path, self.environ)
         if self.is_collection:
-            shutil.move(self.place, target)
+            move_file(self.place, target)
             storage.contents.expire()
         else:
             storage.put(self.place, target)
@@ -174,8 +174,9 @@ class _File(_Entry, FileResource):  # type: ignore[misc]
         with self._draft.open("ab") as file:  # the app may delete its copy when it gets the answer
             sync(file.fileno())
         if (seconds := _seconds_of(self.environ.get("HTTP_X_OC_MTIME", ""))) is not None:
-            set_file_time(self._draft, round(seconds * 1e6) * 1000)
-            headers.append(("X-OC-Mtime", "accepted"))
+            with if_supported():
+                set_file_time(self._draft, round(seconds * 1e6) * 1000)
+                headers.append(("X-OC-Mtime", "accepted"))
         if "HTTP_X_ZYRE_ADD" in self.environ:  # of the page
             headers.append(("X-Zyre-Add", "new" if storage.add(self._draft, self.place) else "known"))
         else:

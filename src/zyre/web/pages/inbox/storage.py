@@ -9,7 +9,6 @@ from __future__ import annotations
 import filecmp
 import os
 import re
-import shutil
 import threading
 from collections.abc import Callable
 from contextlib import suppress
@@ -20,6 +19,7 @@ from typing import Final
 
 from zyre.files.names import free_name, numbered
 from zyre.support.disk.busy_files import remove_file
+from zyre.support.disk.file_attributes import move_file
 from zyre.support.disk.syncing import sync_folder
 from zyre.support.folders.names import is_litter
 from zyre.web.pages.inbox.contents import Contents
@@ -49,7 +49,7 @@ class Storage:
             was_complete = self.contents.note(source)
             if place.exists() and not _is_same(place, source):
                 self.remove(place)
-            shutil.move(source, place)
+            move_file(source, place)
             self.contents.note(source)
             if self.contents.note(place) and not was_complete:
                 self._on_file()
@@ -84,7 +84,7 @@ class Storage:
                 for part in place.parent.relative_to(inbox).parts:  # a deleted file may have had the name of a folder
                     kept = free_name(kept / part, is_folder=True)
                 kept.mkdir(parents=True, exist_ok=True)
-                shutil.move(place, free_name(kept / place.name))
+                move_file(place, free_name(kept / place.name))
             self.contents.note(place)
             if is_folder:
                 self.contents.expire()

@@ -15,7 +15,6 @@ from __future__ import annotations
 
 import logging
 import os
-import shutil
 import time
 from collections.abc import Callable
 from contextlib import suppress
@@ -24,9 +23,10 @@ from pathlib import Path
 from typing import Final
 
 from zyre.files.names import free_name
-from zyre.support.disk.busy_files import remove_file
+from zyre.support.disk.busy_files import hard_link, remove_file
 from zyre.support.disk.checked_text import read_or_give_up, write_checked
 from zyre.support.disk.damage import give_up
+from zyre.support.disk.file_attributes import copy_attributes, move_file
 from zyre.support.disk.syncing import sync_folder, write_file
 from zyre.support.folders.litter import remove_if_empty
 from zyre.support.folders.walk import Walk, files_in
@@ -255,17 +255,17 @@ def _files_in(folder: Path) -> list[Path]:
 
 def _rename(path: Path, target: Path) -> None:
     target.parent.mkdir(parents=True, exist_ok=True)
-    shutil.move(path, target)
+    move_file(path, target)
 
 
 def _duplicate(path: Path, target: Path) -> None:
     """Keep a file under a second name. A link also gets the bytes that an unnoticed writer adds later."""
     target.parent.mkdir(parents=True, exist_ok=True)
     try:
-        os.link(path, target)
+        hard_link(path, target)
     except OSError:  # a memory card, or another disk
         write_file(target, path.read_bytes(), replace=False)
         with suppress(OSError):
-            shutil.copystat(path, target)
+            copy_attributes(path, target)
     with suppress(OSError):  # some network drives cannot sync folders
         sync_folder(target.parent)

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import os
-import shutil
 import time
 from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
 from zyre.support.disk.busy_files import remove_file, replace_file
+from zyre.support.disk.file_attributes import copy_attributes, if_supported
 from zyre.support.disk.syncing import write_file
 from zyre.support.folders.changes import file_state
 from zyre.support.folders.writers import open_for_writing
@@ -39,10 +39,11 @@ def replace_unchanged(path: Path, old: bytes, new: bytes, *, keeps_time: bool = 
     draft, about = path.with_name(f".zyre-{os.urandom(6).hex()}.part"), path.stat()
     try:
         write_file(draft, new)
-        with suppress(OSError):  # memory cards have times, which are copied first, but no permissions
-            shutil.copystat(path, draft)
+        with suppress(OSError):
+            copy_attributes(path, draft)
         if not keeps_time:
-            os.utime(draft)
+            with if_supported():
+                os.utime(draft)
         with suppress(OSError, AttributeError):  # only root may give files away, and Windows has no such call
             os.chown(draft, about.st_uid, about.st_gid)
         if _has_writer(path) or path.read_bytes() != old:

@@ -12,6 +12,7 @@ from datetime import datetime
 from pathlib import Path
 from typing import Final
 
+from zyre.support.disk.file_attributes import copy_file
 from zyre.web.pages.inbox.backup.claims import Claims
 from zyre.web.pages.inbox.backup.rclone import Rclone
 from zyre.web.pages.inbox.backup.target import (
@@ -181,4 +182,4 @@ def _link(source: Path, link: Path) -> None:
     except FileExistsError:  # a copy would be written through the other link
         raise
     except OSError:  # Windows allows links only to some users
-        shutil.copy2(source, link)
+        copy_file(source, link)
