@@ -6,7 +6,7 @@ import time
 from collections.abc import Callable
 from typing import Final
 
-from zyre.support.kernel_clock import Kernel, read_kernel
+from zyre.support.kernel_clock import Kernel, read_kernel, read_synchronisation
 
 __all__ = ["ASSUMED", "ASSUMED_ELSEWHERE", "SystemTime", "read_kernel"]
 
@@ -26,7 +26,7 @@ class SystemTime:
         local: Callable[[], float],
         error: float | None = None,
         read: Callable[[], float] = time.time,
-        ask: Callable[[], Kernel | None] = read_kernel,
+        ask: Callable[[], Kernel | None] = read_synchronisation,
     ) -> None:
         self._local, self._error, self._read, self._ask = local, error, read, ask
 

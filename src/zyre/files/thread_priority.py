@@ -17,6 +17,8 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import Final
 
+from zyre.support.system.sandbox import is_safe
+
 __all__ = ["ThreadPriority"]
 
 #: Added to the niceness of a thread. If other programs keep the processors busy, the transfer then gets a third of the
@@ -66,6 +68,7 @@ class ThreadPriority:
 
 
 def _lower() -> None:
-    if sys.platform == "linux":  # elsewhere, this would change the priority of the whole process
+    # On other systems, this would change the priority of the whole process.
+    if sys.platform == "linux" and is_safe("setpriority"):
         with suppress(OSError):  # a sandbox may forbid it
             os.setpriority(os.PRIO_PROCESS, 0, os.getpriority(os.PRIO_PROCESS, 0) + _NICENESS)

@@ -2,33 +2,48 @@
 
 from __future__ import annotations
 
-import ctypes
+import os
 import sys
-from typing import Final
+import time
+from functools import cache
+from typing import Any, Final
 
 from zyre.support.light.tuples import NamedTuple
+from zyre.support.system.sandbox import is_safe
 
-__all__ = ["Kernel", "read_kernel"]
+__all__ = ["Kernel", "read_kernel", "read_synchronisation"]
 
 #: Flag in the field ``status`` of the kernel's report: the clock is not synchronised. It is also set when a program
 #: changes the clock.
 _UNSYNCHRONISED: Final = 0x40
 _MICROSECOND: Final = 1e-6
+#: systemd-timesyncd touches this file after each synchronisation, see systemd-timesyncd(8).
+_TIMESYNCD_MARK: Final = "/run/systemd/timesync/synchronized"
+#: Seconds for which a synchronisation counts. The kernel gives up at about the same age, when its error reaches 16 s.
+_MAX_MARK_AGE: Final = 32_000
+#: Assumed error of the clock in seconds if only that file tells about it.
+_MARK_ERROR: Final = 1.0
 
 
-class _Timex(ctypes.Structure):
-    """The first fields of ``struct timex``, the argument of adjtimex(2). ``others`` reserves enough memory for the
-    remaining fields."""
+@cache
+def _timex_type() -> Any:
+    import ctypes
 
-    _fields_ = (
-        ("modes", ctypes.c_uint),
-        ("offset", ctypes.c_long),
-        ("freq", ctypes.c_long),
-        ("maxerror", ctypes.c_long),
-        ("esterror", ctypes.c_long),
-        ("status", ctypes.c_int),
-        ("others", ctypes.c_byte * 256),
-    )
+    class Timex(ctypes.Structure):
+        """The first fields of ``struct timex``, the argument of adjtimex(2). ``others`` reserves enough memory for the
+        remaining fields."""
+
+        _fields_ = (
+            ("modes", ctypes.c_uint),
+            ("offset", ctypes.c_long),
+            ("freq", ctypes.c_long),
+            ("maxerror", ctypes.c_long),
+            ("esterror", ctypes.c_long),
+            ("status", ctypes.c_int),
+            ("others", ctypes.c_byte * 256),
+        )
+
+    return Timex
 
 
 class Kernel(NamedTuple):
@@ -42,12 +57,24 @@ class Kernel(NamedTuple):
 def read_kernel() -> Kernel | None:
     """Ask the kernel about the system clock. Returns None if the call is not allowed, and on systems other than
     Linux."""
-    if sys.platform != "linux":
+    if sys.platform != "linux" or not is_safe("adjtimex"):
         return None
-    timex = _Timex()  # its field ``modes`` is 0, which means: only read
     try:
+        import ctypes  # a Python that was built without libffi lacks it
+
+        timex = _timex_type()()  # its field ``modes`` is 0, which means: only read
         if ctypes.CDLL(None).adjtimex(ctypes.byref(timex)) < 0:  # a sandbox may forbid the call
             return None
-    except (OSError, AttributeError):
+    except (OSError, AttributeError, ImportError):
         return None
     return Kernel(not timex.status & _UNSYNCHRONISED, timex.maxerror * _MICROSECOND)
+
+
+def read_synchronisation() -> Kernel | None:
+    """Like ``read_kernel``, but if a sandbox forbids that call, ask systemd-timesyncd, provided that it is running."""
+    if (kernel := read_kernel()) is not None or not os.path.isdir(os.path.dirname(_TIMESYNCD_MARK)):
+        return kernel
+    try:
+        return Kernel(0 <= time.time() - os.stat(_TIMESYNCD_MARK).st_mtime < _MAX_MARK_AGE, _MARK_ERROR)
+    except OSError:  # it has not reached a server yet
+        return Kernel(False, _MARK_ERROR)

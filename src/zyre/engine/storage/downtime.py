@@ -6,7 +6,7 @@ from __future__ import annotations
 import time
 
 from zyre.engine import clock
-from zyre.support.kernel_clock import read_kernel
+from zyre.support.kernel_clock import read_synchronisation
 from zyre.support.light.tuples import NamedTuple
 from zyre.support.system.identifiers import boot_id
 
@@ -25,8 +25,8 @@ class Moment(NamedTuple):
 
 
 def this_moment() -> Moment:
-    kernel = read_kernel()
-    return Moment(kernel is not None and kernel.synchronised, time.time(), clock.now(), boot_id())
+    report = read_synchronisation()
+    return Moment(report is not None and report.synchronised, time.time(), clock.now(), boot_id())
 
 
 def downtime(then: Moment, now: Moment) -> float:

@@ -24,7 +24,8 @@ from zyre.engine.storage.sqlite_tables import SealedTables
 from zyre.errors import StoreError
 from zyre.support.disk.busy_files import remove_file, replace_file
 from zyre.support.disk.damage import damage_error, keep_copy, report_damage, set_aside
-from zyre.support.disk.syncing import create_private, sync_folder
+from zyre.support.disk.syncing import create_private, set_owner, sync_folder
+from zyre.support.system.sandbox import is_fatal
 
 __all__ = ["SqliteFile"]
 
@@ -52,6 +53,7 @@ class SqliteFile(SealedTables):
         self._about = {} if owner is None else {"owner": owner}
         self.connection = sqlite3.connect(":memory:")  # so that there always is one to close
         try:
+            self._require_chown_for_root()
             self._install_repaired()
             self.is_new = self._create()
             try:
@@ -205,6 +207,14 @@ class SqliteFile(SealedTables):
             "rename it, or give this node another store="
         )
 
+    def _require_chown_for_root(self) -> None:
+        """If SQLite runs as root, it calls fchown for each journal that it opens. We cannot keep it from that."""
+        if hasattr(os, "geteuid") and os.geteuid() == 0 and is_fatal("fchown"):
+            raise StoreError(
+                f"the store {self._name} cannot be opened: as root, SQLite calls fchown, for which the sandbox would "
+                "kill this process. In a systemd unit, add 'SystemCallErrorNumber=EPERM', or set 'User='"
+            )
+
     def _obstacle(self, error: Exception) -> StoreError:
         if "locked" in str(error):
             return StoreError(f"the store {self._name} is locked, and in use by another node: each needs its own")
@@ -274,8 +284,8 @@ class SqliteFile(SealedTables):
         draft.mark = salvage.mark or self.mark
         path.unlink(missing_ok=True)
         os.close(create_private(path))
-        with suppress(OSError, AttributeError):  # a repair with sudo must not lock the owner out
-            os.chown(path, self._path.stat().st_uid, -1)
+        with suppress(OSError):  # a repair with sudo must not lock the owner out
+            set_owner(path, self._path.stat().st_uid)
         draft.connect(path)
         with closing(draft.connection):
             draft.connection.execute("PRAGMA journal_mode=MEMORY")

@@ -18,6 +18,7 @@ __all__ = [
     "make_private",
     "publish",
     "replace_text",
+    "set_owner",
     "sync",
     "sync_folder",
     "write_file",
@@ -101,7 +102,19 @@ def _inherit(descriptor: int, path: Path, *, with_mode: bool) -> None:
         if with_mode:
             os.fchmod(descriptor, stat.S_IMODE(about.st_mode))
         if about.st_uid == path.parent.stat().st_uid:  # in a folder like /tmp, any user may have made the old file
-            os.fchown(descriptor, about.st_uid, about.st_gid)
+            set_owner(descriptor, about.st_uid, about.st_gid)
+
+
+def set_owner(file: Path | int, user: int, group: int = -1) -> None:
+    """Give a file to a user and a group, if that is possible. The group -1 stays as it is."""
+    with suppress(OSError, AttributeError):  # only root may give files away, and Windows has no such call
+        about = os.stat(file)
+        if about.st_uid == user and group in (-1, about.st_gid):
+            return
+        from zyre.support.system.sandbox import is_safe  # most programs never get here
+
+        if is_safe("fchown" if isinstance(file, int) else "chown"):
+            os.chown(file, user, group)
 
 
 def publish(draft: Path, path: Path) -> None:

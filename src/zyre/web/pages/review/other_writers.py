@@ -10,7 +10,7 @@ from typing import Final
 
 from zyre.support.disk.busy_files import remove_file, replace_file
 from zyre.support.disk.file_attributes import copy_attributes, if_supported
-from zyre.support.disk.syncing import write_file
+from zyre.support.disk.syncing import set_owner, write_file
 from zyre.support.folders.changes import file_state
 from zyre.support.folders.writers import open_for_writing
 from zyre.web.site.page import Refusal
@@ -44,8 +44,7 @@ def replace_unchanged(path: Path, old: bytes, new: bytes, *, keeps_time: bool = 
         if not keeps_time:
             with if_supported():
                 os.utime(draft)
-        with suppress(OSError, AttributeError):  # only root may give files away, and Windows has no such call
-            os.chown(draft, about.st_uid, about.st_gid)
+        set_owner(draft, about.st_uid, about.st_gid)
         if _has_writer(path) or path.read_bytes() != old:
             raise Refusal(_BUSY.format(path.name), code="photo-busy", name=path.name)
         replace_file(draft, path)
