@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import json
 import re
 import shutil
@@ -13,6 +14,7 @@ from pathlib import Path
 from typing import Any, Final, NamedTuple
 
 from zyre.support.folders.changes import file_state
+from zyre.web.files.media.ffmpeg_errors import check_complete, report_failure
 from zyre.web.files.media.film_length import is_whole_matroska, stated_end
 
 __all__ = [
@@ -25,6 +27,7 @@ __all__ = [
     "ffmpeg",
     "has_ffmpeg",
     "input_of",
+    "is_usable",
     "packets",
     "probe",
 ]
@@ -95,8 +98,31 @@ class Media(NamedTuple):
 
 
 def has_ffmpeg() -> bool:
-    """Whether ffmpeg and ffprobe are installed."""
-    return bool(shutil.which("ffmpeg") and shutil.which("ffprobe"))
+    """Whether ffmpeg and ffprobe are installed, and can be started."""
+    return is_usable("ffmpeg") and is_usable("ffprobe")
+
+
+def is_usable(program: str) -> bool:
+    """Whether a program of ffmpeg is installed and starts. If it does not start, the host is told why."""
+    path = shutil.which(program)
+    return path is not None and _starts(path, file_state(Path(path)))
+
+
+@lru_cache(maxsize=16)
+def _starts(path: str, state: tuple[int, ...]) -> bool:
+    """After an update of the system, an installed program may miss one of its libraries."""
+    try:
+        done = subprocess.run([path, "-version"], stdin=subprocess.DEVNULL, capture_output=True, timeout=_PATIENCE)
+    except subprocess.TimeoutExpired:
+        return True
+    except OSError as error:
+        if error.errno in (errno.EAGAIN, errno.EMFILE, errno.ENOMEM):  # these pass, and are not the program's fault
+            return True
+        report_failure(f"start as {path}", str(error))
+        return False
+    if done.returncode:
+        report_failure(f"start as {path}", done.stderr.decode(errors="replace"))
+    return not done.returncode
 
 
 def input_of(path: Path) -> tuple[str, ...]:
@@ -104,17 +130,24 @@ def input_of(path: Path) -> tuple[str, ...]:
     return ("-format_whitelist", _FORMATS, "-i", f"file:{path.absolute()}")
 
 
-def ffmpeg(*arguments: str) -> bytes:
-    """Run ffmpeg, and return its output, which is empty after a failure."""
-    return _run(*FFMPEG, *arguments)
+def ffmpeg(*arguments: str, task: str = "") -> bytes:
+    """Run ffmpeg, and return its output, which is empty after a failure. With a ``task``, such as "convert a.avi", the
+    host sees the errors. Raises Incomplete."""
+    output, errors = _run(*FFMPEG, *arguments)
+    if errors and not output:
+        check_complete(errors)
+        if task:
+            report_failure(task, errors)
+    return output
 
 
-def _run(*command: str) -> bytes:
+def _run(*command: str) -> tuple[bytes, str]:
+    """Return the output, which is empty after a failure, and the errors."""
     try:
-        done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, timeout=_PATIENCE, check=True)
-    except (OSError, subprocess.SubprocessError):
-        return b""
-    return done.stdout
+        done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, timeout=_PATIENCE, check=False)
+    except (OSError, subprocess.SubprocessError) as error:
+        return b"", str(error)
+    return b"" if done.returncode else done.stdout, done.stderr.decode(errors="replace")
 
 
 def probe(path: Path) -> Media:
@@ -124,7 +157,7 @@ def probe(path: Path) -> Media:
 
 @lru_cache(maxsize=4096)
 def _probe(path: Path, state: tuple[int, ...]) -> Media:
-    text = _run("ffprobe", "-loglevel", "error", "-of", "json", "-show_format", "-show_streams", *input_of(path))
+    text, _ = _run("ffprobe", "-loglevel", "error", "-of", "json", "-show_format", "-show_streams", *input_of(path))
     try:
         return _media(path, json.loads(text.decode("utf-8", "replace")))
     except (ValueError, KeyError):

@@ -9,11 +9,13 @@ from __future__ import annotations
 
 import math
 import os
+import re
 import shutil
 import subprocess
 import threading
 import time
-from contextlib import suppress
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from functools import lru_cache
 from hashlib import blake2b
 from itertools import pairwise
@@ -26,10 +28,12 @@ from starlette.responses import Response
 from zyre.support.disk.busy_files import remove_file, replace_file
 from zyre.support.folders.changes import file_state
 from zyre.web.files.media.ffmpeg import FFMPEG, Media, Packet, ffmpeg, has_ffmpeg, input_of, packets, probe
+from zyre.web.files.media.ffmpeg_errors import Incomplete, check_complete, read_errors, report_failure
 from zyre.web.files.media.film_filters import filters_for_film, tags_for_copy
+from zyre.web.files.media.h264_encoders import h264_arguments
 from zyre.web.site.page import Caller, Page, Refusal
 
-__all__ = ["WholeFilms", "format_of", "is_playable", "serve_streams"]
+__all__ = ["WholeFilms", "format_of", "is_playable", "lack_for", "serve_streams"]
 
 #: Seconds of one piece. A jump waits until one was converted.
 _PIECE: Final = 4
@@ -111,12 +115,41 @@ def serve_streams(page: Page) -> None:
     def piece(guest: Caller, name: str, number: int, sound: int = -1, copy: bool = False) -> Response:
         path = page.file(name)
         streams = _streams(probe(path), sound)
-        cut = _copied_piece(path, number) if copy else _coded_piece(path, number)
-        with _slots:
-            data = cut and ffmpeg(*cut, *streams, "-map_metadata", "-1", *_AUDIO, "-muxdelay", "0", "-f", "mpegts", "-")
+        with _refusing_lacks():
+            cut = _copied_piece(path, number) if copy else _coded_piece(path, number)
+            data = cut and _convert_piece(path, *cut, *streams)
         if not data:
             raise Refusal("This part of the film cannot be converted.", code="piece-not-converted")
         return Response(data, media_type="video/mp2t")
+
+
+def lack_for(path: Path, sound: int = -1) -> str:
+    """Return a sentence about the part that ffmpeg lacks to convert a film, or an empty text. A player that has failed
+    asks for it, because it cannot read the refusal of a piece. Raises Refusal."""
+    try:
+        _convert_piece(path, *_coded_piece(path, 0), *_streams(probe(path), sound))
+    except Incomplete as cause:
+        return str(_refusal(str(cause)))
+    return ""
+
+
+def _convert_piece(path: Path, *coding: str) -> bytes:
+    """Raises Incomplete."""
+    output = ("-map_metadata", "-1", *_AUDIO, "-muxdelay", "0", "-f", "mpegts", "-")
+    with _slots:
+        return ffmpeg(*coding, *output, task=f"convert a part of {path.name}")
+
+
+def _refusal(cause: str) -> Refusal:
+    return Refusal(f"This film cannot be converted: {cause}.", code="cannot-convert", cause=cause)
+
+
+@contextmanager
+def _refusing_lacks() -> Iterator[None]:
+    try:
+        yield
+    except Incomplete as cause:
+        raise _refusal(str(cause)) from None
 
 
 def _playlist(query: str, borders: list[float]) -> str:
@@ -138,7 +171,7 @@ def _at_sound_frame(second: float) -> float:
 
 
 def _coded_video(film: Path, preset: str) -> tuple[str, ...]:
-    return ("-vf", filters_for_film(probe(film).coding, _SIZE), "-c:v", "libx264", "-preset", preset)
+    return ("-vf", filters_for_film(probe(film).coding, _SIZE), *h264_arguments(preset))
 
 
 def _coded_piece(path: Path, number: int) -> tuple[str, ...]:
@@ -148,7 +181,7 @@ def _coded_piece(path: Path, number: int) -> tuple[str, ...]:
         return ()
     start, end = (_at_sound_frame(index * _PIECE) for index in (number, number + 1))
     length = () if number == count - 1 else ("-t", f"{end - start:.6f}")
-    coding = (*_coded_video(path, "ultrafast"), "-crf", "23")
+    coding = _coded_video(path, "ultrafast")
     return ("-ss", f"{start:.6f}", *input_of(path), *length, *coding, "-output_ts_offset", f"{start + 1:.6f}")
 
 
@@ -195,7 +228,20 @@ def _whole_video(film: Path, copy: bool) -> tuple[str, ...]:
         return ("-c:v", "copy", "-tag:v", "hvc1")
     if _has_common_video(film, file_state(film)) or (copy and media.video in ("vp9", "av1")):
         return ("-c:v", "copy")
-    return _coded_video(film, "veryfast")
+    with _refusing_lacks():
+        return _coded_video(film, "veryfast")
+
+
+def _explain_failure(film: Path, errors: str) -> Refusal:
+    """Tell the host why a conversion has failed, and return the refusal for the guest."""
+    try:
+        check_complete(errors)
+    except Incomplete as cause:
+        return _refusal(str(cause))
+    report_failure(f"convert {film.name}", errors)
+    if not errors or re.search("No space left|quota exceeded", errors):  # a full disk may not take the errors either
+        return Refusal("This film could not be converted. Is the disk of the computer full?", code="not-converted")
+    return _refusal("ffmpeg has failed, and the computer's terminal says why")
 
 
 class WholeFilms:
@@ -205,9 +251,11 @@ class WholeFilms:
     def __init__(self, folder: Path, *, frees_space: bool = False) -> None:
         self._folder, self._frees_space = folder, frees_space
         self._log = folder / "progress"
+        self._errors = folder / "errors"
         self._guard = threading.Lock()
         self._running: tuple[Path, subprocess.Popen[bytes]] | None = None
-        self._failed: set[Path] = set()
+        self._failed: dict[Path, str] = {}
+        """The errors of ffmpeg, by the file that it should have written."""
         self._used_at: dict[Path, float] = {}
         self.close()
 
@@ -226,10 +274,7 @@ class WholeFilms:
         with self._guard:
             self._finish()
             if target in self._failed:
-                self._failed.remove(target)
-                raise Refusal(
-                    "This film could not be converted. Is the disk of the computer full?", code="not-converted"
-                )
+                raise _explain_failure(film, self._failed.pop(target))
             if target.exists():
                 return 1.0
             if self._running is None:
@@ -245,7 +290,7 @@ class WholeFilms:
             return
         target, self._running = self._running[0], None
         if code:
-            self._failed.add(target)
+            self._failed[target] = read_errors(self._errors)
             remove_file(target.with_suffix(".part"))
         else:
             replace_file(target.with_suffix(".part"), target)
@@ -261,7 +306,8 @@ class WholeFilms:
         self._log.write_bytes(b"")
         form = ("-disposition:a", "default", "-map_chapters", "-1", "-movflags", "+faststart", "-f", "mp4")
         output = ("-progress", f"file:{self._log}", "-y", *form, f"file:{target.with_suffix('.part')}")
-        return subprocess.Popen([*FFMPEG, *coding, *output], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+        with self._errors.open("wb") as errors:
+            return subprocess.Popen([*FFMPEG, *coding, *output], stdout=subprocess.DEVNULL, stderr=errors)
 
     def close(self) -> None:
         """Stop converting, and delete the files."""

@@ -12,6 +12,7 @@ from typing import Final
 
 from zyre.support.folders.changes import file_state
 from zyre.web.files.media.ffmpeg import FFMPEG, Track, input_of, probe
+from zyre.web.files.media.ffmpeg_errors import check_complete, read_errors, report_failure
 from zyre.web.files.media.reading import Unreadable
 from zyre.web.pages.films.webvtt import LARGEST, PICTURES
 
@@ -28,6 +29,8 @@ _PICTURES: Final = {"hdmv_pgs_subtitle": "PGS", "dvd_subtitle": "VobSub", "dvb_s
 _WAIT: Final = 2.0
 #: Passes at the same time. Each reads as fast as the disk can, beside the films that play.
 _MOST_PASSES: Final = 2
+#: The file beside the tracks to which ffmpeg writes its errors.
+_ERRORS: Final = "errors"
 
 
 def check_track(track: Track) -> None:
@@ -62,6 +65,9 @@ class InnerSubtitles:
                 return folder / str(number)
             with self._guard:
                 self._passes.pop(folder, None)  # so that the next call tries again
+            errors = read_errors(folder / _ERRORS)
+            check_complete(errors)
+            report_failure(f"read the subtitles of {film.name}", errors)
             raise Unreadable("the film is damaged, or the disk of the computer is full")
         return None
 
@@ -82,4 +88,5 @@ def _extract(film: Path, folder: Path) -> subprocess.Popen[bytes]:
             encoder, kind = _OUTPUTS[track.codec]
             command += ["-map", f"0:s:{number}", "-c:s", encoder, "-f", kind]
             command += ["-fs", str(LARGEST + 1), f"file:{folder / str(number)}"]
-    return subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+    with (folder / _ERRORS).open("wb") as errors:
+        return subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=errors)

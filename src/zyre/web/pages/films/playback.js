@@ -2,7 +2,7 @@
 import { Captions } from "./captions.js";
 import { address, call, computer, messageOf, redraw, urlOf } from "./computer.js";
 import { blobOf, copyOf } from "./keep.js";
-import { t } from "./page.js";
+import { explain, t } from "./page.js";
 import { isNearEnd, notePlace, placeOf, setWatched } from "./progress.js";
 import { chooseSound, conversionOf, decodes, hasFittingTracks, mustConvert, rememberSound } from "./tracks.js";
 import { sleep } from "./zyre-kit.js";
@@ -247,6 +247,14 @@ export class Playback {
     }
     this.isBroken = true;
     this.problem = about?.hasFfmpeg ? t("damaged") : t("needs-ffmpeg");
+    redraw();
+    if (source === "coded") this.#askForLack();
+  }
+
+  /** A film that is fine also fails if the computer's ffmpeg lacks a codec. */
+  async #askForLack() {
+    const sentence = await call("lack", { name: this.film.name, sound: this.sound }).catch(() => "");
+    if (sentence && this.isBroken) this.problem = explain(sentence);
     redraw();
   }
 }

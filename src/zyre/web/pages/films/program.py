@@ -98,6 +98,10 @@ def start(page: Page, folder: Path | None = None) -> None:
         return cause and page.unreadable(name, cause)
 
     @page.call
+    def lack(guest: Caller, name: str, sound: int = -1) -> str:
+        return conversion.lack_for(page.file(name), sound)
+
+    @page.call
     def convert(guest: Caller, name: str, sound: int = -1, copy: bool = False) -> float:
         return whole.progress(page.file(name), sound, copy)
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-import shutil
 import subprocess
 import threading
 from contextlib import suppress
@@ -12,7 +11,8 @@ from pathlib import Path
 from time import monotonic
 from typing import Final
 
-from zyre.web.files.media.ffmpeg import input_of
+from zyre.web.files.media.ffmpeg import input_of, is_usable
+from zyre.web.files.media.ffmpeg_errors import Incomplete, check_complete
 
 __all__ = ["Loudspeaker"]
 
@@ -31,7 +31,7 @@ class Loudspeaker:
     """One thread plays, and another may call ``check``."""
 
     def __init__(self, is_wanted: bool) -> None:
-        self.is_wanted, self.is_installed = is_wanted, shutil.which("ffplay") is not None
+        self.is_wanted, self.is_installed = is_wanted, is_usable("ffplay")
         self.works = is_wanted and self.is_installed
         """False without ffplay, and while it finds no device for sound."""
         self._playing: object = None
@@ -71,6 +71,8 @@ class Loudspeaker:
             for line in process.stderr or ():
                 if _NO_SOUND.search(line):
                     self.works, self._next_trial = False, monotonic() + _RETRY
+                with suppress(Incomplete):  # the host has been told, and the next song may play
+                    check_complete(line)
 
     def stop(self) -> None:
         """End the sound."""

@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Any, Final, NamedTuple
 
 from zyre.web.files.media.ffmpeg import FFMPEG, input_of
+from zyre.web.files.media.ffmpeg_errors import check_complete
 from zyre.web.files.media.reading import Unreadable
 
 __all__ = ["MOST_BYTES", "MOST_SECONDS", "TIMEOUT", "Sound", "copy_cover", "measure", "rewrite"]
@@ -69,6 +70,7 @@ def measure(path: Path) -> Sound:
     about = {} if probed.returncode else json.loads(probed.stdout.decode("utf-8", "replace"))
     sounds = [stream for stream in about.get("streams", ()) if stream.get("codec_type") == "audio"]
     if not sounds:
+        check_complete(probed.stderr.decode(errors="replace"))
         raise Unreadable(_NO_SOUND)
     seconds = _convert(deadline, path, *_COUNT_SAMPLES, "-t", str(_DECODED), "-f", "null", "-")
     if seconds > _DECODED - _TOLERANCE:
@@ -112,6 +114,7 @@ def _convert(deadline: float, path: Path, *output: str) -> float:
     done = _run(deadline, *FFMPEG, "-progress", "pipe:1", *one_thread, *input_of(path), "-map", "0:a:0", *output)
     seconds = max(map(int, re.findall(rb"out_time_us=(\d+)", done.stdout)), default=0) / 1e6
     if seconds < _SHORTEST:
+        check_complete(done.stderr.decode(errors="replace"))
         raise Unreadable(_NO_SOUND)
     return seconds
 

@@ -71,8 +71,9 @@ class SlideFiles:
             if file.progress < 1 and not file.problem:
                 try:
                     file.progress = self._films.progress(file.path)
-                except (Refusal, OSError):
-                    self._fail(file, "its conversion has failed; it may be damaged, or the disk is full")
+                except (Refusal, OSError) as error:
+                    cause = error.values.get("cause") if isinstance(error, Refusal) else None
+                    self._fail(file, str(cause or "its conversion has failed; it may be damaged, or the disk is full"))
 
     def paths(self) -> dict[str, Path]:
         """Return the path for each name."""
