@@ -128,6 +128,7 @@ def test_a_file_gets_a_similar_name_if_the_disk_refuses_its_own(tmp_path, monkey
 
     for call in ("link", "rename", "replace"):
         monkeypatch.setattr(os, call, refusing(getattr(os, call)))
+    monkeypatch.setattr("zyre.support.disk.busy_files._try_renameat2", lambda source, target: False)
     (tmp_path / "part").write_bytes(b"1")
     entry = Entry(name, 1, 1)
     assert os.path.basename(take_name(str(tmp_path / "part"), str(tmp_path / name), entry)) == final
@@ -145,6 +146,7 @@ def test_one_file_that_the_disk_refuses_does_not_keep_others_from_arriving(a, in
 
     monkeypatch.setattr(os, "link", refuse)
     monkeypatch.setattr(os, "rename", refuse)
+    monkeypatch.setattr("zyre.support.disk.busy_files._try_renameat2", lambda source, target: False)
     monkeypatch.setattr(os, "replace", refuse)
     transfer = send(a, "b", trip)
     assert transfer.results == {"b": "failed"}

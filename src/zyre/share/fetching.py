@@ -226,11 +226,11 @@ class Fetcher:
 
     def _wait_for_room(self, version: Version, size: int) -> None:
         """Wait until ``size`` more bytes of a large file fit on the disk."""
-        while not self._make_room(size):
+        while not self._fits_on_disk(size):
             self._wait_for_disk(f"{_FULL}: the next file needs {size:,} bytes", version)
         self.paused = ""
 
-    def _make_room(self, size: int) -> bool:
+    def _fits_on_disk(self, size: int) -> bool:
         """Let the trash give way, and return whether ``size`` more bytes fit. If the disk does not tell its free space,
         they are assumed to fit."""
         if (disk := disk_space(self._folder)) is None:

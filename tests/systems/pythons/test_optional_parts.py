@@ -28,10 +28,11 @@ REQUIRED = {
         cpu_count curdir devnull dup2? environ fdopen fs(decode|encode|path) [fl]?stat stat_result fsync ftruncate
         get_terminal_size getcwd gete?uid getpid [gs]etpriority kill(pg)? linesep (sym|un|read)link listdir lseek
         makedirs name open path (path)?sep read register_at_fork rename replace scandir strerror supports_fd sysconf
-        statvfs urandom utime write""",
+        statvfs urandom utime write abort fork waitpid WIFSIGNALED""",
     "resource": "RLIMIT_(CORE|DATA|NOFILE) RLIM_INFINITY [gs]etrlimit",
     "select": "select poll POLL(IN|OUT|ERR|HUP)",
-    "signal": "SIG(CONT|INT|KILL|TERM|TSTP|TTIN|TTOU|_DFL|_IGN) Signals default_int_handler (get)?signal valid_signals",
+    "signal": """SIG(CHLD|CONT|INT|KILL|TERM|TSTP|TTIN|TTOU|_DFL|_IGN) Signals default_int_handler (get)?signal
+        valid_signals""",
     "socket": """AF_(INET6?|UNIX|PACKET) AddressFamily EAI_NONAME IPPROTO_(IP|IPV6|TCP) IPV6_(MULTICAST_IF|V6ONLY)
         IP_((ADD|DROP)_MEMBERSHIP|MULTICAST_IF|TTL) MSG_(PEEK|WAITALL|DONTWAIT) SHUT_(RD|WR|RDWR) SOL_SOCKET
         SOCK_(DGRAM|RAW|STREAM|NONBLOCK) SO_(BINDTODEVICE|BROADCAST|ERROR|KEEPALIVE|PEERCRED|RCVBUF|...TIMEO|TYPE)
@@ -48,7 +49,7 @@ COMPANIONS = {
     "socket.NETLINK_": "socket.AF_NETLINK",
 }
 #: Python is built without most of these if the headers of a library are missing.
-MODULES = ("_sqlite3", "_ssl", "_hashlib", "_bz2", "_lzma", "_uuid", "_curses", "readline", "mmap", "_ctypes")
+MODULES = ("_sqlite3", "_ssl", "_hashlib", "_bz2", "_lzma", "_uuid", "_curses", "readline", "mmap")
 NEEDED = {"jobs": "_sqlite3"} | dict.fromkeys(("bridge", "dask", "devices", "localsend"), "_ssl")
 
 
@@ -118,6 +119,15 @@ def test_a_python_without_the_optional_parts_talks(tmp_path, capfd, kept):
     with talking(python_without(*names, *MODULES), tmp_path, interface="lo") as talk:
         for topic in TOPICS:
             if topic is not arrays and (topic is not direct_connection or kept == "select"):
+                topic(talk)
+    assert "Traceback" not in capfd.readouterr().err
+
+
+def test_a_python_without_ctypes_talks(tmp_path, capfd):
+    """pyenv builds such a Python if the headers of libffi are missing. It still has netlink, which replaces ifaddr."""
+    with talking(python_without("_ctypes"), tmp_path, interface="lo") as talk:
+        for topic in TOPICS:
+            if topic is not arrays:  # NumPy needs ctypes
                 topic(talk)
     assert "Traceback" not in capfd.readouterr().err
 
