@@ -9,7 +9,6 @@ import asyncio
 import dataclasses
 import os
 import secrets
-import shutil
 import sys
 from contextlib import suppress
 from types import SimpleNamespace
@@ -26,6 +25,8 @@ from distributed.worker_state_machine import ExecuteFailureEvent, StateMachineEv
 
 from zyre.compute.missing_packages import ASK_WORKER, describe, look_for
 from zyre.compute.process import Control
+from zyre.support.disk.free_space import disk_space
+from zyre.support.system.sandbox import is_safe
 
 __all__ = ["run"]
 
@@ -109,8 +110,8 @@ def _give_way(nice: int) -> None:
         psutil.Process().nice(psutil.BELOW_NORMAL_PRIORITY_CLASS if nice else psutil.NORMAL_PRIORITY_CLASS)
         return
     threads = os.listdir("/proc/self/task") if sys.platform == "linux" else ["0"]
-    for thread in threads:
-        with suppress(ProcessLookupError):  # it has just ended
+    for thread in threads if is_safe("setpriority") else ():
+        with suppress(OSError):  # the thread has just ended, its priority is lower already, or a sandbox refuses
             os.setpriority(os.PRIO_PROCESS, int(thread), nice)
     # On desktops, Linux gives each session an equal share of the CPU. There the niceness of a process counts only
     # within its session. This file contains the niceness of the session. Other systems have no such file.
@@ -213,7 +214,8 @@ class _Work:
                 os._exit(4)
             paused = paused + 1 if worker.status == Status.paused else 0
             if paused == _PAUSED:
-                self._control.report("paused", used=used, limit=limit, free=shutil.disk_usage(os.getcwd()).free)
+                disk = disk_space(os.getcwd())
+                self._control.report("paused", used=used, limit=limit, **({} if disk is None else {"free": disk.free}))
 
 
 async def run(control: Control) -> None:

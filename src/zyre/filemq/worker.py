@@ -5,6 +5,7 @@ from __future__ import annotations
 import zmq
 
 from zyre.support.background import Background
+from zyre.support.system.sandbox import require_libzmq_can_run
 
 __all__ = ["Worker"]
 
@@ -15,6 +16,7 @@ class Worker(Background):
 
     def __init__(self) -> None:
         super().__init__("zyre-filemq")
+        require_libzmq_can_run()
         self._context: zmq.Context[zmq.Socket[bytes]] = zmq.Context()
 
     def _run(self) -> None:

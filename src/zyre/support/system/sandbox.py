@@ -11,10 +11,12 @@ import sys
 from functools import cache
 from typing import Final, Literal, TypeAlias
 
-__all__ = ["Call", "is_fatal", "is_safe"]
+from zyre.errors import ResourceError
 
-#: The calls that zyre can do without, and that ``@system-service`` or ``~@privileged @resources`` forbid.
-Call: TypeAlias = Literal["adjtimex", "chown", "fchown", "setpriority"]
+__all__ = ["Call", "is_fatal", "is_safe", "require_libzmq_can_run"]
+
+#: The calls of zyre and its libraries that ``@system-service`` or ``~@privileged @resources`` forbid.
+Call: TypeAlias = Literal["adjtimex", "chown", "fchown", "sched_setscheduler", "setpriority"]
 
 #: Timeout for the child in seconds. It usually needs a tenth of a second.
 _PROBE_TIMEOUT: Final = 20.0
@@ -32,14 +34,33 @@ def is_fatal(call: Call) -> bool:
     return bool(filters) and _probe(filters).get(call) == "fatal"
 
 
+def require_libzmq_can_run() -> None:
+    """Raise ResourceError if libzmq would end this process. Each of its threads sets its own scheduling policy, and
+    aborts if that fails (``thread.cpp`` of version 4.3.5). No option turns that off."""
+    # Docker's default filter allows the call, and its containers should not wait for a child at each start. So ask only
+    # in a unit of systemd, and in other sandboxes that deny new privileges.
+    is_hardened = "INVOCATION_ID" in os.environ or any(line.endswith(b"1") for line in _status(b"NoNewPrivs") or ())
+    if is_hardened and is_fatal("sched_setscheduler"):
+        raise ResourceError(
+            "the sandbox of this process forbids the system call sched_setscheduler, without which libzmq cannot run. "
+            "In a systemd unit, add 'SystemCallFilter=sched_setscheduler' below the other filters"
+        )
+
+
+def _status(prefix: bytes) -> list[bytes] | None:
+    """Return the lines of this thread's status that begin with ``prefix``, or None if /proc is not mounted."""
+    try:
+        with open("/proc/thread-self/status", "rb") as status:
+            return [line.strip() for line in status if line.startswith(prefix)]
+    except OSError:
+        return None
+
+
 def _filters() -> bytes:
     """Return a description of this thread's filters that changes if the program adds one. It is empty without any."""
     if sys.platform not in ("linux", "android"):
         return b""
-    try:
-        with open("/proc/thread-self/status", "rb") as status:
-            lines = [line for line in status if line.startswith(b"Seccomp")]
-    except OSError:
+    if (lines := _status(b"Seccomp")) is None:
         return b"unknown"
     return b"" if all(line.split()[-1] == b"0" for line in lines) else b"".join(lines)
 

@@ -121,7 +121,7 @@ def _starts(path: str, state: tuple[int, ...]) -> bool:
         report_failure(f"start as {path}", str(error))
         return False
     if done.returncode:
-        report_failure(f"start as {path}", done.stderr.decode(errors="replace"))
+        report_failure(f"start as {path}", done.stderr.decode(errors="replace") or f"exit status {done.returncode}")
     return not done.returncode
 
 

@@ -1,0 +1,1 @@
+"""Systems that lack a call, forbid it, or answer "unknown"."""
