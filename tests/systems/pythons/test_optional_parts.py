@@ -32,7 +32,7 @@ REQUIRED = {
     "resource": "RLIMIT_(CORE|DATA|NOFILE) RLIM_INFINITY [gs]etrlimit",
     "select": "select poll POLL(IN|OUT|ERR|HUP)",
     "signal": """SIG(CHLD|CONT|INT|KILL|TERM|TSTP|TTIN|TTOU|_DFL|_IGN) Signals default_int_handler (get)?signal
-        valid_signals""",
+        strsignal valid_signals""",
     "socket": """AF_(INET6?|UNIX|PACKET) AddressFamily EAI_NONAME IPPROTO_(IP|IPV6|TCP) IPV6_(MULTICAST_IF|V6ONLY)
         IP_((ADD|DROP)_MEMBERSHIP|MULTICAST_IF|TTL) MSG_(PEEK|WAITALL|DONTWAIT) SHUT_(RD|WR|RDWR) SOL_SOCKET
         SOCK_(DGRAM|RAW|STREAM|NONBLOCK) SO_(BINDTODEVICE|BROADCAST|ERROR|KEEPALIVE|PEERCRED|RCVBUF|...TIMEO|TYPE)

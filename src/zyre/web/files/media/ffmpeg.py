@@ -6,6 +6,7 @@ import errno
 import json
 import re
 import shutil
+import signal
 import subprocess
 import sys
 from collections import defaultdict
@@ -121,7 +122,9 @@ def _starts(path: str, state: tuple[int, ...]) -> bool:
         report_failure(f"start as {path}", str(error))
         return False
     if done.returncode:
-        report_failure(f"start as {path}", done.stderr.decode(errors="replace") or f"exit status {done.returncode}")
+        # A sandbox kills it without a message, by the signal "Bad system call".
+        ending = signal.strsignal(-done.returncode) if done.returncode < 0 else None
+        report_failure(f"start as {path}", ending or done.stderr.decode(errors="replace"))
     return not done.returncode
 
 

@@ -29,6 +29,7 @@ _LACKS: Final = {
     r"No such filter: '(\w+)'": _NO_PART,
     r"Unrecognized option '([\w:]+)'": _NO_PART,
     r"Option '(\w+)' not found": _NO_PART,
+    r"Error applying option '(\w+)' to filter '\w+': Option not found": _NO_PART,  # version 9
     r"Unknown input format: '(\w+)'": _NO_PART,
     r"Requested output format '(\w+)' is not": _NO_PART,
     r"error while loading shared libraries: ([\w.+-]+)": _NO_PART,

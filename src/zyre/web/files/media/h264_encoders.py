@@ -7,8 +7,8 @@ import subprocess
 from functools import lru_cache
 from typing import Final
 
-from zyre.web.files.media.ffmpeg import FFMPEG
-from zyre.web.files.media.ffmpeg_errors import NO_ENCODER, report_lack
+from zyre.web.files.media.ffmpeg import FFMPEG, has_ffmpeg
+from zyre.web.files.media.ffmpeg_errors import NO_ENCODER, Incomplete, report_lack
 
 __all__ = ["h264_arguments"]
 
@@ -24,6 +24,8 @@ _TRIAL_TIMEOUT: Final = 60.0
 
 def h264_arguments(x264_preset: str) -> tuple[str, ...]:
     """Return the arguments that encode pictures as H.264. Raises Incomplete."""
+    if not has_ffmpeg():
+        raise Incomplete("the computer lacks ffmpeg")
     encoder = _first_working(shutil.which("ffmpeg"))
     if encoder is None:
         raise report_lack(NO_ENCODER.format("H.264"))
