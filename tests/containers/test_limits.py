@@ -2,10 +2,13 @@
 
 import json
 import os
+import re
+import shutil
 
 import pytest
 
 from tests.containers.container import Container
+from tests.house.checks import modules
 from zyre.support.system import processors
 
 MIB = 1 << 20
@@ -64,6 +67,26 @@ def limits(request, tmp_path, monkeypatch):
     return cores, memory
 
 
+def test_only_one_module_counts_processors_and_memory():
+    counting = re.compile(r"cpu_count|CPU_COUNT|sched_getaffinity|SC_(NPROCESSORS|PHYS)|virtual_memory|/proc/meminfo")
+    found = {name for name, path in modules().items() if counting.search(path.read_text("utf-8"))}
+    assert found == {"support.system.processors"}
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(not shutil.which("ffmpeg"), reason="needs ffmpeg")
+def test_ffmpeg_encodes_with_one_thread_for_one_cpu(volume, tmp_path):
+    mounts = [(write_groups(tmp_path / "cgroup", {"cpu.max": "100000 100000"}), "/sys/fs/cgroup")]
+    output = Container(volume, volume, mounts=mounts).python("""if True:
+        from zyre.web.files.media.ffmpeg import ffmpeg
+        from zyre.web.files.media.h264_encoders import h264_arguments
+        print(ffmpeg("-f", "lavfi", "-i", "testsrc=duration=0.2", *h264_arguments("ultrafast"), "-f", "h264", "-"))
+    """)
+    if "x264" not in output:
+        pytest.skip("only x264 writes its settings into the film")
+    assert " threads=1 " in output
+
+
 def test_processors_and_memory_are_those_of_the_tightest_limit(limits):
     assert (processors.usable_processors(), processors.container_memory()) == limits
 
@@ -91,7 +114,8 @@ def test_dask_counts_the_same(volume, tmp_path, system):
         os.sched_getaffinity = psutil.Process.cpu_affinity = lambda _: list(range({CORES}))
         os.process_cpu_count = lambda: {CORES}
         import dask.system, distributed.system
-        from zyre.support.system.processors import container_memory, usable_processors
+        from tests.house.checks import modules
+from zyre.support.system.processors import container_memory, usable_processors
         own = usable_processors(), container_memory() or psutil.virtual_memory().total
         print(json.dumps([own, (dask.system.CPU_COUNT, distributed.system.MEMORY_LIMIT)]))
     """)

@@ -23,6 +23,11 @@ def test_only_one_module_chooses_the_folder_for_temporary_files():
     assert modules_with(SYSTEM_FOLDER) == {"support.disk.temporary"}
 
 
+def test_no_module_fails_for_a_user_without_a_home_folder():
+    """These methods of Path raise RuntimeError then, where ``user_path`` warns."""
+    assert modules_with(r"\.expanduser\(\)|Path\.home\(") == set()
+
+
 @pytest.mark.slow
 def test_a_worker_does_a_job_with_nothing_to_write_in(volume, place):
     with Container(volume, None, is_read_only=True).zyre("jobs", "work", *place, "G", "--", "rev") as worker:

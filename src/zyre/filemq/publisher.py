@@ -22,6 +22,7 @@ from zyre.filemq.worker import Worker
 from zyre.support import rebind
 from zyre.support.deadline import require_seconds
 from zyre.support.disk.drives import DriveFolder
+from zyre.support.disk.free_space import file_system_id
 from zyre.support.disk.textfiles import user_path
 from zyre.support.folders.changes import Changed, read_part
 from zyre.support.folders.left_out import LeftOut, reason_of
@@ -250,6 +251,6 @@ def _origins_of(folder: Path) -> tuple[str, str]:
     def digest(owner: str) -> str:
         return hashlib.sha256(os.fsencode(f"{owner} {folder}")).hexdigest()[:16]
 
-    file_system = os.statvfs(folder).f_fsid if hasattr(os, "statvfs") else 0
+    file_system = file_system_id(str(folder))
     inode = folder.stat().st_ino
     return digest(platform.node()), digest(f"{file_system}:{inode}") if file_system and inode else ""

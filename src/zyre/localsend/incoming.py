@@ -26,6 +26,7 @@ from zyre.localsend.wire import File, RemoteDevice
 from zyre.support.disk.busy_files import remove_file
 from zyre.support.disk.drives import DriveFolder
 from zyre.support.disk.free_space import disk_space
+from zyre.support.disk.textfiles import user_path
 from zyre.support.folders.changes import is_unchanged
 from zyre.support.folders.left_out import LeftOut, reason_of
 
@@ -250,7 +251,7 @@ class Inbox(Begun[Incoming]):
 
     def __init__(self, folder: str | os.PathLike[str], accept: Accept, former: Inbox | None = None) -> None:
         super().__init__()
-        self.folder = Path(folder).expanduser().absolute()
+        self.folder = Path(user_path(folder)).absolute()
         self._drive = DriveFolder(self.folder)
         self._drive.make()
         self._accept = accept

@@ -17,6 +17,7 @@ from zyre.files.trash.batches import BY_RESTORE, IN_CONTROL, PLAIN, RESTORED, Ba
 from zyre.files.trash.trash_bin import TrashBin
 from zyre.support.disk.busy_files import remove_file, rename_file, replace_file
 from zyre.support.disk.file_attributes import copy_file
+from zyre.support.disk.textfiles import user_path
 from zyre.support.folders.left_out import reason_of
 from zyre.support.folders.marks import CONTROL
 from zyre.support.folders.names import composed
@@ -39,7 +40,7 @@ class Trash:
     while the folder is shared. Paths are relative to the folder. Raises InvalidConfig if the folder is missing."""
 
     def __init__(self, folder: str | os.PathLike[str]) -> None:
-        self.folder = Path(folder).expanduser().absolute()
+        self.folder = Path(user_path(folder)).absolute()
         if not self.folder.is_dir():
             raise InvalidConfig(f"there is no folder {self.folder}")
 
@@ -187,7 +188,7 @@ def _inside(folder: Path, file: TrashedFile) -> Path:
 
 
 def _copy_out(file: TrashedFile, folder: str | os.PathLike[str]) -> Path:
-    target = free_name(_inside(Path(folder).expanduser().absolute(), file))
+    target = free_name(_inside(Path(user_path(folder)).absolute(), file))
     target.parent.mkdir(parents=True, exist_ok=True)
     try:
         copy_file(file.content, target)

@@ -15,12 +15,14 @@ from pathlib import Path
 from typing import Any, Final, NamedTuple
 
 from zyre.support.folders.changes import file_state
+from zyre.support.system.processors import container_processors, usable_processors
 from zyre.web.files.media.ffmpeg_errors import check_complete, report_failure
 from zyre.web.files.media.film_length import is_whole_matroska, stated_end
 
 __all__ = [
     "FFMPEG",
     "MISSING",
+    "THREADS",
     "Coding",
     "Media",
     "Packet",
@@ -33,7 +35,13 @@ __all__ = [
     "probe",
 ]
 
-FFMPEG: Final = ("ffmpeg", "-nostdin", "-hide_banner", "-loglevel", "error")
+#: ffmpeg starts threads for all cores of the computer, whatever the CPU limit of its container is. These arguments
+#: limit the next input or output.
+THREADS: Final = ("-threads", str(usable_processors())) if container_processors() else ()
+FFMPEG: Final = (
+    *("ffmpeg", "-nostdin", "-hide_banner", "-loglevel", "error"),
+    *(("-filter_threads", str(usable_processors()), *THREADS) if THREADS else ()),
+)
 _INSTALLER: Final = {"win32": "winget", "darwin": "brew"}.get(sys.platform, "apt")
 MISSING: Final = f"ffmpeg is not installed; install it, for example with '{_INSTALLER} install ffmpeg'"
 #: Timeout in seconds for a picture or a few seconds of a film, on a small computer with a disk that sleeps.

@@ -7,7 +7,7 @@ import subprocess
 from functools import lru_cache
 from typing import Final
 
-from zyre.web.files.media.ffmpeg import FFMPEG, has_ffmpeg
+from zyre.web.files.media.ffmpeg import FFMPEG, THREADS, has_ffmpeg
 from zyre.web.files.media.ffmpeg_errors import NO_ENCODER, Incomplete, report_lack
 
 __all__ = ["h264_arguments"]
@@ -34,7 +34,7 @@ def h264_arguments(x264_preset: str) -> tuple[str, ...]:
 
 def _arguments(encoder: str, x264_preset: str) -> tuple[str, ...]:
     quality = ("-preset", x264_preset, "-crf", "23") if encoder == "libx264" else ("-b:v", _BIT_RATE)
-    return ("-c:v", encoder, *quality)
+    return ("-c:v", encoder, *quality, *THREADS)
 
 
 @lru_cache(maxsize=4)

@@ -19,6 +19,7 @@ from zyre.support.folders.changes import file_state
 from zyre.support.folders.walk import files_in
 from zyre.support.installation import missing_module_for_guests
 from zyre.support.system.dates import local_time
+from zyre.support.system.processors import usable_processors
 from zyre.web.files.media.endings import FILMS, PICTURES
 from zyre.web.files.media.ffmpeg import ffmpeg, has_ffmpeg, input_of, probe
 from zyre.web.files.media.film_filters import filters_for_still
@@ -60,7 +61,7 @@ class Previews:
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
-        self._slots = threading.Semaphore(min(4, os.cpu_count() or 1))  # each needs the memory for a whole photo
+        self._slots = threading.Semaphore(min(4, usable_processors()))  # each needs the memory for a whole photo
         folder.mkdir(parents=True, exist_ok=True)
         room = _CACHE
         for path, about in sorted(((path, path.stat()) for path in files_in(folder)), key=lambda one: -one[1].st_mtime):

@@ -14,7 +14,7 @@ from typing import IO, Final
 
 from zyre.support.disk.temporary import temporary_file
 from zyre.support.system.processes import WITHOUT_CTRL_C
-from zyre.web.files.media.ffmpeg import FFMPEG, Coding, probe
+from zyre.web.files.media.ffmpeg import FFMPEG, THREADS, Coding, probe
 from zyre.web.files.media.film_filters import filters_for_jpegs
 
 __all__ = ["Source", "default_webcam", "inputs_of"]
@@ -23,7 +23,7 @@ __all__ = ["Source", "default_webcam", "inputs_of"]
 _RATE: Final = 12
 _SIZE: Final = "'min(960,iw)':'trunc(ow/dar/2)*2'"
 _CODING: Final = (
-    *("-pix_fmt", "yuvj420p", "-c:v", "mjpeg", "-q:v", "7"),
+    *("-pix_fmt", "yuvj420p", "-c:v", "mjpeg", "-q:v", "7", *THREADS),
     *("-c:a", "pcm_s16le", "-ar", "16000", "-ac", "1"),
     *("-max_interleave_delta", "100000", "-flush_packets", "1", "-f", "avi", "-"),
 )

@@ -8,7 +8,6 @@ are, and only the sound is converted. ``sound`` is the number of a sound track, 
 from __future__ import annotations
 
 import math
-import os
 import re
 import shutil
 import subprocess
@@ -27,6 +26,7 @@ from starlette.responses import Response
 
 from zyre.support.disk.busy_files import remove_file, replace_file
 from zyre.support.folders.changes import file_state
+from zyre.support.system.processors import usable_processors
 from zyre.web.files.media.ffmpeg import FFMPEG, Media, Packet, ffmpeg, has_ffmpeg, input_of, packets, probe
 from zyre.web.files.media.ffmpeg_errors import Incomplete, check_complete, read_errors, report_failure
 from zyre.web.files.media.film_filters import filters_for_film, tags_for_copy
@@ -53,7 +53,7 @@ _SIZE: Final = "'trunc(oh*dar/2)*2':'min(720,trunc(ih/2)*2)'"
 _AUDIO: Final = ("-c:a", "aac", "-aac_coder", "fast", "-ac", "2", "-ar", "48000", "-b:a", "160k")
 #: Sound is coded in frames of 1024 samples. Pieces that end within a frame would click.
 _FRAME: Final = 1024 / 48000
-_slots: Final = threading.Semaphore(max(2, (os.cpu_count() or 1) // 2))
+_slots: Final = threading.Semaphore(max(2, usable_processors() // 2))
 
 
 def is_playable(media: Media) -> bool:
