@@ -18,7 +18,8 @@ CHANGING_CALLS = re.compile(
     | resource\.(setrlimit|prlimit) | gc\.(disable|enable|freeze|set_threshold|callbacks\.\w+) | .*\.(mallopt|prctl)
     | sys\.(setswitchinterval|setrecursionlimit|settrace|setprofile|addaudithook|set_int_max_str_digits)
     | logging\.(setLogRecordFactory|setLoggerClass|addLevelName|basicConfig|captureWarnings|disable|config\.\w+)
-    | .*\.(addHandler|addFilter|setLevel) | warnings\.(filterwarnings|simplefilter|resetwarnings|catch_warnings)
+    | .*\.(addHandler|addFilter|setLevel)
+    | warnings\.(filters|filterwarnings|simplefilter|resetwarnings|catch_warnings)
     | locale\.setlocale | socket\.setdefaulttimeout | random\.seed | mimetypes\.(add_type|init) | codecs\.register\w*
     | asyncio\.set_event_loop_policy | sqlite3\.register_\w+ | copyreg\.\w+ | matplotlib\.(use|rc)
     | .*\.register_(heif_opener|open|pickle_by_value)
@@ -29,6 +30,7 @@ CHANGING_CALLS = re.compile(
 OWN_PROCESSES = (
     *("cli", "__main__", "overview.terminal"),
     *("compute.process", "compute.worker_process", "compute.scheduler_process", "web.files.media.reading_process"),
+    "support.system.sandbox_probe",
 )
 #: Changes that are the purpose of a function which the program calls, with the name under which the manual lists them.
 ON_REQUEST = {

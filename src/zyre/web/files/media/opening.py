@@ -11,10 +11,10 @@ from typing import BinaryIO, Final
 from PIL import Image, UnidentifiedImageError
 from PIL.JpegImagePlugin import JpegImageFile
 
+from zyre.process.thread_warnings import without_warnings
 from zyre.support.installation import missing_module_for_guests
 from zyre.web.files.media.reading import Unreadable
 from zyre.web.files.media.segments import jpeg_segments
-from zyre.web.files.media.thread_warnings import without_warnings
 
 __all__ = ["UNREADABLE", "open_huge_jpeg", "open_picture"]
 

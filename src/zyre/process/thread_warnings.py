@@ -14,6 +14,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from typing import Any
 
+from zyre.process.switch import hooks_are_on
+
 __all__ = ["without_warnings"]
 
 
@@ -26,6 +28,9 @@ class _InOneThread(threading.local):
 @contextmanager
 def without_warnings() -> Iterator[None]:
     """Put a filter that only applies to this thread before the program's filters, and remove it afterwards."""
+    if not hooks_are_on():
+        yield
+        return
     if getattr(sys.flags, "context_aware_warnings", False):  # the default of free-threaded Pythons; safe with threads
         with warnings.catch_warnings(action="ignore"):
             yield
