@@ -74,7 +74,7 @@ def test_a_review_brings_its_originals_back(copy_sample, home, web, guest):
 
 @pytest.mark.lan  # it needs the right to make namespaces
 @pytest.mark.only_on_linux("has no namespaces")
-@pytest.mark.parametrize("host_name", ["sample"])
+@pytest.mark.parametrize("host_name", ["sample", "b81e44d09a6c"], ids=["same host name", "new host name"])
 @pytest.mark.parametrize("copy_sample", samples_of("pages", since="480f5721"), indirect=True)
 def test_a_private_page_has_its_state_its_log_and_its_files(copy_sample, host_name, home, guest, port, monkeypatch):
     expected = copy_sample("private")

@@ -3,6 +3,8 @@
 import os
 import sys
 
+from tests.support.releases import WITH_TESTS
+
 #: Folders and files below ``tests``. The part "others" has all that are not named in this module.
 _LONG_TESTS = {
     "core": "core sim",
@@ -54,7 +56,7 @@ PARTS = {
     "pages-others": [_long_tests(["tests/pages"], without=_paths("pages-media"))],
     "others": [_long_tests(["tests"], without=["tests/pages", *_paths(*_LONG_TESTS)])],
     "large-cluster": [_run("pytest", ALONE)],
-    "released-tests": [_run("tests.compatibility.released_tests")],
+    **{f"released-tests-{commit}": [_run("tests.compatibility.released_tests", commit)] for commit in WITH_TESTS},
     "program": [["make", "--no-print-directory", "program-check"]],
     "wheels": [_run("tests.installation.wheels")],
     "pythons": [_run("tests.systems.pythons")],
