@@ -245,17 +245,18 @@ def test_a_package_from_a_folder_is_not_looked_for_in_an_index(tmp_path: Path, m
     assert look_for("ann", "house_tools")["package"] == "house_tools"
 
 
-@pytest.mark.parametrize(("free", "is_full"), [(10_000_000, True), (9_000_000_000, False)])
-def test_a_worker_that_waits_for_memory_is_explained(free: int, is_full: bool) -> None:
+@pytest.mark.parametrize(("free", "is_full"), [(10_000_000, True), (9_000_000_000, False), (None, False)])
+def test_a_worker_that_waits_for_memory_is_explained(free: int | None, is_full: bool) -> None:
     machine = Machine(zyre.Node("dask@one", interface="lo", scope="host"), Settings(1, 1, port=5670), None)
+    disk = {} if free is None else {"free": free}
     try:
-        machine._tell_memory("paused", {"event": "paused", "used": 600_000_000, "limit": 700_000_000, "free": free})
+        machine._tell_memory("paused", {"event": "paused", "used": 600_000_000, "limit": 700_000_000, **disk})
     finally:
         machine.kill()
     [news] = machine._news
     assert news.sentence.startswith("a worker takes no more tasks, because it uses 0.6 GB of 0.7 GB memory")
     assert (f"the disk of {tempfile.gettempdir()} has only 0.0 GB left" in news.sentence) == is_full
-    assert news.details["free"] == free
+    assert news.details.get("free") == free
 
 
 def test_a_machine_stays_when_a_new_process_fails(monkeypatch: pytest.MonkeyPatch) -> None:

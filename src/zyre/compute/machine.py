@@ -491,7 +491,8 @@ class Machine:
             self._tell("restarted", sentence, **details)
             return
         sentence = f"a worker takes no more tasks, because it uses {shown['used']} of {shown['limit']} memory"
-        if report["free"] < report["used"]:  # otherwise Dask moves results to the disk
+        # With room on the disk, Dask moves results there. A drive may not tell how much room it has.
+        if "free" in report and report["free"] < report["used"]:
             sentence += f", and the disk of {self._scratch.folder.parent} has only {shown['free']} left"
         self._tell("paused", f"{sentence}. It continues when programs release results", **details)
 
