@@ -122,7 +122,7 @@ def test_a_forked_child_gets_the_process_as_it_was():
     assert run(BEFORE, program) == ["[]"]
 
 
-def test_what_the_program_changes_meanwhile_stays():
+def test_what_the_program_changes_while_a_node_runs_stays():
     program = """
         with node():
             signal.signal(signal.SIGTERM, print)

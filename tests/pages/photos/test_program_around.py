@@ -49,7 +49,7 @@ def test_only_the_warnings_about_the_picture_are_ignored(tmp_path, monkeypatch):
     assert {str(warning.message) for warning in caught} == {"of the program"}
 
 
-def test_a_filter_that_the_program_adds_meanwhile_stays(tmp_path):
+def test_a_filter_that_the_program_adds_during_a_preview_stays(tmp_path):
     data = photo(tmp_path / "a.jpg").read_bytes()
     open_picture(WatchedFile(data, lambda: warnings.simplefilter("ignore", BytesWarning))).close()
     assert warnings.filters[0] == ("ignore", None, BytesWarning, None, 0)

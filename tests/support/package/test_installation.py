@@ -125,7 +125,7 @@ def test_guests_learn_no_path_of_the_computer(command):
     assert missing_module_for_guests("pillow_heif", "web") == "pillow_heif; it comes with the extra 'web'"
 
 
-def test_a_later_python_may_have_got_its_wheel_meanwhile(command, monkeypatch):
+def test_a_later_python_may_have_got_its_wheel_by_now(command, monkeypatch):
     monkeypatch.setattr(wheels, "this_interpreter", lambda: Interpreter("3.99", "linux", "x86_64"))
     assert missing_module("PIL", "web").endswith("pip install --only-binary :all: pillow")
 
