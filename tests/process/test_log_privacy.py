@@ -9,6 +9,7 @@ import zyre
 import zyre.logs
 from tests.support.nodes import until
 from tests.support.patience import PATIENCE
+from zyre.logs.handler import store_of
 from zyre.logs.store import LineStore
 from zyre.logs.uncaught_exception import add_last_words
 from zyre.recording import collect
@@ -113,3 +114,27 @@ def test_the_exception_that_ends_a_program_passes_the_filters(judge, expected):
     add_last_words(store, ConnectionError("no login with password=" + "tulip"))
     texts = [text for line in store.since(0)[1] for text in (line.text, line.traceback)]
     assert [text.strip().endswith("password=***") for text in texts] == [True] * expected
+
+
+@pytest.mark.parametrize(
+    ("step", "expected"),
+    [
+        (lambda logger, handler: None, ["password=tulip"]),
+        (lambda logger, handler: logger.addFilter(hide_passwords), ["password=***"]),
+        (lambda logger, handler: logger.removeHandler(handler), []),
+        (lambda logger, handler: logging.disable(), []),
+    ],
+    ids=["nothing", "a filter on the logger", "the handler is removed", "logging is disabled"],
+)
+def test_the_exception_that_ends_a_program_is_treated_like_its_other_lines(step, expected, monkeypatch):
+    logger, node = logging.getLogger("shop.till"), zyre.Node(port=0, interface="lo")
+    monkeypatch.setattr(logger, "handlers", [handler := zyre.logs.Handler(node)])
+    monkeypatch.setattr(logger, "filters", [])
+    logger.error("the first line")
+    try:
+        step(logger, handler)
+        add_last_words(store := store_of(node), ConnectionError("no login with password=" + "tulip"))
+    finally:
+        logging.disable(logging.NOTSET)
+    assert [line.text.split()[-1] for line in store.since(1)[1]] == expected
+    node.stop()

@@ -137,6 +137,17 @@ def test_what_the_program_changes_while_a_node_runs_stays():
     assert run(BEFORE, program) == ["['handler of signal 15', 'signal.signal']"]
 
 
+def test_a_mock_of_the_programs_tests_gets_the_programs_own_handler():
+    program = """
+        from unittest.mock import patch
+        with patch("signal.signal") as mock, node():
+            signal.signal(signal.SIGTERM, print)
+        mock.assert_called_once_with(signal.SIGTERM, print)
+        print(changes_since(before))
+        """
+    assert run(BEFORE, program) == ["[]"]
+
+
 @pytest.mark.not_on_windows("has no limit for sockets")
 @pytest.mark.parametrize(
     ("meanwhile", "afterwards"),

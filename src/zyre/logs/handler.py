@@ -13,7 +13,7 @@ from zyre.logs.store import Arguments, LineStore
 from zyre.services.runtime import ServiceNode, runtime_of
 from zyre.support import log_shield
 
-__all__ = ["Handler", "install"]
+__all__ = ["Handler", "install", "loggers_with"]
 
 #: Longest text of one line, in characters. Longer texts are cut, so that one line cannot push all others out of
 #: the limited memory.
@@ -43,6 +43,7 @@ class Handler(logging.Handler):
         # a lock of the node: a thread that holds the node's lock may be waiting for that of logging.
         self._store = store_of(node)
         self._store.handlers.add(self)
+        self._is_unused = True
         host = runtime_of(node).host
         self._spawn = host.spawn
         recorder = host.flight_recorder if isinstance(host, NodeHost) else None
@@ -51,6 +52,9 @@ class Handler(logging.Handler):
     def handle(self, record: logging.LogRecord) -> bool:
         """Keep a record, unless a filter of this handler drops it."""
         try:
+            if self._is_unused:
+                self._is_unused = False
+                self._store.had_handler_on_logger |= bool(loggers_with(self))
             last_resort = logging.lastResort  # None if the program does not want it
             if record.levelno >= logging.WARNING and last_resort is not None and self._is_alone(record.name):
                 last_resort.handle(record)
@@ -96,8 +100,7 @@ class Handler(logging.Handler):
         # The thread that configures the module logging holds this lock. If the lock is free, the program is ending, and
         # there is nothing to do.
         if self._store.is_open and hasattr(lock, "_is_owned") and lock._is_owned():
-            known = (logging.root, *logging.root.manager.loggerDict.values())
-            places = [one for one in known if isinstance(one, logging.Logger) and self in one.handlers]
+            places = loggers_with(self)
             self._spawn(lambda: self._return_to(places or [logging.root], lock))
 
     def _return_to(self, loggers: Iterable[logging.Logger], lock: Any) -> None:
@@ -146,7 +149,14 @@ def install(node: ServiceNode, level: int | str = logging.NOTSET) -> Handler:
             root.removeHandler(handler)
     handler = Handler(node, level)
     root.addHandler(handler)
+    store.had_handler_on_logger = True
     return handler
+
+
+def loggers_with(handler: logging.Handler) -> list[logging.Logger]:
+    """The loggers to which a handler is added at present."""
+    known = (logging.root, *list(logging.root.manager.loggerDict.values()))
+    return [one for one in known if isinstance(one, logging.Logger) and handler in one.handlers]
 
 
 def _is_own(record: logging.LogRecord) -> bool:

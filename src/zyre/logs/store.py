@@ -63,6 +63,8 @@ class LineStore:
         self.is_open = True
         self.handlers: WeakSet[logging.Handler] = WeakSet()
         """The handlers that add lines. Their filters also judge the exception that ends the program."""
+        self.had_handler_on_logger = False
+        """Whether one of them was seen on a logger. A handler behind a ``QueueListener`` never is."""
         self._now = now
         # Reentrant, because a signal handler or a destructor may log while its thread is in ``add``. So the data must
         # be consistent after each step of ``add``, where such a call can interrupt it.

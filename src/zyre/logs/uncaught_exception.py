@@ -7,7 +7,7 @@ import sys
 import threading
 from typing import Final
 
-from zyre.logs.handler import cut, traceback_of
+from zyre.logs.handler import cut, loggers_with, traceback_of
 from zyre.logs.store import LineStore
 from zyre.support.plain_text import text_of
 
@@ -39,11 +39,17 @@ def add_last_words(store: LineStore, error: BaseException | None) -> None:
 
 
 def _after_filters(store: LineStore, message: str) -> str | None:
-    """Return the message as the filters of the node's handlers leave it, or None if one of them drops it or fails."""
+    """Return the message as the filters of the node's handlers and of their loggers leave it. Returns None if a filter
+    drops it or fails, or if the program has stopped sending its lines."""
+    handlers = list(store.handlers)
+    loggers = [logger for handler in handlers for logger in loggers_with(handler)]
+    is_withdrawn = store.had_handler_on_logger and all(logger.disabled for logger in loggers)
+    if is_withdrawn or logging.root.manager.disable >= logging.CRITICAL:
+        return None
     record = logging.LogRecord("zyre", logging.CRITICAL, "", 0, message, (), None)
     try:
-        for handler in list(store.handlers):
-            kept: object = handler.filter(record)
+        for filterer in (*loggers, *handlers):
+            kept: object = filterer.filter(record)
             if not kept:
                 return None
             if isinstance(kept, logging.LogRecord):  # since Python 3.12, a filter can return another record

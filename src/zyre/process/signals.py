@@ -15,7 +15,7 @@ from __future__ import annotations
 import signal
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from functools import wraps
 from types import FrameType
@@ -111,8 +111,8 @@ def _update() -> None:
         _restore_functions()
 
 
-def _exchange_handlers(convert: Callable[[Any], Any]) -> None:
-    for number in range(1, signal.NSIG):
+def _exchange_handlers(convert: Callable[[Any], Any], numbers: Iterable[int] = range(1, signal.NSIG)) -> None:
+    for number in numbers:
         present = _get_handler(number)
         if (wanted := convert(present)) is not present:
             _exchange_handler(number, wanted)
@@ -135,7 +135,10 @@ def _replace_functions() -> None:
 
     @wraps(former_signal)
     def wrapping_signal(signalnum: Any, handler: Any) -> Any:
-        return _unwrapped(former_signal(signalnum, _wrapped(handler)))
+        # The former function may be a mock or another library's, so it gets the program's own handler.
+        previous = former_signal(signalnum, handler)
+        _exchange_handlers(_wrapped, [signalnum])
+        return _unwrapped(previous)
 
     @wraps(former_getsignal)
     def unwrapping_getsignal(signalnum: Any) -> Any:
