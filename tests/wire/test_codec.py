@@ -215,6 +215,11 @@ def test_an_unsupported_type(kind):
         Codec(NamedTuple("Wrong", [("field", kind)]))
 
 
+def test_a_type_that_is_undefined_at_run_time():
+    with pytest.raises(UsageError, match=r"^Wrong has a field of the type Colour, .* not under TYPE_CHECKING"):
+        Codec(NamedTuple("Wrong", [("field", "Colour")]))  # noqa: F821
+
+
 def test_a_message_cannot_contain_itself():
     with pytest.raises(UsageError, match=r"^Node\.children contains the message itself"):
         Codec(Node)

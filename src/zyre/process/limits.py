@@ -23,7 +23,10 @@ def raise_open_limit(wanted: int) -> bool:
     """Raise the soft limit for descriptors, as far as the hard one allows. Returns whether it has risen."""
     if sys.platform == "win32" or not hooks_are_on():  # on Windows, sockets have no such limit
         return False
-    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    try:
+        soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    except OSError:  # a sandbox refuses the question
+        return False
     highest = wanted if hard == resource.RLIM_INFINITY else min(wanted, hard)
     for limit in (highest, highest // 2):  # macOS may refuse more than 10,240, whatever the hard limit is
         if 0 <= soft < limit:

@@ -19,6 +19,7 @@ from typing import Final
 from zyre.errors import InvalidConfig
 from zyre.process.forks import abandon_in_child
 from zyre.support.disk import filelock
+from zyre.support.disk.file_attributes import if_supported
 from zyre.support.disk.temporary import system_folder
 from zyre.support.folders.marks import CONTROL
 
@@ -69,7 +70,8 @@ class Claim:
             pass
         file = os.open(self._path, os.O_RDWR | os.O_CREAT, _FOR_ALL)
         if hasattr(os, "fchmod"):  # not on Windows, where each user has a folder for temporary files
-            os.fchmod(file, _FOR_ALL)
+            with if_supported():
+                os.fchmod(file, _FOR_ALL)
         return file
 
     def _lock_control(self, control: Path, is_only_lock: bool) -> None:

@@ -299,7 +299,13 @@ class Layout(Generic[M]):
     def __init__(self, message: type[M], start: int = 0) -> None:
         self.message = message
         self._start = start
-        hints = field_types(message)
+        try:
+            hints = field_types(message)
+        except NameError as error:
+            raise UsageError(
+                f"{message.__name__} has a field of the type {error.name}, which is not defined. The types of a "
+                "message decide how it is sent, so import them at the top of its module, not under TYPE_CHECKING"
+            ) from None
         names: tuple[str, ...] = message._fields  # type: ignore[attr-defined]
         self._fields = [f"{message.__name__}.{name}" for name in names]
         forms = [_form_of_field(field, hints[name]) for field, name in zip(self._fields, names, strict=True)]

@@ -67,6 +67,13 @@ def test_the_words_of_the_real_ffmpeg_are_understood(arguments):
         ffmpeg(*arguments)
 
 
+def test_a_missing_ffprobe_is_named(install, tmp_path, monkeypatch, caplog):
+    install("")
+    monkeypatch.setenv("PATH", str(tmp_path / "bin"))
+    assert not has_ffmpeg()
+    assert "has ffmpeg, but lacks ffprobe" in caplog.text
+
+
 def test_the_next_encoder_that_works_is_taken(holiday, install):
     # Debian's ffmpeg has no OpenH264, so x264 does its work.
     install(without("libx264") + '\nset -- "${@/libopenh264/libx264}"')

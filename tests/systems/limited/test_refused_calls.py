@@ -2,6 +2,8 @@
 
 import errno
 import os
+import subprocess
+import sys
 import time
 
 import pytest
@@ -9,6 +11,7 @@ import pytest
 from tests.cli.command import Command, run
 from tests.share.hall import content, fill
 from tests.support.nodes import until
+from tests.support.patience import PATIENCE
 from tests.systems.limited.places import users_of
 from tests.systems.limited.seccomp import ALLOW, failing, filtering
 from zyre.files.landing import take_name
@@ -24,14 +27,15 @@ pytestmark = pytest.mark.only_on_linux("has other calls")
 #: The calls that each system refuses, with their errors.
 SYSTEMS = {
     "Android's storage": {
-        errno.EPERM: "link linkat symlink symlinkat chmod fchmodat utimensat",
+        errno.EPERM: "link linkat symlink symlinkat chmod fchmod fchmodat utimensat",
         errno.ENOSYS: "flock",
+        errno.EACCES: "prlimit64 getrlimit",
         errno.ENOTSUP: "listxattr setxattr fallocate",
     },
     "a simple network drive": {
         errno.ENOSYS: "link linkat renameat2 statfs syncfs",
         errno.EINVAL: "fsync fdatasync",
-        errno.ENOTSUP: "chmod fchmodat",
+        errno.ENOTSUP: "chmod fchmod fchmodat",
     },
 }
 
@@ -92,6 +96,14 @@ def test_a_shared_folder_takes_changes_and_loses_no_version(limited, tmp_path, p
         assert content(phone)["plan"] == b"second"
     assert run("trash", phone / "plan", "--restore", first=limited)[0] == 0
     assert content(phone)["plan"] == b"first"
+
+
+@pytest.mark.slow
+def test_a_store_on_a_drive_that_cannot_sync_names_that_cause(tmp_path):
+    no_sync = filtering(ALLOW, dict.fromkeys(("fsync", "fdatasync"), failing(errno.EINVAL)))
+    program = no_sync + f"import zyre; zyre.Node(store={str(tmp_path / 'store')!r}, interface='lo', port=0).start()"
+    done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, timeout=PATIENCE)
+    assert "its drive cannot sync files" in done.stderr.splitlines()[-1]
 
 
 @pytest.mark.parametrize("give_name", [publish, _duplicate, busy_files.rename_to_new])

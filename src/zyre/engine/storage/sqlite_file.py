@@ -218,6 +218,11 @@ class SqliteFile(SealedTables):
     def _obstacle(self, error: Exception) -> StoreError:
         if "locked" in str(error):
             return StoreError(f"the store {self._name} is locked, and in use by another node: each needs its own")
+        if getattr(error, "sqlite_errorname", "") in ("SQLITE_IOERR_FSYNC", "SQLITE_IOERR_DIR_FSYNC"):
+            return StoreError(
+                f"the store {self._name} cannot be opened: its drive cannot sync files, so a crash could lose "
+                "messages. Choose a path on a local disk"
+            )
         why = "it is a folder" if self._path.is_dir() else error
         return StoreError(f"the store {self._name} cannot be opened: {why}; {REMEDY}")
 

@@ -165,7 +165,10 @@ def open_limit() -> int:
     """
     if resource is None or not os.path.isdir("/dev/fd"):
         return 1 << 30
-    limit, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
+    try:
+        limit, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
+    except OSError:  # a sandbox refuses the question
+        return _LIMIT_OF_LINUX
     return 1 << 30 if limit == resource.RLIM_INFINITY else limit
 
 

@@ -6,6 +6,7 @@ import logging
 import sys
 from typing import Final
 
+from zyre.engine.transport.descriptor_budget import open_limit
 from zyre.process.limits import raise_open_limit
 
 __all__ = ["make_room", "most_connections"]
@@ -32,7 +33,10 @@ def most_connections() -> float:
         return _MOST
     import resource
 
-    limit = resource.getrlimit(resource.RLIMIT_NOFILE)[0]
+    try:
+        limit = resource.getrlimit(resource.RLIMIT_NOFILE)[0]
+    except OSError:  # a sandbox refuses the question
+        limit = open_limit()
     return _MOST if limit == resource.RLIM_INFINITY else limit * _SHARE
 
 

@@ -16,7 +16,7 @@ from typing import Any, Final, NamedTuple
 
 from zyre.support.folders.changes import file_state
 from zyre.support.system.processors import container_processors, usable_processors
-from zyre.web.files.media.ffmpeg_errors import check_complete, report_failure
+from zyre.web.files.media.ffmpeg_errors import check_complete, report_failure, report_lack
 from zyre.web.files.media.film_length import is_whole_matroska, stated_end
 
 __all__ = [
@@ -108,7 +108,11 @@ class Media(NamedTuple):
 
 def has_ffmpeg() -> bool:
     """Whether ffmpeg and ffprobe are installed, and can be started."""
-    return is_usable("ffmpeg") and is_usable("ffprobe")
+    if not is_usable("ffmpeg"):
+        return False
+    if shutil.which("ffprobe") is None:  # some downloads and packages have only the one program
+        report_lack("the computer has ffmpeg, but lacks ffprobe")
+    return is_usable("ffprobe")
 
 
 def is_usable(program: str) -> bool:
