@@ -164,18 +164,14 @@ def test_a_folder_admits_the_computer_that_it_knows_and_no_other(stored, port):
     ann, bob, carl = (stored / "known" / name for name in ("ann", "bob", "carl"))
     carl.mkdir()
     (ann / "new.txt").write_text("new")
-    with (
-        Command(
-            "share", ann, "photos", "--interface", "lo", "--port", port, first="import os; os.dup2(1, 2)\n"
-        ) as host,
-        zyre.Node("bob", port=port, interface="lo") as known,
-        zyre.Node("carl", port=port, interface="lo") as stranger,
-        known.files.share(bob, "photos"),
-        stranger.files.share(carl, "photos"),
-    ):
-        host.wait_for("carl at .* is kept out")
-        until(lambda: files_of(bob) == {"new.txt": b"new", "plan.txt": b"second version\n"}, "the new file")
-        assert files_of(carl) == {}
+    place = ("--interface", "lo", "--port", port)
+    with Command("share", ann, "photos", *place, first="import os; os.dup2(1, 2)\n") as host:
+        # One after the other, because a program's own share asks nobody: carl would get the files from bob.
+        with zyre.Node("carl", port=port, interface="lo") as stranger, stranger.files.share(carl, "photos"):
+            host.wait_for("carl at .* is kept out")
+        with zyre.Node("bob", port=port, interface="lo") as known, known.files.share(bob, "photos"):
+            until(lambda: files_of(bob) == {"new.txt": b"new", "plan.txt": b"second version\n"}, "the new file")
+    assert files_of(carl) == {}
 
 
 def test_a_subscription_still_knows_the_files_of_its_server(tmp_path):

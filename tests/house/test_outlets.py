@@ -41,7 +41,7 @@ RULES = {
     "use a logger that support.log_shield guards": Rule(
         r"getLogger\((?!\"(zyre|zyre\.gossip|distributed)\"\))|logging\.(debug|info|warning|error|exception)\(",
         "logging.getLogger(__name__)",
-        ("logs.handler", "logs.levels", "web.http.server_thread"),  # they configure other loggers
+        ("logs.handler", "logs.levels", "process.loggers"),  # they configure other loggers
     ),
     "the outlet escapes by itself": Rule(r"(_log\.\w+|\.result|\.hint|\bsay|\bwarn)\(.*\bsafe\(", "say(safe(name))"),
     "write names in warnings with !r": Rule(

@@ -28,11 +28,11 @@ REQUIRED = {
         cpu_count curdir devnull dup2? environ fdopen fs(decode|encode|path) [fl]?stat stat_result fsync ftruncate
         get_terminal_size getcwd gete?uid getpid [gs]etpriority kill(pg)? linesep (sym|un|read)link listdir lseek
         makedirs name open path (path)?sep read register_at_fork rename replace scandir strerror supports_fd sysconf
-        statvfs urandom utime write abort fork waitpid WIFSIGNALED""",
+        statvfs urandom utime write abort fork waitpid WIFSIGNALED pipe set_blocking""",
     "resource": "RLIMIT_(CORE|DATA|NOFILE) RLIM_INFINITY [gs]etrlimit",
     "select": "select poll POLL(IN|OUT|ERR|HUP)",
     "signal": """SIG(CHLD|CONT|INT|KILL|TERM|TSTP|TTIN|TTOU|_DFL|_IGN) Signals default_int_handler (get)?signal
-        strsignal valid_signals""",
+        strsignal valid_signals set_wakeup_fd NSIG""",
     "socket": """AF_(INET6?|UNIX|PACKET) AddressFamily EAI_NONAME IPPROTO_(IP|IPV6|TCP) IPV6_(MULTICAST_IF|V6ONLY)
         IP_((ADD|DROP)_MEMBERSHIP|MULTICAST_IF|TTL) MSG_(PEEK|WAITALL|DONTWAIT) SHUT_(RD|WR|RDWR) SOL_SOCKET
         SOCK_(DGRAM|RAW|STREAM|NONBLOCK) SO_(BINDTODEVICE|BROADCAST|ERROR|KEEPALIVE|PEERCRED|RCVBUF|...TIMEO|TYPE)
@@ -44,6 +44,7 @@ REQUIRED = {
 COMPANIONS = {
     "os.EFD_": "os.eventfd",
     "os.eventfd_": "os.eventfd",
+    "os.MFD_": "os.memfd_create",
     "os.POSIX_FADV_": "os.posix_fadvise",
     "select.EPOLL": "select.epoll",
     "socket.NETLINK_": "socket.AF_NETLINK",

@@ -33,7 +33,7 @@ from zyre.support.system.identifiers import lasting_host_id
 
 __all__ = ["private_group"]
 
-_TITLE: Final = "zyre private page 1"
+_TITLE: Final = "zyre tag 1"
 _TAG_BYTES: Final = 3
 #: Bytes that are read of a stored file, enough for its title, its group and the start of its content.
 _HEAD_BYTES: Final = 4096
