@@ -145,7 +145,7 @@ def test_a_mock_of_the_programs_tests_gets_the_programs_own_handler():
         mock.assert_called_once_with(signal.SIGTERM, print)
         print(changes_since(before))
         """
-    assert run(BEFORE, program) == ["[]"]
+    assert run("import zmq, unittest.mock; before = snapshot()", program) == ["[]"]
 
 
 @pytest.mark.not_on_windows("has no limit for sockets")

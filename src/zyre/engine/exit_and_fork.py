@@ -74,7 +74,7 @@ def has_run_several() -> bool:
 def _end_readers() -> None:
     """If Ctrl-C has ended the main thread, stop all nodes, so that the threads that read their events end, too. Python
     waits for these threads before it calls exit functions, so the program would hang until a second Ctrl-C."""
-    # ``last_value`` covers a Ctrl-C whose handler was not wrapped, because another thread has started the nodes.
+    # If another thread has started the nodes, the handler for Ctrl-C may not be wrapped. ``last_value`` tells then.
     is_interrupted = was_told_to_end() or isinstance(getattr(sys, "last_value", None), KeyboardInterrupt)
     if is_interrupted and hooks_are_on():
         for host in list(_running):

@@ -12,6 +12,7 @@ called again after the next instructions.
 
 from __future__ import annotations
 
+import _signal  # type: ignore[import-not-found]
 import signal
 import threading
 import time
@@ -34,8 +35,9 @@ _LOOPS: Final = ("asyncio.unix_events", "uvloop")
 #: Longest delay of a signal handler in seconds. If the disk hangs inside a node, Ctrl-C still works after that time.
 _MAX_DELAY: Final = 2.0
 
-#: These two read and write Python's table of handlers, whatever replaces them in the module ``signal`` later.
-_set_handler, _get_handler = signal.signal, signal.getsignal
+#: These two read and write Python's table of handlers. Their namesakes in the module ``signal`` may have been replaced
+#: already, for example by gevent or by a mock.
+_set_handler, _get_handler = _signal.signal, _signal.getsignal
 
 _is_delaying = False
 #: The names in the module ``signal`` that zyre has replaced, each with the former function and zyre's own.

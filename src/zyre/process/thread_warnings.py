@@ -1,7 +1,7 @@
 """Ignores the warnings of one thread.
 
 ``warnings.catch_warnings`` is not safe with threads: it also hides the warnings of all others, and at its end it
-discards the filters that they have added meanwhile.
+discards the filters that they have added in the meantime.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ def without_warnings() -> Iterator[None]:
     pattern = _InOneThread()
     pattern.match = re.compile("").match
     entry = ("ignore", pattern, Warning, None, 0)
-    filters: Any = warnings.filters  # another thread may replace the list meanwhile
+    filters: Any = warnings.filters  # another thread may replace the list during the block
     filters.insert(0, entry)
     try:
         yield

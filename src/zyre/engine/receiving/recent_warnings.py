@@ -1,4 +1,4 @@
-"""Keeps the latest warnings and errors for the flight recorder, whose history peers may ask for.
+"""Keeps the latest warnings and errors for the flight recorder. Peers may ask for its history.
 
 Only zyre's own loggers are watched. The program's loggers may have passwords and personal data, so their lines reach
 the recorder only through a ``zyre.logs.Handler``, after its filters.
