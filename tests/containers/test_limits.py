@@ -46,7 +46,7 @@ SYSTEMS = {
 #: Dask reads only the limits of the container's own group, and only where Docker mounts them.
 UNKNOWN_TO_DASK = ("v2 with limits of the pod", "v1 seen from the host")
 
-pytestmark = pytest.mark.skipif(not hasattr(os, "sched_getaffinity"), reason="only Linux has control groups")
+pytestmark = pytest.mark.only_on_linux("has no control groups")
 
 
 def write_groups(folder, files):
@@ -114,8 +114,7 @@ def test_dask_counts_the_same(volume, tmp_path, system):
         os.sched_getaffinity = psutil.Process.cpu_affinity = lambda _: list(range({CORES}))
         os.process_cpu_count = lambda: {CORES}
         import dask.system, distributed.system
-        from tests.house.checks import modules
-from zyre.support.system.processors import container_memory, usable_processors
+        from zyre.support.system.processors import container_memory, usable_processors
         own = usable_processors(), container_memory() or psutil.virtual_memory().total
         print(json.dumps([own, (dask.system.CPU_COUNT, distributed.system.MEMORY_LIMIT)]))
     """)

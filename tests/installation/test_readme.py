@@ -20,9 +20,12 @@ from tests.support.patience import PATIENCE
 from zyre.cli import READY_PAGES
 from zyre.web.pages.questions import answers_name, new_question
 
-pytestmark = pytest.mark.skipif(
-    "ZYRE_TEST_README" not in os.environ, reason="`make newest-python` installs zyre, and runs this test"
-)
+pytestmark = [
+    pytest.mark.not_on_windows("has other lines for the installation"),
+    pytest.mark.skipif(
+        "ZYRE_TEST_README" not in os.environ, reason="`make newest-python` installs zyre, and runs this test"
+    ),
+]
 
 
 @pytest.fixture(autouse=True)

@@ -322,7 +322,7 @@ def _syncfs() -> Callable[[int], int] | None:
         import ctypes
 
         syncfs = ctypes.CDLL(None, use_errno=True).syncfs
+        syncfs(-1)  # a call that reaches the kernel fails because of this descriptor
     except (AttributeError, ImportError, OSError, TypeError):
         return None
-    syncfs(-1)  # a call that reaches the kernel fails because of this descriptor
     return syncfs if ctypes.get_errno() == errno.EBADF else None

@@ -2,6 +2,7 @@
 
 import hashlib
 import os
+import re
 import resource
 import socket
 import sys
@@ -220,9 +221,7 @@ def test_a_private_page_opens_the_state_that_was_stored_under_the_host_name(monk
 
 
 def test_only_one_function_syncs_files():
-    found = {
-        name for name, path in modules().items() if "os.fsync" in path.read_text() or "os.sync" in path.read_text()
-    }
+    found = {name for name, path in modules().items() if re.search(r"\bfsync\(\w|os\.sync", path.read_text())}
     assert found == {"support.disk.syncing", "files.landing"}, "the second calls sync_disk afterwards"
 
 
