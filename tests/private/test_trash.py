@@ -283,6 +283,17 @@ def test_a_flood_of_small_deletions_displaces_no_photo(small_disk, caplog, count
     assert (len(kept(small_disk)) < len(files)) == ("has reached its limit" in caplog.text) == is_at_limit
 
 
+def test_on_a_full_drive_without_a_size_the_oldest_file_makes_room_for_the_newest(small_disk, monkeypatch):
+    disk_with(monkeypatch, free=0, total=0)
+    trash = TrashBin(fill(small_disk, {"oldest": bytes(MIB), "older": bytes(MIB), "newest": b"plan"}))
+    trash.delete(small_disk / "oldest")
+    trash.delete(small_disk / "older")
+    with pytest.raises(OSError, match="No space"):
+        (small_disk / "filler").write_bytes(bytes(16 * MIB))
+    TrashBin(small_disk).delete(small_disk / "newest")  # a new run needs room for a new list
+    assert {path for path, *_ in kept(small_disk)} == {"older", "newest"}
+
+
 def test_a_restore_on_a_full_disk_loses_nothing(small_disk):
     trash = TrashBin(fill(small_disk, {"plan": b"old", "photo": bytes(MIB)}))
     trash.delete(small_disk / "photo")

@@ -76,7 +76,7 @@ class Fetcher:
 
     ``on_news`` is called when a content has arrived, or when no peer has it; see ``take``. ``old`` returns a part of
     the file that will be replaced: if this part has not changed, it need not be fetched. The arguments of ``old`` are
-    the digest of the new content, an offset and a length. ``make_room`` lets the trash free a number of bytes.
+    the digest of the new content, an offset and a length. ``make_room`` is that of the folder's ``TrashBin``.
     """
 
     def __init__(
@@ -86,7 +86,7 @@ class Fetcher:
         folder: Path,
         on_news: Callable[[], object],
         old: Callable[[str, int, int], bytes | None],
-        make_room: Callable[[int], object] = lambda size: None,
+        make_room: Callable[..., object] = lambda size, is_full=False: None,
     ) -> None:
         self._shrink_trash = make_room
         self._members, self._folder, self._on_news, self._old = members, folder, on_news, old
@@ -217,7 +217,7 @@ class Fetcher:
             except OSError as error:
                 if error.errno not in (errno.ENOSPC, errno.EDQUOT):
                     raise
-                self._shrink_trash(SMALL)
+                self._shrink_trash(SMALL, is_full=True)
                 self._wait_for_disk(_FULL, version)
             else:
                 if self.paused == _FULL:  # otherwise, a large file may still wait for room

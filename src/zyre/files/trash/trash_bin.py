@@ -113,7 +113,7 @@ class TrashBin:
                 if is_last:
                     self._warn(file[self._start :], 1)
                 else:
-                    self.make_room(_ROOM)
+                    self.make_room(_ROOM, is_full=True)
         return ""
 
     def _store(self, file: str, kind: str, by: str, about: os.stat_result) -> str:
@@ -199,12 +199,17 @@ class TrashBin:
         if disk is not None and disk.free < (wanted := space.ROOMY * disk.total):
             self._shrink(disk.free, wanted, old_batches)
 
-    def make_room(self, size: int) -> None:
-        """Delete files for good, if the trash would exceed its limit after ``size`` further bytes on its disk."""
+    def make_room(self, size: int, *, is_full: bool = False) -> None:
+        """Delete files for good, if the trash would exceed its limit after ``size`` further bytes on its disk.
+        ``is_full`` tells that a write has just failed for lack of space. On a drive that does not tell its size, only
+        such a failure lets files leave."""
         with self._guard, suppress(OSError):  # there is no trash, or its drive is gone
-            if (disk := disk_space(self._trash)) is None:
+            if (disk := disk_space(self._trash)) is not None:
+                free, wanted = disk.free - size, space.reserve(disk.total)
+            elif is_full:
+                free, wanted = -size, 0.0
+            else:
                 return
-            free, wanted = disk.free - size, space.reserve(disk.total)
             if free < wanted and (self._size is None or space.excess(self._size, free, wanted)):
                 self._shrink(free, wanted, {batch.folder for batch in batches_in(self._trash)})
 
