@@ -140,11 +140,25 @@ def test_the_advice_for_opening_an_older_state_works(diary):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("second_computer", ["with the same host name", "a copy", "a copy with its own identity"])
+def test_a_private_page_keeps_its_state_if_the_identity_of_its_node_is_lost(diary, tmp_path):
+    diary.run(entry="monday")
+    for path in list(diary.home.rglob("node.db*")):
+        shutil.move(path, tmp_path)
+    assert diary.run()["state"] == ["monday"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "second_computer",
+    ["with the same host name", "with the same host name since 1.0", "a copy", "a copy with its own identity"],
+)
 def test_the_private_pages_of_two_computers_never_mix(diary, tmp_path, second_computer):
-    host = "raspberrypi" if second_computer == "with the same host name" else None
+    host = "raspberrypi" if second_computer.startswith("with the same host name") else None
     other = tmp_path / "other"
     other.mkdir()
+    if second_computer.endswith("since 1.0"):
+        diary.run(host, "ada", BY_HOST_NAME[-1])
+        diary.run(host, "bob", BY_HOST_NAME[-1], volume=other)
     if second_computer.startswith("a copy"):
         diary.run()
         shutil.copytree(diary.home, other, dirs_exist_ok=True)
@@ -153,13 +167,13 @@ def test_the_private_pages_of_two_computers_never_mix(diary, tmp_path, second_co
             shutil.move(path, tmp_path)
 
     with diary.start(host, "ada") as ada, diary.start(host, "bob", volume=other) as bob:
-        if second_computer == "a copy":  # they have the same group, and never connect
-            found_by(ada), found_by(bob)
-            for _ in range(60):
-                assert found_by(ada)["peers"] == found_by(bob)["peers"] == 0
-        else:
-            assert found_by(ada, '"peers": 1')["group"] != found_by(bob, '"peers": 1')["group"]
-        assert (found_by(ada)["state"], found_by(bob)["state"]) == (["ada"], ["bob"])
+        peers = 0 if second_computer == "a copy" else 1  # nodes with the same uuid never connect
+        groups = {found_by(one, f'"peers": {peers}')["group"] for one in (ada, bob)}
+        assert len(groups) == (2 if second_computer == "with the same host name" else 1)
+        for _ in range(60):
+            for name, found in (("ada", found_by(ada)), ("bob", found_by(bob))):
+                assert (found["state"], found["peers"]) == ([name], peers)
+                assert set(found["log"]) <= {name}
 
 
 @pytest.mark.slow

@@ -21,21 +21,30 @@ class Circles:
         """Called with the name and the peer, after a peer was added to a circle or removed from it."""
         self.filter: Callable[[str, PeerId], bool] | None = None
         """A further condition for each name and peer, which event logs obey, too. Its owner calls ``announce``."""
+        self._exclusions: dict[str, Callable[[PeerId], bool]] = {}
         self._peers: dict[str, frozenset[PeerId]] = {}
         self._left_open: set[str] = set()
 
     @property
     def are_open(self) -> bool:
         """Whether all names admit all peers, as on most nodes."""
-        return not self._peers and self.filter is None
+        return not self._peers and not self._exclusions and self.filter is None
 
     def admits(self, name: str, peer: PeerId) -> bool:
         """Whether this node may exchange the content of this name with a peer. Any thread may call this."""
         return (name not in self._peers or peer in self._peers[name]) and self.passes_filter(name, peer)
 
     def passes_filter(self, name: str, peer: PeerId) -> bool:
-        """Whether ``filter`` admits a peer, whatever the circle of this name is."""
-        return self.filter is None or self.filter(name, peer)
+        """Whether ``filter`` admits a peer and it is not excluded, whatever the circle of this name is."""
+        return (self.filter is None or self.filter(name, peer)) and not self.is_excluded(name, peer)
+
+    def exclude(self, name: str, condition: Callable[[PeerId], bool]) -> None:
+        """Shut out the peers that meet a condition, also from an event log. Call this before the content is opened."""
+        self._exclusions[name] = condition
+
+    def is_excluded(self, name: str, peer: PeerId) -> bool:
+        """Whether ``exclude`` shuts a peer out. Any thread may call this."""
+        return name in self._exclusions and self._exclusions[name](peer)
 
     def is_limited(self, name: str) -> bool:
         """Whether a name has a circle."""

@@ -14,6 +14,7 @@ from zyre.errors import ZyreError
 from zyre.events import Collision, Event
 from zyre.identity import PeerId
 from zyre.node.base import BaseNode
+from zyre.services.circles import circles_of
 from zyre.web.access.gate import NOT_ADMITTED, REPLACED
 from zyre.web.access.invitation import Invitation, steady_time
 from zyre.web.access.link_validity import Access, Grant, Holder, NotAdmitted
@@ -185,7 +186,17 @@ class Gateway:
         if crowd := hello.is_in_crowd:
             fields["person"] = visitor.about
         return Session(
-            tab, invitation, self.node.uuid, self._encode, self.limits, self._latest, others, fields, receipts, crowd
+            guest=tab,
+            invitation=invitation,
+            gateway=self.node.uuid,
+            encode=self._encode,
+            limits=self.limits,
+            latest=self._latest,
+            gateways=others,
+            places=fields,
+            receipts=receipts,
+            is_in_crowd=crowd,
+            is_excluded=circles_of(self.node).is_excluded,
         )
 
     def name_of(self, uuid: str) -> str:

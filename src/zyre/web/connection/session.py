@@ -60,7 +60,8 @@ class Session:
     """The session of one web page. ``guest`` is the peer that represents the page in the cluster. ``latest`` are groups
     in which a slow page gets only the newest message of each sender. ``gateways`` returns the fields about other nodes
     that serve the site, and ``places`` are further fields of the first frame, such as the addresses of the shared
-    folder. With ``is_in_crowd``, the page gets neither other guests nor their shouts."""
+    folder. With ``is_in_crowd``, the page gets neither other guests nor their shouts. Nor does it see a peer in a
+    group if ``is_excluded`` returns True for the two."""
 
     def __init__(
         self,
@@ -74,8 +75,10 @@ class Session:
         places: Mapping[str, Any] = MappingProxyType({}),
         receipts: MessageReceipts | None = None,
         is_in_crowd: bool = False,
+        is_excluded: Callable[[str, PeerId], bool] = lambda group, peer: False,
     ) -> None:
         self.is_in_crowd = is_in_crowd
+        self._is_excluded = is_excluded
         self.guest = guest
         self.invitation = invitation
         self._gateway = gateway
@@ -295,19 +298,19 @@ class Session:
             self._outbox.put(self._encode(event))
 
     def _on_message(self, event: Whisper | Shout) -> None:
-        if (isinstance(event, Shout) and self._is_hidden(event.peer)) or self._calls.take(event):
+        if (isinstance(event, Shout) and self._is_hidden(event.group, event.peer)) or self._calls.take(event):
             return
         key = None
         if isinstance(event, Shout) and event.group in self._latest:
             key = (event.group, event.peer)
         self._outbox.put(self._encode(event), key=key, is_message=True)
 
-    def _is_hidden(self, peer: PeerId) -> bool:
-        """The events of other guests arrive here only if another tab of this guest is not in a crowd."""
-        return self.is_in_crowd and isinstance(peer, GuestId)
+    def _is_hidden(self, group: str, peer: PeerId) -> bool:
+        # In a crowd, the events of other guests still arrive here if another tab of this guest is not in a crowd.
+        return (self.is_in_crowd and isinstance(peer, GuestId)) or self._is_excluded(group, peer)
 
     def _on_peer_joined(self, event: Join) -> None:
-        if self._is_hidden(event.peer) or not self.invitation.permits(event.group):
+        if self._is_hidden(event.group, event.peer) or not self.invitation.permits(event.group):
             return
         shown = self._visible.get(event.peer)
         if shown is not None and event.group not in shown.groups:
@@ -320,7 +323,7 @@ class Session:
         """Send the page the description of a peer, if the peer is in a group that the page may see. The node that
         represents the page is always described."""
         uuid = peer.peer if isinstance(peer, Enter) else peer.uuid
-        groups = [] if self._is_hidden(uuid) else self.invitation.visible(peer.groups)
+        groups = [group for group in self.invitation.visible(peer.groups) if not self._is_hidden(group, uuid)]
         if uuid in self._visible or uuid == self.guest.uuid or not (groups or uuid == self._gateway):
             return
         self._visible[uuid] = _shown(peer.name, frozenset(groups))

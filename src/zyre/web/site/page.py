@@ -21,7 +21,7 @@ from zyre.web.access.ties import PAGE, Contents, Standing, Ties
 from zyre.web.files.shared_folder import SharedFolder, Sharing
 from zyre.web.half_characters import with_stand_ins
 from zyre.web.limits import WebLimits
-from zyre.web.site.private_group import private_group
+from zyre.web.site.private_group import exclude_other_sites, private_group
 from zyre.web.stores.gateway_machine import runner_of
 from zyre.web.stores.registry import state_file
 
@@ -173,6 +173,7 @@ class Page:
         folder = self.data
         self.group = private_group(self.node, self.group, folder, self._is_data_new, self.ties.private)
         self.ties.close(self.group, is_private=True)
+        exclude_other_sites(self.node, self.group)
 
     def keep_personal(self) -> None:
         """Keep strangers out of this page, its state and its document, unless they have one of its contents. Call this

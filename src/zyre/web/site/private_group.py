@@ -1,13 +1,14 @@
 """Chooses the group of a private page: the page's usual group, a space, and a tag of six hexadecimal digits.
 
 The files of the page's state and event log are named after the group, so the tag must survive a new host name, which
-each new container has. But two computers must never have the same tag, or their private pages would exchange data. So
-the tag is random, and is stored together with its owner: the uuid of the node, which lies in the same folder. A copy of
-that folder has the same uuid, and nodes with the same uuid never connect. A node without a store has a new uuid at each
-start. Its pages keep no state, so the host name serves as their owner.
+each new container has. So the tag is random, and is stored. If the node has no store, its pages keep no state, and they
+get a new tag under a new host name, so that the clones of one disk image differ.
 
 Versions up to 1.0 derived the tag from the host name. The group is also written inside the files, and a program may
 have named its own files after it. So their data is not renamed; the page takes their tag instead.
+
+Two computers can therefore have the same tag: if one has a copy of the other's folder, or if they had the same host
+name under version 1.0. ``exclude_other_sites`` keeps their data apart.
 """
 
 from __future__ import annotations
@@ -25,14 +26,18 @@ from typing import Final
 from urllib.parse import unquote
 
 from zyre.eventlog.reader_positions import file_name
+from zyre.identity import GuestId, PeerId
 from zyre.node.node import Node
+from zyre.services.circles import circles_of
 from zyre.services.runtime import runtime_of
 from zyre.support.disk.checked_entries import Damage, read_entries
 from zyre.support.disk.checked_text import read_or_give_up, write_checked
 from zyre.support.system.identifiers import lasting_host_id
 
-__all__ = ["private_group"]
+__all__ = ["exclude_other_sites", "private_group"]
 
+#: The header of a node with a private page. Peers get it before they learn that the node has joined the page's group.
+_HEADER: Final = "X-WEB-PRIVATE"
 _TITLE: Final = "zyre tag 1"
 _TAG_BYTES: Final = 3
 #: Bytes that are read of a stored file, enough for its title, its group and the start of its content.
@@ -46,7 +51,7 @@ def private_group(node: Node, group: str, folder: Path, is_new: bool, taken: Con
     ``is_new`` tells that this start has created the folder. ``taken`` are the private groups of the site's other pages.
     Raises OSError."""
     logs = runtime_of(node).host.beside_store(".eventlogs")
-    owner = lasting_host_id() if logs is None else str(node.uuid)
+    owner = lasting_host_id() if logs is None else ""
     record = folder.with_suffix(".private")
     text = read_or_give_up(record, _TITLE, loss="the page opens its newest state", remedy="Check the page's data")
     former_tag, former_owner = json.loads(text) if text else ("", "")
@@ -58,7 +63,7 @@ def private_group(node: Node, group: str, folder: Path, is_new: bool, taken: Con
 
     if own := [tag for tag in by_host if tag in written]:
         tag = own[0]  # an earlier version would open this data
-    elif former_owner == owner:
+    elif text and (logs is not None or former_owner == owner):
         tag = former_tag
     elif text or is_new:
         tag = secrets.token_hex(_TAG_BYTES)
@@ -69,13 +74,25 @@ def private_group(node: Node, group: str, folder: Path, is_new: bool, taken: Con
         if others := [f"'{group} {other}'" for other in sorted(written) if other != tag]:
             _log.warning(
                 "the private page %s uses the group '%s %s'. %s also has data of %s, which was stored under another "
-                "host name or node identity, and stays as it is. To open one of these instead, end zyre, delete %s, "
+                "host name, and stays as it is. To open one of these instead, end zyre, delete %s, "
                 "and move the files of the other groups away",
                 *(folder.stem, group, tag, folder.parent, " and ".join(others), record.name),
             )
         with suppress(OSError):  # if the disk is full, the next start finds the data by its files
             write_checked(record, _TITLE, json.dumps([tag, owner]))
     return f"{group} {tag}"
+
+
+def exclude_other_sites(node: Node, group: str) -> None:
+    """Keep the data of a private group from the other nodes with private pages, and from their guests."""
+    host = runtime_of(node).host
+
+    def is_other_site(peer: PeerId) -> bool:
+        known = host.roster.get(peer.via if isinstance(peer, GuestId) else peer)
+        return known is not None and _HEADER in known.headers
+
+    node.set_header(_HEADER, "1")
+    circles_of(node).exclude(group, is_other_site)
 
 
 def _tag_of(computer: str, folder: Path) -> str:
