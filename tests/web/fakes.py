@@ -46,13 +46,21 @@ class FakeGuest:
 class Rig:
     """One session, and a page that counts the frames that it gets."""
 
-    def __init__(self, *, latest=(), limits=None, **rights):
+    def __init__(self, *, latest=(), limits=None, excluded=(), **rights):
         self.now = 100.0
         self.guest = FakeGuest(
             peer(GATEWAY, "teacher"), peer(BEN, "Ben", "CLASS", "SECRET"), peer(EVE, "Eve", "SECRET")
         )
         invitation = Invitation("key", frozenset({"CLASS"}), **rights)
-        self.session = Session(self.guest, invitation, GATEWAY, Encoder(), limits or WebLimits(), frozenset(latest))
+        self.session = Session(
+            guest=self.guest,
+            invitation=invitation,
+            gateway=GATEWAY,
+            encode=Encoder(),
+            limits=limits or WebLimits(),
+            latest=frozenset(latest),
+            is_excluded=lambda group, peer: (group, peer) in excluded,
+        )
         self.seen = 0
 
     def connect(self, page="page"):

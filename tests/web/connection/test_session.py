@@ -42,6 +42,14 @@ def test_a_new_page_gets_the_gateway_and_the_peers_in_its_groups():
     assert [(frame["name"], frame["groups"]) for frame in rig.read()] == [("teacher", []), ("Ben", ["CLASS"])]
 
 
+def test_a_page_sees_nothing_of_a_peer_that_is_excluded_from_its_group():
+    rig = Rig(excluded=[("CLASS", BEN)])
+    rig.connect()
+    rig.session.on_event(Join(BEN, "Ben", "CLASS"))
+    rig.session.on_event(shout("for the other computer's guests"))
+    assert [frame["name"] for frame in rig.read()] == ["teacher"]
+
+
 def test_a_peer_appears_when_it_joins_a_group_of_the_link_and_not_before(rig):
     for event in (enter(EVE, "Eve", "SECRET"), Join(BEN, "Ben", "OTHER"), Leave(BEN, "Ben", "SECRET")):
         rig.session.on_event(event)
