@@ -20,7 +20,9 @@ def pythons():
         places = [
             which(f"python{version}"),
             *Path.home().glob(f".pyenv/versions/{version}.*/bin/python"),
-            *CACHE.glob(f"python-*/bin/python{version}"),
+            # not the free-threaded one, which needs the source package for README's extras
+            *CACHE.glob(f"python-*[!t]/bin/python{version}"),
+            *CACHE.glob(f"python-newest/bin/python{version}"),
         ]
         for place in filter(None, places):
             answer = subprocess.run([place, "-c", "import venv, ensurepip"], capture_output=True)
