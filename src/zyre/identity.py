@@ -7,12 +7,13 @@ because libzyre compares identities in this form in elections. The protocol itse
 from __future__ import annotations
 
 import re
-from typing import Final
+from functools import lru_cache
+from typing import Final, Self
 
 from zyre.errors import InvalidPeer
 from zyre.support.plain_text import safe
 
-__all__ = ["NOBODY", "GuestId", "NamedPeer", "PeerId"]
+__all__ = ["NOBODY", "GuestId", "LeaderId", "NamedPeer", "PeerId", "is_same_peer", "warn_of_comparison"]
 
 _HEX32 = re.compile(r"[0-9A-Fa-f]{32}\Z")
 
@@ -90,22 +91,72 @@ class GuestId(PeerId):
         return PeerId(self[:]), self.via
 
 
-class NamedPeer(PeerId):
-    """The identity of a peer together with its name. It is printed as ``ben (A1B2C3)``, and equals the peer's
-    PeerId.
+def is_same_peer(identity: PeerId, name: str, other: object) -> bool:
+    """Implements ``==`` for an object that stands for the peer with this identity and name.
+
+    It equals the identity in every form that ``PeerId.parse`` accepts. It equals neither a name, which two peers may
+    share, nor an event or message. But if these belong to the peer, the program has expected True, and gets a warning.
+
+    ``PeerId`` itself keeps the comparison of ``str``, because each message looks one up in several tables.
     """
+    if isinstance(other, PeerId):
+        return str.__eq__(identity, other)
+    try:
+        is_same = str.__eq__(identity, PeerId.parse(other))
+    except InvalidPeer:
+        if isinstance(other, str) and name and other == name:
+            warn_of_comparison("a peer or its uuid", "a name", "compare two names, as in peer.name == name")
+        return False
+    if is_same and hasattr(other, "peer") and not isinstance(other, tuple):  # the tuple is a Leadership
+        warn_of_comparison("an event", "a peer", "compare event.peer or event.name")
+        return False
+    return is_same
+
+
+@lru_cache(maxsize=8)  # so each warning comes once, even from a loop
+def warn_of_comparison(one: str, other: str, remedy: str) -> None:
+    """Log that the program has compared two kinds of things that are never equal."""
+    import logging
+
+    logging.getLogger("zyre").warning("the program compares %s with %s, which is never equal: %s", one, other, remedy)
+
+
+class _IdWithName(PeerId):
+    """An identity that knows the name of its peer, and compares by the rules of ``is_same_peer``."""
 
     __slots__ = ("name",)
 
     name: str
 
-    def __new__(cls, peer: PeerId, name: str) -> NamedPeer:
+    def __new__(cls, peer: PeerId, name: str) -> Self:
         named = super().__new__(cls, peer[:])
         named.name = name
         return named
 
     def __getnewargs__(self) -> tuple[PeerId, str]:  # type: ignore[override]
         return PeerId(self[:]), self.name
+
+    def __eq__(self, other: object) -> bool:
+        return is_same_peer(self, self.name, other)
+
+    def __ne__(self, other: object) -> bool:
+        return not self == other
+
+    __hash__ = PeerId.__hash__
+
+
+class LeaderId(_IdWithName):
+    """The identity of a leader. It is printed like any PeerId, and also equals the leader's Node and ``uuid.UUID``."""
+
+    __slots__ = ()
+
+
+class NamedPeer(_IdWithName):
+    """The identity of a peer together with its name. It is printed as ``ben (A1B2C3)``, and equals the peer's
+    PeerId.
+    """
+
+    __slots__ = ()
 
     def __str__(self) -> str:
         return f"{safe(self.name)} ({self.short})"

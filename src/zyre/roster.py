@@ -8,7 +8,7 @@ from typing import Final
 
 from zyre.config import PRIVATE
 from zyre.errors import InvalidPeer
-from zyre.identity import PeerId
+from zyre.identity import PeerId, is_same_peer
 from zyre.support.light.dataclasses import dataclass, field
 from zyre.support.light.tuples import NamedTuple
 from zyre.support.plain_text import safe
@@ -44,7 +44,7 @@ SHARED_MEMORY: Final[str] = _DirectLink.SHARED_MEMORY
 
 @dataclass(frozen=True, slots=True)
 class Peer:
-    """A peer, as it was when ``node.peers`` was read."""
+    """A peer, as it was when ``node.peers`` was read. It equals its identity in any form: ``peer == event.peer``."""
 
     uuid: PeerId
     name: str
@@ -85,9 +85,22 @@ class Peer:
         """
         return self.uuid.via
 
+    def __eq__(self, other: object) -> bool:
+        if isinstance(other, Peer):
+            return self._compared() == other._compared()
+        return is_same_peer(self.uuid, self.name, other) or NotImplemented
+
+    def __hash__(self) -> int:
+        return hash(self.uuid)  # so a Peer finds its entry in a set or dict of identities
+
+    def _compared(self) -> tuple[object, ...]:
+        return self.uuid, self.name, self.address, self.headers, self.groups, self.found_by, self.extensions
+
 
 class Leadership(NamedTuple):
-    """The leader of a group, with the number of the election."""
+    """The leader of a group, with the number of the election. It equals the leader's identity in any form, so
+    ``group.leader() == node.uuid`` tells whether this node leads.
+    """
 
     peer: PeerId
     name: str
@@ -97,6 +110,17 @@ class Leadership(NamedTuple):
     """A number that protects shared resources from a former leader: a resource should refuse writes with a lower token
     than the highest that it has seen. 0 if the leader does not use this package.
     """
+
+    def __eq__(self, other: object) -> bool:
+        if isinstance(other, tuple):
+            return tuple.__eq__(self, other)
+        return is_same_peer(self.peer, self.name, other) or NotImplemented
+
+    def __ne__(self, other: object) -> bool:
+        return not self == other
+
+    def __hash__(self) -> int:
+        return hash(self.peer)  # so a Leadership finds its entry in a set or dict of identities
 
 
 class Roster(Collection[Peer]):
@@ -200,7 +224,7 @@ class Roster(Collection[Peer]):
         return self._by_id == other._by_id if isinstance(other, Roster) else NotImplemented
 
     def __hash__(self) -> int:
-        return hash(frozenset(self._by_id.items()))
+        return hash(frozenset(peer._compared() for peer in self))
 
     def __repr__(self) -> str:
         return f"Roster({', '.join(safe(peer.name) for peer in self)})"

@@ -87,13 +87,18 @@ def test_a_stopped_node_holds_no_lock():
         bob.group("G").lock("door", lease=LEASE).acquire(timeout=PATIENCE)
 
 
-def test_two_threads_that_share_a_lock_object_both_get_it():
+def test_two_threads_that_share_a_lock_object_get_it_in_turn():
     with voters("alice", "bob", groups=["G"]) as (alice, bob):
         bob.group("G").lock("door", lease=LEASE).acquire(timeout=PATIENCE)
         lock = alice.group("G").lock("door", lease=LEASE)
         threading.Timer(0.2, bob.stop).start()  # both threads wait by then
-        tokens = in_threads(*[lambda: lock.acquire(timeout=PATIENCE)] * 2)
-        assert tokens[0] == tokens[1]
+
+        def use():
+            token = lock.acquire(timeout=PATIENCE)
+            lock.release()
+            return token
+
+        assert len(set(in_threads(use, use))) == 2
 
 
 def test_releasing_a_lock_that_is_not_held_disturbs_no_waiting_thread():
@@ -103,7 +108,7 @@ def test_releasing_a_lock_that_is_not_held_disturbs_no_waiting_thread():
         lock = alice.group("G").lock("door", lease=LEASE)
 
         def release():
-            until(lambda: lock._requests.by_lock, "the other thread waits")
+            until(lambda: lock._table.queues, "the other thread waits")
             lock.release()
             bob.stop()
 
@@ -119,7 +124,7 @@ def test_a_thread_that_gives_up_leaves_the_lock_to_others(is_shared):
         other = lock if is_shared else alice.group("G").lock("door", lease=LEASE)
 
         def give_up():
-            until(lambda: lock._requests.by_lock, "the other thread waits")
+            until(lambda: lock._table.queues, "the other thread waits")
             with pytest.raises(zyre.LockTimeout):
                 other.acquire(timeout=0.2)
             bob.stop()
@@ -139,11 +144,11 @@ def test_leaving_the_group_ends_the_wait_for_its_locks():
                 lock.acquire()
 
         def leave():
-            until(lambda: lock._requests.by_lock, "the other thread waits")
+            until(lambda: lock._table.queues, "the other thread waits")
             alice.group("G").leave()
 
         in_threads(wait, leave)
-        assert not lock._requests.by_lock
+        assert not lock._table.queues
         bob.stop()
         assert lock.acquire(timeout=PATIENCE), "this joins the group again"
 

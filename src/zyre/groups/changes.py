@@ -13,10 +13,11 @@ from typing import Any, Final, TypeAlias
 
 from zyre.core.host import Host, why_ended
 from zyre.core.membership.membership import GroupSnapshot
-from zyre.errors import ForkedNodeError, NodeStopped, WouldBlock
+from zyre.errors import ForkedNodeError, InvalidPeer, NodeStopped, WouldBlock
 from zyre.events import Event, Exit, Join, Leave
 from zyre.groups.waiting import Attention
 from zyre.identity import PeerId
+from zyre.services.runtime import ServiceNode
 from zyre.support.closing import Closing
 from zyre.waiting.waits import checkpoint, take_in_task, take_in_thread
 
@@ -30,11 +31,28 @@ Change: TypeAlias = Join | Leave | Exit
 _MOST: Final = 10_000
 
 
+class _Members(frozenset[PeerId]):
+    """The identities of a group's members. As with ``group.members``, ``in`` also accepts a name, an event, a node or
+    another form of an identity."""
+
+    names: frozenset[str] = frozenset()
+
+    def __contains__(self, peer: object) -> bool:
+        try:
+            return super().__contains__(PeerId.parse(peer))
+        except InvalidPeer:
+            return isinstance(peer, str) and peer in self.names
+
+    def __repr__(self) -> str:
+        return repr(frozenset(iter(self)))
+
+
 class BaseChanges(Closing, Attention):
     """The methods that Changes and AsyncChanges have in common. None of them waits."""
 
-    def __init__(self, host: Host, group: str, include_self: bool) -> None:
+    def __init__(self, host: Host, group: str, include_self: bool, node: ServiceNode | None = None) -> None:
         super().__init__(host)
+        self._node = node  # a node stops when its program has no reference to it
         self.group = group
         self._include_self = include_self
         self._own = host.machine.identity
@@ -93,7 +111,10 @@ class BaseChanges(Closing, Attention):
         """The members of the group, as they were after the last change that was read."""
         if self._over is not None and isinstance(self._over.defect, ForkedNodeError):
             raise ForkedNodeError("group")
-        return frozenset(self._taken)
+        with self._mutex:
+            members = _Members(self._taken)
+            members.names = frozenset(self._taken.values())
+        return members
 
     def get_nowait(self) -> Change:
         """Return the next change without waiting. Raises WouldBlock if there is none, and NodeStopped after the last

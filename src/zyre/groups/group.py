@@ -10,7 +10,9 @@ from zyre.core.elections.lease_voting import FEATURE, LEADER
 from zyre.core.host import require_own_process
 from zyre.errors import GroupTimeout, InvalidConfig, InvalidType, RecvTimeout
 from zyre.groups.changes import AsyncChanges, Changes
-from zyre.groups.locks import NO_VOTE, AsyncLock, Lock, Requests, leader_watch
+from zyre.groups.leaders import leader_watch
+from zyre.groups.lock_table import LockTable
+from zyre.groups.locks import NO_VOTE, AsyncLock, Lock
 from zyre.groups.votes import VoteLimit
 from zyre.identity import PeerId
 from zyre.roster import Leadership, Peer, Roster
@@ -79,8 +81,8 @@ class BaseGroup:
         runtime_of(self._node).host.claim(self.name, LEADER, lease, size)
 
     @property
-    def _lock_requests(self) -> Requests:
-        return service_of(self._node, "locks", lambda node: Requests())
+    def _lock_table(self) -> LockTable:
+        return service_of(self._node, "locks", lambda node: LockTable(runtime_of(node).host))
 
     @property
     def members(self) -> Roster:
@@ -171,10 +173,12 @@ class Group(BaseGroup):
 
     def changes(self) -> Changes:
         """Follow the members of the group: ``for change in group.changes():``."""
-        return Changes(require_own_process(runtime_of(self._node).host, "group"), self.name, self.include_self)
+        host = require_own_process(runtime_of(self._node).host, "group")
+        return Changes(host, self.name, self.include_self, self._node)
 
     def leader(self, timeout: float | None = None) -> Leadership:
-        """Wait until the group has a leader, and return it. Raises LockTimeout, NodeStopped."""
+        """Wait until the group has a leader, and return it. ``leader == node.uuid`` tells whether it is this node.
+        Raises LockTimeout, NodeStopped."""
         host = runtime_of(self._node).host
         with leader_watch(host, self.name, timeout) as watch:
             return take_in_thread(watch.get_nowait, watch, host, timeout)
@@ -186,12 +190,12 @@ class Group(BaseGroup):
         ``size``, a majority of the members that this node sees is enough, so both sides of a split network can hold the
         lock. All users of the lock must use equal values for ``size`` and ``lease``. Only nodes of this package vote.
 
-        The lock belongs to the node, so it does not separate two threads or tasks of one program: they need a lock of
-        ``threading`` or ``asyncio`` besides. Raises InvalidName, InvalidConfig. Acquiring the lock raises UsageError if
-        a large group has far more members than ``size``.
+        The lock also keeps out the other threads and tasks of this program, which get it in the order of their arrival.
+        Its holder may enter again. Raises InvalidName, InvalidConfig. Acquiring the lock raises UsageError if a large
+        group has far more members than ``size``.
         """
         _check_vote(1 if size is None else size, lease)
-        return Lock(self._node, self._lock_requests, self.name, name, lease, size or 0)
+        return Lock(self._node, self._lock_table, self.name, name, lease, size or 0)
 
     def wait_for(self, members: int, timeout: float | None = None) -> Roster:
         """Wait until the group has at least ``members`` members, and return all members. Raises GroupTimeout,
@@ -260,10 +264,12 @@ class AsyncGroup(BaseGroup):
 
     def changes(self) -> AsyncChanges:
         """Follow the members of the group: ``async for change in group.changes():``."""
-        return AsyncChanges(require_own_process(runtime_of(self._node).host, "group"), self.name, self.include_self)
+        host = require_own_process(runtime_of(self._node).host, "group")
+        return AsyncChanges(host, self.name, self.include_self, self._node)
 
     async def leader(self, timeout: float | None = None) -> Leadership:
-        """Wait until the group has a leader, and return it. Raises LockTimeout, NodeStopped."""
+        """Wait until the group has a leader, and return it. ``leader == node.uuid`` tells whether it is this node.
+        Raises LockTimeout, NodeStopped."""
         host = runtime_of(self._node).host
         with leader_watch(host, self.name, timeout) as watch:
             return await take_in_task(watch.get_nowait, watch, host.now, timeout)
@@ -271,7 +277,7 @@ class AsyncGroup(BaseGroup):
     def lock(self, name: str, *, size: int | None = None, lease: float = 10.0) -> AsyncLock:
         """A lock that at most one member of the group holds at a time. ``Group.lock`` explains the arguments."""
         _check_vote(1 if size is None else size, lease)
-        return AsyncLock(self._node, self._lock_requests, self.name, name, lease, size or 0)
+        return AsyncLock(self._node, self._lock_table, self.name, name, lease, size or 0)
 
     async def wait_for(self, members: int, timeout: float | None = None) -> Roster:
         """Wait until the group has at least ``members`` members, and return all members. Raises GroupTimeout,

@@ -73,6 +73,10 @@ class VoterState:
         self.holder, self.until, self.backed = holder, now + seconds, term
         return True
 
+    def backs(self, holder: PeerId, term: int) -> bool:
+        """Whether the last vote was one of ``back`` for this holder and term."""
+        return self.holder == holder and self.backed == term > 0
+
     def release(self, holder: PeerId, term: int) -> bool:
         """Withdraw the vote for ``holder``, which has released the lease. Returns False if there is no such vote."""
         if self.holder != holder or term < (self.backed or self.highest):

@@ -5,7 +5,8 @@ leases and do not count. In a large group, ``polling.campaigns`` carries the req
 
 A term is a number that increases with each new holder. Terms start at the time of day in milliseconds, so that they
 increase even if all voters have restarted and forgotten the last one. A restarted node does not vote until it has run
-for the duration of the requested lease, because a lease that it granted before the restart may still be valid.
+for the duration of the requested lease, because a lease that it granted before the restart may still be valid. Only
+the single member of a group of size 1 need not wait that long: it can have granted a lock only to itself.
 """
 
 from __future__ import annotations
@@ -23,7 +24,7 @@ from zyre.core.peers.reach import Reach
 from zyre.core.states import PeerState
 from zyre.core.timers import NEVER
 from zyre.events import Leader, Leaderless
-from zyre.identity import PeerId
+from zyre.identity import LeaderId, PeerId
 from zyre.roster import Leadership
 from zyre.support.light.tuples import NamedTuple
 from zyre.wire.elections import leases
@@ -32,7 +33,7 @@ from zyre.wire.extensions import decode_extension, encode_extension
 if TYPE_CHECKING:
     from zyre.core.elections.polling.campaigns import Campaigns
 
-__all__ = ["FEATURE", "LEADER", "Leases", "LockFreed", "LockTaken"]
+__all__ = ["FEATURE", "LEADER", "Leases", "LockFreed", "LockTaken", "longest_handover"]
 
 #: The protocol extension of nodes that vote.
 FEATURE: Final = "leases"
@@ -46,6 +47,18 @@ _MARGIN: Final = 0.001
 #: Maximum number of leases for which a voter keeps a record. The record that was not used for the longest time is
 #: deleted. This protects the memory against peers that invent names.
 _MOST_NAMES: Final = 10_000
+#: Seconds for which a new node looks for other members before it takes a lock with the size 1 alone. If that size is
+#: right, no wait is needed. But if such a program is started twice, the second should find the first.
+_SEARCH: Final = 1.0
+#: Share of its usual delay after which a waiting claimant asks again when the lease is released.
+_AFTER_RELEASE: Final = 0.1
+#: The attempt number of a HELD message that asks a voter to support a lock's holder. Real attempts begin at 1.
+_REMINDER: Final = 0
+
+
+def longest_handover(seconds: float) -> float:
+    """Longest time from the release of a lease of ``seconds`` until a member that waits for it requests it."""
+    return _AFTER_RELEASE * min(seconds, _VOTE_TIMEOUT) / _PER_LEASE
 
 
 class LockTaken(NamedTuple):
@@ -148,12 +161,18 @@ class Leases(Part):
 
     def leader(self, group: str, now: float = -NEVER) -> PeerId | None:
         """The identity of a group's leader, which may be this node; None if no leader is known."""
-        return None if (leadership := self.leading(group, now)) is None else leadership.peer
+        leadership = self.leading(group, now)
+        return None if leadership is None else LeaderId(leadership.peer, leadership.name)
 
     def lock_token(self, group: str, name: str, now: float = -NEVER) -> int | None:
         """The fencing token of a lock that this node holds; None if it does not hold the lock."""
         claim = self._claims.get((group, name))
         return token_of(claim.term, self._own) if claim is not None and claim.held and now < claim.held_until else None
+
+    def has_voted_for_another(self, group: str, name: str, now: float) -> bool:
+        """Whether this node's vote for another claimant is valid, which usually means that it holds the lease."""
+        voter_state = self._voter_states.get((group, name))
+        return voter_state is not None and voter_state.holder not in (None, self._own) and now < voter_state.until
 
     # -- requesting a lease for this node ------------------------------------------------------------------------
 
@@ -244,6 +263,11 @@ class Leases(Part):
             claim.give_up()
             self.ask_at(claim, min(voter_state.until, now + self._retry_delay(claim)) + _MARGIN)
             return
+        is_alone = claim.size == 1 and claim.name != LEADER and not any(self._voting_peers(claim.group))
+        if is_alone and now < (search_ends := self._started_at + min(_SEARCH, claim.seconds)) and not claim.held:
+            claim.give_up()
+            self.ask_at(claim, search_ends + _MARGIN)
+            return
         term = claim.term if claim.held else self.next_term(claim, now)
         claim.ask(term, now)
         milliseconds = int(claim.seconds * 1000)
@@ -252,7 +276,7 @@ class Leases(Part):
             self._delivery.send(record, leases.CLAIM, fields)
         again_at = now + min(claim.seconds, _VOTE_TIMEOUT) / _PER_LEASE
         self.ask_at(claim, min(again_at, claim.held_until) if claim.held else again_at)
-        if voter_state.vote(self._own, term, claim.seconds, now, self.may_vote(claim.seconds, now)):
+        if voter_state.vote(self._own, term, claim.seconds, now, is_alone or self.may_vote(claim.seconds, now)):
             self._count(claim, self._own, now)
 
     def next_term(self, claim: Claim, now: float) -> int:
@@ -275,7 +299,11 @@ class Leases(Part):
         return (0.1 + 0.9 * (mark % 1009) / 1009) * min(claim.seconds, _VOTE_TIMEOUT) / _PER_LEASE
 
     def may_vote(self, seconds: float, now: float) -> bool:
-        return not now < self._started_at + seconds
+        return not now < self.votes_from(seconds)
+
+    def votes_from(self, seconds: float) -> float:
+        """The time from which this node votes on leases of this duration."""
+        return self._started_at + seconds
 
     def _count(self, claim: Claim, voter: PeerId, now: float) -> None:
         if claim.held and not now < claim.held_until:
@@ -335,7 +363,10 @@ class Leases(Part):
         own = self._claims.get((claim.group, claim.name))
         if own is not None and not own.held and not own.resting and claim.term > voter_state.highest:
             self._back_off(own, now)
-        granted = voter_state.vote(record.peer, claim.term, seconds, now, self.may_vote(seconds, now))
+        if claim.name != LEADER and voter_state.backs(record.peer, claim.term):
+            granted = voter_state.back(record.peer, claim.term, seconds, now, may_vote=True)
+        else:
+            granted = voter_state.vote(record.peer, claim.term, seconds, now, self.may_vote(seconds, now))
         vote = leases.Vote(claim.group, claim.name, claim.term, claim.attempt, granted, voter_state.highest)
         self._delivery.send(record, leases.VOTE, encode_extension(vote))
 
@@ -350,6 +381,22 @@ class Leases(Part):
         elif not claim.held:
             voter_state = self.voter_state(vote.group, vote.name)
             voter_state.seen = max(voter_state.seen, vote.highest)
+        elif not vote.granted and vote.term == claim.term and claim.name != LEADER:
+            self._remind(record, claim, vote.highest, now)
+
+    def _remind(self, record: PeerRecord, claim: Claim, highest: int, now: float) -> None:
+        """Tell a voter that has refused a renewal that this node holds the lock.
+
+        A member that came after the lock was taken refuses because it has just started, or because it has asked for the
+        lock itself in a higher term. It counts for the majority, so it would take the lock from a healthy holder.
+
+        A voter that has never voted (``highest`` is 0) may have forgotten a vote in a restart. With a size, majorities
+        must overlap in every case, so that voter is left to wait for its lease.
+        """
+        if now < claim.held_until and (highest > 0 or claim.size <= 1):
+            left = int((claim.held_until - now) * 1000)
+            reminder = leases.Claim(claim.group, claim.name, claim.term, _REMINDER, left)
+            self._delivery.send(record, leases.HELD, encode_extension(reminder))
 
     def _on_held(self, record: PeerRecord, frames: Sequence[bytes], now: float) -> None:
         held = decode_extension(leases.Claim, frames[1])
@@ -359,6 +406,12 @@ class Leases(Part):
         voter_state.seen = max(voter_state.seen, held.term)
         if held.name == LEADER:
             self.follow(held.group, record.peer, record.name, held.term, now + held.milliseconds / 1000, now)
+        elif held.attempt == _REMINDER:
+            own = self._claims.get((held.group, held.name))
+            if own is not None and not own.held and not own.resting:
+                self._back_off(own, now)
+            if voter_state.holder != record.peer or not now < voter_state.until:  # never shorten a valid vote
+                voter_state.back(record.peer, held.term, held.milliseconds / 1000, now, may_vote=True)
 
     def _on_release(self, record: PeerRecord, frames: Sequence[bytes], now: float) -> None:
         release = decode_extension(leases.Release, frames[1])
@@ -366,7 +419,7 @@ class Leases(Part):
         if voter_state.release(record.peer, release.term):
             claim = self._claims.get((release.group, release.name))
             if claim is not None and claim.resting:
-                self.ask_at(claim, now + 0.1 * self._retry_delay(claim))
+                self.ask_at(claim, now + _AFTER_RELEASE * self._retry_delay(claim))
         if release.name == LEADER:
             self.clear_leader(release.group, record.peer)
 

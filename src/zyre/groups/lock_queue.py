@@ -1,0 +1,143 @@
+"""The threads and tasks of one node that hold a lock or wait for it, in the order of their arrival.
+
+The group grants a lease to a node (``core/elections``), and this queue gives it to one thread or task. Only the first
+in the queue requests the lease, and returns it when it leaves. So each holder has a fencing token of its own.
+
+Except for the subscriber's, all methods need the mutex of the node's ``LockTable``. It is taken before the node's lock.
+"""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from typing import Any
+
+from zyre.core.elections.lease_voting import LockFreed, LockTaken
+from zyre.core.host import Closed, Host
+from zyre.errors import NodeStopped
+from zyre.groups.callers import Caller, current_caller
+from zyre.groups.waiting import Attention
+
+__all__ = ["LockQueue", "Turn"]
+
+
+class Turn(Attention):
+    """The place of one thread or task in the queue, from its first call until it releases the lock or gives up."""
+
+    def __init__(self, queue: LockQueue, host: Host, caller: Caller) -> None:
+        super().__init__(host)
+        self.queue = queue
+        self.caller = caller
+        self.task = current_caller()
+        """Differs from ``caller`` if a task uses the lock of a blocking ``Node``, which belongs to the thread."""
+        self.waits = 0
+        """Number of the caller's calls that wait. There are two if a signal handler asks for the lock, too."""
+        self.blocks = 0
+        """Number of ``with`` blocks that the caller is in."""
+        self.acquires = 0
+        """Number of successful calls of ``acquire`` that no ``release`` has matched."""
+        self.began_with_block = False
+        self.admitted_at = 0.0
+        self.token: int | None = None
+        """The token with which the caller was first admitted."""
+        self.is_reported = False
+        """Whether a warning has said that others wait for this holder."""
+        self.has_news = False
+
+    @property
+    def is_admitted(self) -> bool:
+        """Whether the caller has got the lock and not released it. The node may have lost the lease since."""
+        return self.blocks > 0 or self.acquires > 0
+
+    def notify(self) -> None:
+        """Let the caller check again whether it has the lock."""
+        self.has_news = True
+        self._wake()
+
+    def _is_there(self) -> bool:
+        return self.has_news
+
+
+class LockQueue:
+    """The queue of one lock. It exists while it has a turn."""
+
+    def __init__(self, host: Host, group: str, name: str) -> None:
+        self._host = host
+        self.key = (group, name)
+        self.turns: list[Turn] = []
+        self.closed: Closed | None = None
+        """Set when the node has stopped."""
+        host.subscribe(self, lambda machine: None)
+
+    # -- as a subscriber, with the node's lock held --------------------------------------------------------------
+
+    def begin(self, answer: None) -> None:
+        """Do nothing. Each subscriber must have this method."""
+
+    def hear(self, events: list[Any]) -> None:
+        for event in events:
+            if isinstance(event, (LockTaken, LockFreed)) and event[:2] == self.key:
+                self._notify_first()
+
+    def ended(self, defect: BaseException | None) -> None:
+        self.closed = Closed(defect)
+        for turn in self.turns[:]:
+            turn.notify()
+
+    def _notify_first(self) -> None:
+        """Wake the first turn that waits, which is the second if the lock is held. If its call fails, for example
+        because the node has left the group, ``remove`` wakes the next."""
+        for turn in self.turns[:2]:
+            if turn.waits:
+                turn.notify()
+                return
+
+    # -- turns ---------------------------------------------------------------------------------------------------
+
+    @property
+    def holder(self) -> Turn | None:
+        """The turn that is admitted, if there is one."""
+        return self.turns[0] if self.turns and self.turns[0].is_admitted else None
+
+    def turn_of(self, caller: Caller) -> Turn:
+        """Return the caller's turn. A new caller gets one at the end of the queue."""
+        for turn in self.turns:
+            if turn.caller is caller:
+                return turn
+        self.turns.append(turn := Turn(self, self._host, caller))
+        return turn
+
+    def remove(self, turn: Turn) -> None:
+        """Take a turn out of the queue, and let the next one go on."""
+        was_first = turn is self.turns[0]
+        self.turns.remove(turn)
+        if was_first:
+            self.return_lease()
+        self._notify_first()
+
+    # -- the lease -----------------------------------------------------------------------------------------------
+
+    @property
+    def token(self) -> int | None:
+        """The token of the node's lease. This reads the clock, because after a pause of the process the timer for the
+        end of the lease may not have run yet."""
+        host = self._host
+        if host.life.over:
+            return None
+        return host.ask(lambda machine: machine.leases.lock_token(*self.key, host.protocol_time()))
+
+    def request_lease(self, seconds: float, size: int) -> bool:
+        """Ask the group for the lease. Returns False if the node has a valid one, or is asking already."""
+        with self._host.calling("lock") as driver:
+            leases = driver.machine.leases
+            claim = leases.claim_of(*self.key)
+            if claim is not None and claim.held and leases.lock_token(*self.key, self._host.protocol_time()) is None:
+                driver.unclaim(*self.key)  # it has expired, and its timer has not run yet
+                claim = None
+            if claim is None:
+                driver.claim(*self.key, seconds, size)
+        return claim is None
+
+    def return_lease(self) -> None:
+        """Release the lease, or stop asking for it."""
+        with suppress(NodeStopped):  # a node that stops releases all its leases
+            self._host.unclaim(*self.key)

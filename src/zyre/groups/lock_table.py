@@ -1,0 +1,225 @@
+"""Decides which thread or task of a node is admitted to a lock, and which call releases it.
+
+A ``with`` block behaves like that of ``threading.RLock``. ``acquire`` and ``release`` are more lenient, because
+programs rely on it: one ``release`` ends any number of ``acquire`` calls, any thread may call it, it may be called
+without the lock, and a lost lock need not be released.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections import Counter
+from typing import Final, TypeAlias
+from weakref import WeakKeyDictionary
+
+from zyre.core.elections.lease_voting import longest_handover
+from zyre.core.host import Host, why_ended
+from zyre.errors import LockTimeout, UsageError
+from zyre.groups.callers import Caller, current_caller, describe, has_ended
+from zyre.groups.lock_queue import LockQueue, Turn
+from zyre.support.signals import ShieldedLock
+
+__all__ = ["Key", "LockTable"]
+
+#: Group and name of a lock.
+Key: TypeAlias = tuple[str, str]
+
+#: The reason in a LockTimeout that is raised before the time limit.
+_LEFT: Final = "this node has left the group while the call was waiting"
+#: A node that asks again right after its release is always ahead of the members that wait. So after this many seconds
+#: of holding a lock without a break, it lets them ask first. That takes about 0.1 s.
+_MAX_STREAK: Final = 2.0
+#: Seconds that such a break allows for the release and another member's request to cross the network.
+_ROUND_TRIP: Final = 0.03
+#: A break of this many seconds ends a streak, whatever the lease is.
+_LONGEST_BREAK: Final = longest_handover(float("inf")) + _ROUND_TRIP
+
+_log = logging.getLogger("zyre")
+
+
+class LockTable:
+    """The locks that one node holds or waits for. All ``Lock`` objects with one group and name share a queue."""
+
+    def __init__(self, host: Host) -> None:
+        self._host = host
+        self._mutex = ShieldedLock()
+        self.queues: dict[Key, LockQueue] = {}
+        self._spare_releases: WeakKeyDictionary[Caller, Counter[Key]] = WeakKeyDictionary()
+        """Calls of ``release`` that may still come from a caller that does not hold the lock, typically in a
+        ``finally``: its ``acquire`` has failed, was nested, or got a lease that is lost. They must not release the lock
+        of the next holder."""
+        self._streaks: dict[Key, tuple[float, float]] = {}
+        """For recently used locks: since when the node has used them without a break, and when it last released."""
+        self.has_explained_start = False
+        """Whether a warning has said that the node must run for one lease before it votes."""
+
+    def token(self, key: Key) -> int | None:
+        """The fencing token of a lock that the node holds."""
+        queue = self.queues.get(key)
+        return None if queue is None else queue.token
+
+    # -- getting a lock ------------------------------------------------------------------------------------------
+
+    def enqueue(self, key: Key, caller: Caller) -> Turn:
+        """Begin to wait for a lock. The wait must end with a successful ``admit``, or with ``give_up``."""
+        with self._mutex:
+            self._host.join(key[0])
+            if (holder := self._holder(key)) is not None:
+                self._refuse_second_task(holder, caller)
+                # A program need not release a lost lock, and may ask for it again in any thread.
+                if not holder.blocks and not holder.waits and holder.queue.token is None:
+                    self._expect_releases(holder, holder.acquires)
+                    self._end(holder)
+            self._spare_releases.get(caller, Counter()).pop(key, None)
+            if key not in self.queues:
+                self.queues[key] = LockQueue(self._host, *key)
+            turn = self.queues[key].turn_of(caller)
+            turn.waits += 1
+            return turn
+
+    def _refuse_second_task(self, holder: Turn, caller: Caller) -> None:
+        """A blocking lock cannot keep two tasks of one thread apart: if one waited, the holder could not go on."""
+        is_in_a_task = holder.task is not holder.caller
+        if holder.caller is caller and holder.blocks and is_in_a_task and holder.task is not current_caller():
+            raise UsageError(
+                f"{describe(holder.task)} holds the lock {holder.queue.key[1]!r}, and waiting for it would block the "
+                "event loop that runs this task: use zyre.AsyncNode and 'async with group.lock(...)'"
+            )
+
+    def admit(self, turn: Turn, lease: float, size: int, *, is_block: bool, may_ask: bool) -> int | None:
+        """Return a valid token if the turn has come and the node has the lease. Otherwise request the lease if the turn
+        has come and ``may_ask``, and return None. Raises NodeStopped, and LockTimeout after leaving the group."""
+        queue = turn.queue
+        turn.has_news = False
+        if queue.closed is not None:
+            raise why_ended(queue.closed, "lock")
+        with self._mutex:
+            if queue.key[0] not in self._host.ask(lambda machine: machine.own_groups):
+                raise LockTimeout(*queue.key, 0.0, _LEFT)
+            if turn is not queue.turns[0]:
+                return None
+            if may_ask and queue.request_lease(lease, size):
+                self._note_request(queue.key, lease)
+            if (token := queue.token) is None:
+                return None
+            if not turn.is_admitted:
+                turn.token, turn.began_with_block, turn.admitted_at = token, is_block, self._host.now()
+            if is_block:
+                turn.blocks += 1
+            else:
+                turn.acquires += 1
+            turn.waits -= 1
+            return token
+
+    def give_up(self, turn: Turn, *, is_block: bool) -> None:
+        """End a wait that has failed or was cancelled."""
+        with self._mutex:
+            turn.waits -= 1
+            if not is_block and (turn.is_admitted or len(turn.queue.turns) > 1):
+                self._expect_releases(turn, 1)
+            if not turn.is_admitted:
+                self._end(turn)
+            elif turn.queue.token != turn.token:  # it entered again after a loss. No request may outlive that call
+                turn.queue.return_lease()
+
+    # -- releasing a lock ----------------------------------------------------------------------------------------
+
+    def exit_block(self, turn: Turn) -> None:
+        """End a ``with`` block."""
+        with self._mutex:
+            if not turn.blocks:  # the block has called ``release``, and perhaps ``acquire`` after that
+                holder = self._holder(turn.queue.key)
+                if holder is not None and holder.caller is turn.caller and not holder.blocks:
+                    self._end(holder)
+                return
+            turn.blocks -= 1
+            if turn.blocks or (turn.acquires and not turn.began_with_block):
+                return
+            is_lost = self._is_lost(turn)
+            self._end(turn)
+        if is_lost:
+            _warn_of_loss(turn)
+
+    def release(self, key: Key, caller: Caller) -> None:
+        """Implements ``Lock.release``."""
+        with self._mutex:
+            holder = self._holder(key)
+            is_spare = self._take_spare_release(key, caller)
+            if holder is None or (is_spare and not has_ended(holder.caller)):
+                return
+            if holder.caller is caller and holder.blocks and holder.acquires:
+                holder.acquires -= 1
+                return
+            is_refused = holder.caller is not caller and holder.blocks > 0
+            is_lost = self._is_lost(holder)
+            if not is_refused:
+                if holder.caller is caller:
+                    self._expect_releases(holder, holder.acquires - 1)
+                self._end(holder)
+        if is_refused:
+            _log.warning(
+                "release() leaves the lock %r held: %s has it in a 'with' block, and releases it at the block's end",
+                key[1],
+                describe(holder.caller),
+            )
+        elif is_lost and holder.began_with_block:
+            _warn_of_loss(holder)
+
+    def _holder(self, key: Key) -> Turn | None:
+        return self.queues[key].holder if key in self.queues else None
+
+    def _is_lost(self, turn: Turn) -> bool:
+        return not self._host.life.over and turn.queue.token != turn.token
+
+    def _end(self, turn: Turn) -> None:
+        queue = turn.queue
+        if turn.token is not None and queue.key in self._streaks:
+            self._streaks[queue.key] = (self._streaks[queue.key][0], self._host.now())
+        turn.blocks = turn.acquires = 0
+        if turn.waits:  # a call of the same caller still waits, and keeps the place
+            return
+        queue.remove(turn)
+        if not queue.turns:
+            del self.queues[queue.key]
+            self._host.unsubscribe(queue)
+
+    def _expect_releases(self, turn: Turn, count: int) -> None:
+        if count > 0:
+            self._spare_releases.setdefault(turn.caller, Counter())[turn.queue.key] += count
+
+    def _take_spare_release(self, key: Key, caller: Caller) -> bool:
+        spare = self._spare_releases.get(caller)
+        if spare is None or key not in spare:
+            return False
+        spare -= Counter([key])
+        return True
+
+    # -- fairness to other members -------------------------------------------------------------------------------
+
+    def _note_request(self, key: Key, lease: float) -> None:
+        now = self._host.now()
+        began, released = self._streaks.get(key, (now, now))
+        self._streaks = {
+            other: streak
+            for other, streak in self._streaks.items()
+            if other in self.queues or now < streak[1] + _LONGEST_BREAK
+        }
+        has_had_a_break = now >= released + longest_handover(lease) + _ROUND_TRIP
+        self._streaks[key] = (now if has_had_a_break else began, now)
+
+    def next_request_at(self, turn: Turn, lease: float) -> float:
+        """The time before which the node should not request a lock, so that other members get a chance."""
+        began, released = self._streaks.get(turn.queue.key, (0.0, 0.0))
+        if released - began < _MAX_STREAK or not self._host.roster.in_group(turn.queue.key[0]):
+            return float("-inf")
+        return released + longest_handover(lease) + _ROUND_TRIP
+
+
+def _warn_of_loss(turn: Turn) -> None:
+    _log.warning(
+        "the lock %r of the group %r was lost before the end of its 'with' block, so another member may have held it "
+        "too. The process was paused, did not reach a majority, or left the group. Check lock.held in long blocks, and "
+        "let the resource refuse old tokens",
+        turn.queue.key[1],
+        turn.queue.key[0],
+    )

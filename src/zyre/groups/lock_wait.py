@@ -1,0 +1,125 @@
+"""One call that waits for a lock: its timeout, and the warnings that explain a long wait."""
+
+from __future__ import annotations
+
+import logging
+from typing import Final
+
+from zyre.core.host import Host
+from zyre.errors import LockTimeout
+from zyre.groups.callers import Caller, describe
+from zyre.groups.lock_queue import Turn
+from zyre.groups.lock_table import Key, LockTable
+from zyre.support.deadline import deadline_of
+from zyre.waiting.waits import SILENCE
+
+__all__ = ["LockWait"]
+
+#: Seconds after which a call looks for the reason of its wait. A lock that need not wait for a lease has come by then.
+_EXPLAIN_AFTER: Final = 1.5
+#: The wait for a node's first vote is only worth a warning if it lasts this many seconds more.
+_WORTH_A_WARNING: Final = 1.0
+#: A call with fewer seconds left does not let other members go first, because it might then miss a free lock.
+_HURRIED: Final = 1.0
+
+_log = logging.getLogger("zyre")
+
+
+class LockWait:
+    """Puts the caller into the queue of a lock. The caller then repeats ``poll`` and waits for ``turn`` for
+    ``next_sleep()`` seconds, until it has a token. After any exception, it calls ``give_up``."""
+
+    def __init__(
+        self,
+        host: Host,
+        table: LockTable,
+        key: Key,
+        caller: Caller,
+        *,
+        lease: float,
+        size: int,
+        timeout: float | None,
+        is_block: bool,
+    ) -> None:
+        self._host, self._table, self._key = host, table, key
+        self._lease, self._size, self._timeout, self._is_block = lease, size, timeout, is_block
+        deadline = deadline_of(host.now, timeout)
+        self._deadline = float("inf") if deadline is None else deadline
+        self._began = host.now()
+        self._explain_at = self._began + _EXPLAIN_AFTER
+        self._ask_at = 0.0
+        self.turn = table.enqueue(key, caller)
+
+    def poll(self) -> int | None:
+        """Return the token, or None if the caller must wait. Raises LockTimeout, NodeStopped."""
+        now = self._host.now()
+        ask_at = self._table.next_request_at(self.turn, self._lease)
+        may_ask = now >= ask_at or self._deadline - now < _HURRIED
+        self._ask_at = float("inf") if may_ask else ask_at
+        return self._table.admit(self.turn, self._lease, self._size, is_block=self._is_block, may_ask=may_ask)
+
+    def next_sleep(self) -> float | None:
+        """Seconds after which the caller must poll again, even if it is not woken. Raises LockTimeout."""
+        now = self._host.now()
+        if now >= self._deadline:
+            raise self._timed_out()
+        if now >= self._explain_at:
+            self._explain(now)
+        until = min(self._deadline, self._explain_at, self._ask_at)
+        return None if until == float("inf") else max(0.0, until - now)
+
+    def give_up(self) -> None:
+        self._table.give_up(self.turn, is_block=self._is_block)
+
+    def _timed_out(self) -> LockTimeout:
+        holder, timeout = self.turn.queue.holder, self._timeout or 0.0
+        if holder is None or holder is self.turn:
+            return LockTimeout(*self._key, timeout)
+        why = f"{describe(holder.caller)} of this program did not release it within {timeout:g} s"
+        return LockTimeout(*self._key, timeout, why)
+
+    def _explain(self, now: float) -> None:
+        """Log why the call waits, unless it is for the usual reason that another member holds the lock."""
+        first, waited = self.turn.queue.turns[0], now - self._began
+        self._explain_at = now + SILENCE
+        if first is self.turn:
+            self._explain_votes(waited)
+        elif self._timeout is None and first.is_admitted and min(waited, now - first.admitted_at) >= SILENCE:
+            self._name_holder(first)
+
+    def _name_holder(self, holder: Turn) -> None:
+        if not holder.is_reported:
+            holder.is_reported = True
+            _log.warning(
+                "still waiting for the lock %r of the group %r: %s of this program holds it. A lock admits one thread "
+                "or task, so its holder must not wait for another one that needs it",
+                self._key[1],
+                self._key[0],
+                describe(holder.caller),
+            )
+
+    def _explain_votes(self, waited: float) -> None:
+        host, (group, name) = self._host, self._key
+        if host.ask(lambda machine: machine.leases.has_voted_for_another(group, name, host.protocol_time())):
+            return
+        present = len(host.roster.nodes.in_group(group)) + 1
+        left = host.ask(lambda machine: machine.leases.votes_from(self._lease)) - host.protocol_time()
+        if left >= _WORTH_A_WARNING and not self._table.has_explained_start:
+            self._table.has_explained_start = True
+            _log.warning(
+                "the lock %r of the group %r takes about %.0f s more: a node votes only after it has run for one lease "
+                "(%g s), because a vote from before a restart may still be valid. A shorter lease= shortens this wait",
+                name,
+                group,
+                left,
+                self._lease,
+            )
+        elif self._timeout is None and waited >= SILENCE and present < self._size // 2 + 1:
+            self._explain_at = float("inf")
+            _log.warning(
+                "still waiting for the lock %r of the group %r: it needs the votes of %d members, and the group has %d",
+                name,
+                group,
+                self._size // 2 + 1,
+                present,
+            )
