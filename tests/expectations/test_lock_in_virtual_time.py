@@ -1,5 +1,6 @@
 """The rules of a lock among threads and members. Virtual time makes the order of all steps certain."""
 
+import random
 from contextlib import ExitStack, suppress
 
 import pytest
@@ -43,7 +44,7 @@ def in_another_thread(lan, function, *arguments):
 def is_free(lan, node):
     def attempt():
         with suppress(zyre.Timeout):
-            door(node).acquire(1.5)
+            door(node).acquire(2 * LEASE)
             door(node).release()
             return True
         return False
@@ -253,3 +254,48 @@ def test_a_wait_for_missing_members_says_so(lan, caplog):
     lan.spawn(door(lan.node("alone")).acquire)
     lan.run_for(60)
     assert sum("it needs the votes of 2 members, and the group has 1" in text for text in caplog.messages) == 1
+
+
+@pytest.mark.parametrize("size", [2, 3, 5])
+def test_restarts_cuts_and_pauses_never_give_two_holders(lan, size):
+    chance, tokens = random.Random(lan.seed), []
+
+    def program(node):
+        for _ in range(1000):
+            with suppress(zyre.Timeout):
+                tokens.append(door(node, size).acquire(chance.choice((0.5, 20))))
+                assert [other for other in nodes if door(other, size).held] == [node]
+                lan.sleep(chance.choice((0.1, 2, 10)))
+                door(node, size).release()
+
+            lan.sleep(chance.choice((0.01, 3)))
+
+    nodes = [lan.node(f"n{number}") for number in range(size)]
+    for node in nodes * 2:
+        lan.spawn(program, node)
+    lan.run_for(3 * LEASE)
+    for _ in range(30):
+        index, trouble = chance.randrange(size), chance.choice(("restart", "cut", "heal", "heal", "pause"))
+        if trouble == "restart":
+            lan.kill(nodes[index])
+            nodes[index] = lan.restart(nodes[index])
+            lan.spawn(program, nodes[index])
+        elif trouble == "cut":
+            lan.partition([nodes[index]])
+        elif trouble == "heal":
+            lan.heal()
+        else:
+            lan.stall(nodes[index], chance.choice((1, 2 * LEASE)))
+        lan.run_for(chance.choice((0.3, 2, 8)))
+    assert tokens
+    assert tokens == sorted(set(tokens))
+
+
+def test_with_a_size_a_restarted_member_supports_no_holder_before_its_first_lease(lan):
+    """It may have voted for another claimant before its restart."""
+    holder, voter = (lan.node(name, groups=["G"]) for name in ("holder", "voter"))
+    door(holder, size=2).acquire()
+    lan.kill(voter)
+    lan.restart(voter).join("G")
+    lan.run_for(LEASE)
+    assert not door(holder, size=2).held
