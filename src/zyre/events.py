@@ -14,11 +14,10 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import ClassVar, Literal, TypeAlias
 
-from zyre.errors import InvalidPeer
-from zyre.identity import PeerId, warn_of_comparison
+from zyre.identity import PeerId
 from zyre.payload import FromPeer, Payload
 from zyre.refusals import EXPLANATIONS, RefusalCode
-from zyre.support.light.dataclasses import dataclass, field_names
+from zyre.support.light.dataclasses import dataclass
 
 __all__ = [
     "Enter",
@@ -58,39 +57,8 @@ __all__ = [
 ExitReason: TypeAlias = Literal["left", "crashed", "expired", "replaced", "unreachable", "collision", "revoked"]
 
 
-class _EventEquality:
-    """Compares events by their fields, as a dataclass does. It also warns if a program compares an event with the peer
-    that it is about: methods accept an event in place of its peer, so the program may expect the same of ``==``."""
-
-    __slots__ = ()
-
-    peer: PeerId
-    name: str
-
-    def __eq__(self, other: object) -> bool:
-        if isinstance(other, _EventEquality):
-            return type(other) is type(self) and self._values() == other._values()
-        if self._is_about(other):
-            warn_of_comparison("an event", "a peer", "compare event.peer or event.name")
-        return NotImplemented
-
-    def __hash__(self) -> int:
-        return hash(self._values())
-
-    def _values(self) -> tuple[object, ...]:
-        return tuple(getattr(self, name) for name in field_names(type(self)))
-
-    def _is_about(self, other: object) -> bool:
-        if other is None or isinstance(other, FromPeer):  # a request or a reply, as in ``event in messages``
-            return False
-        try:
-            return PeerId.parse(other) == self.peer
-        except InvalidPeer:
-            return isinstance(other, str) and other == self.name != ""
-
-
-@dataclass(frozen=True, slots=True, eq=False)
-class Enter(FromPeer, _EventEquality):
+@dataclass(frozen=True, slots=True)
+class Enter(FromPeer):
     """A peer has come, and can receive messages. A Join event follows for each of its groups."""
 
     peer: PeerId
@@ -103,8 +71,8 @@ class Enter(FromPeer, _EventEquality):
     """The groups that the peer had already joined."""
 
 
-@dataclass(frozen=True, slots=True, eq=False)
-class Exit(FromPeer, _EventEquality):
+@dataclass(frozen=True, slots=True)
+class Exit(FromPeer):
     """A peer is gone. It has left all its groups; there are no Leave events for them."""
 
     peer: PeerId
@@ -112,8 +80,8 @@ class Exit(FromPeer, _EventEquality):
     reason: ExitReason
 
 
-@dataclass(frozen=True, slots=True, eq=False)
-class Evasive(FromPeer, _EventEquality):
+@dataclass(frozen=True, slots=True)
+class Evasive(FromPeer):
     """Nothing was received from a peer for ``Timing.evasive`` seconds. The node asks it with PINGs whether it is still
     there.
     """
@@ -122,24 +90,24 @@ class Evasive(FromPeer, _EventEquality):
     name: str
 
 
-@dataclass(frozen=True, slots=True, eq=False)
-class Silent(FromPeer, _EventEquality):
+@dataclass(frozen=True, slots=True)
+class Silent(FromPeer):
     """A peer has not answered for ``Timing.silent`` seconds. It is reported as gone if it does not answer soon."""
 
     peer: PeerId
     name: str
 
 
-@dataclass(frozen=True, slots=True, eq=False)
-class Returned(FromPeer, _EventEquality):
+@dataclass(frozen=True, slots=True)
+class Returned(FromPeer):
     """A peer has answered again, after an Evasive or Silent event."""
 
     peer: PeerId
     name: str
 
 
-@dataclass(frozen=True, slots=True, eq=False)
-class Join(FromPeer, _EventEquality):
+@dataclass(frozen=True, slots=True)
+class Join(FromPeer):
     """A peer joined a group, or was already a member when it came."""
 
     peer: PeerId
@@ -147,8 +115,8 @@ class Join(FromPeer, _EventEquality):
     group: str
 
 
-@dataclass(frozen=True, slots=True, eq=False)
-class Leave(FromPeer, _EventEquality):
+@dataclass(frozen=True, slots=True)
+class Leave(FromPeer):
     """A peer left a group. It is still on the network."""
 
     peer: PeerId
@@ -156,8 +124,8 @@ class Leave(FromPeer, _EventEquality):
     group: str
 
 
-@dataclass(frozen=True, slots=True, eq=False)
-class Updated(FromPeer, _EventEquality):
+@dataclass(frozen=True, slots=True)
+class Updated(FromPeer):
     """A peer changed its headers. Only nodes of this package report such changes to their peers."""
 
     peer: PeerId
@@ -168,8 +136,8 @@ class Updated(FromPeer, _EventEquality):
     """Names of the removed headers."""
 
 
-@dataclass(frozen=True, slots=True, eq=False)
-class Away(FromPeer, _EventEquality):
+@dataclass(frozen=True, slots=True)
+class Away(FromPeer):
     """A bridge has lost its connection to another site, which is a separate network. The peers there stay in
     ``node.peers`` for 30 seconds, and messages for them wait; see ``zyre.bridge``.
     """
@@ -183,8 +151,8 @@ class Away(FromPeer, _EventEquality):
     """Number of peers at the other site."""
 
 
-@dataclass(frozen=True, slots=True, eq=False)
-class Back(FromPeer, _EventEquality):
+@dataclass(frozen=True, slots=True)
+class Back(FromPeer):
     """A bridge is connected again to another site (a separate network), after an Away event."""
 
     peer: PeerId
@@ -192,8 +160,8 @@ class Back(FromPeer, _EventEquality):
     site: str
 
 
-@dataclass(frozen=True, slots=True, eq=False)
-class Whisper(Payload, _EventEquality):
+@dataclass(frozen=True, slots=True)
+class Whisper(Payload):
     """A message from a peer to this node alone."""
 
     peer: PeerId
@@ -206,8 +174,8 @@ class Whisper(Payload, _EventEquality):
     """How the message was sent: ``best_effort``, ``reliable`` or ``durable``."""
 
 
-@dataclass(frozen=True, slots=True, eq=False)
-class Shout(Payload, _EventEquality):
+@dataclass(frozen=True, slots=True)
+class Shout(Payload):
     """A message from a peer to all members of a group."""
 
     peer: PeerId
@@ -221,7 +189,7 @@ class Shout(Payload, _EventEquality):
     """How the message was sent: ``best_effort``, ``reliable`` or ``durable``."""
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@dataclass(frozen=True, slots=True)
 class ReliableWhisper(Whisper):
     """A Whisper that was sent with ``mode="reliable"``. It arrives once, and after all reliable messages that the peer
     sent earlier.
@@ -234,7 +202,7 @@ class ReliableWhisper(Whisper):
     """
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@dataclass(frozen=True, slots=True)
 class ReliableShout(Shout):
     """A Shout that was sent with ``mode="reliable"``. It arrives once, and after all reliable messages that the peer
     sent earlier.
@@ -247,7 +215,7 @@ class ReliableShout(Shout):
     """
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@dataclass(frozen=True, slots=True)
 class DurableWhisper(Whisper):
     """A Whisper that was sent with ``mode="durable"``.
 
@@ -265,7 +233,7 @@ class DurableWhisper(Whisper):
     """Number of the message in its stream. It increases, with gaps where messages have expired."""
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@dataclass(frozen=True, slots=True)
 class DurableShout(Shout):
     """A Shout that was sent with ``mode="durable"``. It counts as processed when the program reads its next event.
     Until then, it stays on the sender's disk, and is delivered again if this program dies.
@@ -278,8 +246,8 @@ class DurableShout(Shout):
     """Number of the message in its stream. It increases, with gaps where messages have expired."""
 
 
-@dataclass(frozen=True, slots=True, eq=False)
-class Leader(FromPeer, _EventEquality):
+@dataclass(frozen=True, slots=True)
+class Leader(FromPeer):
     """A group has a new leader: the node ``peer``, called ``name``. It may be this node itself."""
 
     peer: PeerId
@@ -293,8 +261,8 @@ class Leader(FromPeer, _EventEquality):
     """
 
 
-@dataclass(frozen=True, slots=True, eq=False)
-class Leaderless(FromPeer, _EventEquality):
+@dataclass(frozen=True, slots=True)
+class Leaderless(FromPeer):
     """A group has no leader any more: ``peer`` has stepped down, or could not reach a majority of the members. It may
     be this node itself.
 
@@ -307,8 +275,8 @@ class Leaderless(FromPeer, _EventEquality):
     term: int
 
 
-@dataclass(frozen=True, slots=True, eq=False)
-class Gap(FromPeer, _EventEquality):
+@dataclass(frozen=True, slots=True)
+class Gap(FromPeer):
     """Messages of a peer were lost: on their way, or because this node's event queue was full.
 
     ``missed`` is the number of lost messages, which may include messages of the protocol and of services. Several
@@ -320,8 +288,8 @@ class Gap(FromPeer, _EventEquality):
     missed: int
 
 
-@dataclass(frozen=True, slots=True, eq=False)
-class Collision(FromPeer, _EventEquality):
+@dataclass(frozen=True, slots=True)
+class Collision(FromPeer):
     """Two running nodes have the same identity. The node that was started last keeps it, and the other node loses all
     its peers.
 
@@ -344,8 +312,8 @@ class Collision(FromPeer, _EventEquality):
     """
 
 
-@dataclass(frozen=True, slots=True, eq=False)
-class NetworkChanged(FromPeer, _EventEquality):
+@dataclass(frozen=True, slots=True)
+class NetworkChanged(FromPeer):
     """The addresses of this computer have changed: a cable, an address or an interface was added or removed.
 
     ``peer`` and ``name`` are this node's own. The node connects to its peers again by itself where this is necessary.
@@ -359,8 +327,8 @@ class NetworkChanged(FromPeer, _EventEquality):
     """Removed addresses."""
 
 
-@dataclass(frozen=True, slots=True, eq=False)
-class Refused(FromPeer, _EventEquality):
+@dataclass(frozen=True, slots=True)
+class Refused(FromPeer):
     """This node has refused a connection or an announcement of another node. ``code`` is the reason.
 
     The event comes once for each reason and address; the statistics count every refusal. ``peer`` and ``name`` are what

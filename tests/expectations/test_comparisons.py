@@ -8,7 +8,7 @@ import pytest
 
 import zyre
 from tests.values.test_events import make
-from zyre.identity import warn_of_comparison
+from zyre.identity import NamedPeer, warn_of_comparison
 
 
 @pytest.fixture(autouse=True)
@@ -73,7 +73,7 @@ def test_a_comparison_of_an_event_with_its_peer_warns(kind, caplog):
     event = make(kind)
     assert event not in (None, "bob", 7, make(zyre.Join if kind is not zyre.Join else zyre.Leave))
     assert caplog.messages == []
-    for other in (event.peer, event.name, uuid.UUID(event.peer), zyre.Leadership(event.peer, event.name, 1, 1)):
+    for other in (NamedPeer(event.peer, event.name), zyre.Leadership(event.peer, event.name, 1, 1)):
         caplog.clear(), warn_of_comparison.cache_clear()
         assert event != other
         assert ["compare event.peer" in text for text in caplog.messages] == [True]
