@@ -382,17 +382,19 @@ class Limits:
     read them. With a larger size, the messages would no longer be in the CPU cache when the program reads them.
     """
     service_threads: int = 8
-    """Largest number of threads for functions that answer requests of peers. Each such function may block its
-    thread.
+    """Largest number of threads for each service that answers requests, apart from those that wait for a reply
+    themselves. With 1, all services share one thread.
     """
     service_requests: int = 256
-    """Largest number of requests of peers that run or wait. Further requests are refused at once."""
+    """Largest number of requests for one service that run or wait. Further requests are refused at once."""
     service_requests_of_peer: int = 64
-    """Largest number of requests of one peer that run or wait, so that a single peer cannot use up
+    """Largest number of requests of one peer for one service that run or wait, so that a single peer cannot use up
     ``service_requests``.
     """
     service_bytes: int = 64 << 20
-    """Largest total size of all requests of peers that run or wait, in bytes. A single request may be larger."""
+    """Largest total size of all requests of peers that run or wait, in bytes. A single request may be larger, and each
+    service can always hold a 64th.
+    """
     mesh: int = 200
     """Number of peers up to which the node is connected to all of them. In a larger cluster, it stays connected to
     eight neighbours, and connects to others when it sends to them. If ``peers`` is not higher than this number, the

@@ -48,7 +48,8 @@ class Statistics:
     calls: Mapping[str, int] = field(default_factory=dict)
     """Requests of this node: ``asked``, ``answered``, ``unanswered`` (after the timeout), and ``late`` answers.
     Requests of peers: ``served``, ``failed`` (an exception was raised), ``refused`` (for an unknown service, or over a
-    limit), ``cancelled``, ``expired`` (the timeout ended before the request was started), ``malformed``.
+    limit), ``cancelled``, ``expired`` (the timeout ended before the request was started), ``malformed``, ``stuck`` (the
+    function ran on long after its caller had given up).
     """
     exits: Mapping[str, int] = field(default_factory=dict)
     """Peers that were present and are gone, by the reason of their Exit event."""

@@ -17,7 +17,7 @@ class Rig:
         self.now = 100.0
         self.serving = Serving(limits or Limits())
         for name, most in (at_once or {"add": None}).items():
-            self.serving.services[name] = Service(name, lambda request: None, None, most, name.startswith("async"))
+            self.serving.offer(Service(name, lambda request: None, None, most, name.startswith("async")))
 
     def ask(self, id=1, peer=PEERS[0], service="add", content=(), left=5):
         request = Request(peer, "bob", service, None, content, self.now + left, lambda: self.now)
@@ -140,9 +140,12 @@ def test_counters_match_the_jobs(steps):
     for what, peer, id in steps:
         actions[what](peer, id)
         jobs = rig.serving._jobs.values()
-        assert len(jobs) <= 6
         assert rig.serving._octets == sum(job.octets for job in jobs) <= 20
-        assert sum(rig.serving._of_peer.values()) == len(jobs)
-        assert max(rig.serving._of_peer.values(), default=0) <= 3
-        assert sum(job.running for job in jobs) == len(running) == sum(rig.serving._running.values())
-        assert rig.serving._running["one"] <= 1
+        for queue in rig.serving.queues.values():
+            own = {job for job in jobs if job.queue is queue}
+            assert own == {*queue.waiting, *queue.running}
+            assert sum(queue.of_peer.values()) == len(own) <= 6
+            assert max(queue.of_peer.values(), default=0) <= 3
+            assert queue.octets == sum(job.octets for job in own)
+        assert rig.serving.running == set(running)
+        assert len(rig.serving.queues["one"].running) <= 1

@@ -1,6 +1,8 @@
 """Invariant: a whisper that looks like a call is removed from the events, whatever its content, and never raises. The
 pending calls stay within their limits."""
 
+from types import SimpleNamespace
+
 from tests.fuzz.guided import fuzz, instrumented
 
 with instrumented():
@@ -24,6 +26,10 @@ SEEDS = [
 
 class _Host:
     """The parts of a host that calls need. It never runs a job."""
+
+    machine = SimpleNamespace(identity=PeerId("6" * 32), name="alice")
+
+    def new_parker(self): ...
 
     def intercept(self, calls): ...
 

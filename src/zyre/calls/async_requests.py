@@ -29,7 +29,7 @@ class AsyncAnswers(BaseAnswers):
             async for _ in self:
                 pass
         finally:
-            self.close()
+            self._close_unless_awaited()
         return self.replies
 
     async def __aenter__(self) -> AsyncAnswers:

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import threading
 from abc import ABC, abstractmethod
 from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
+from zyre.calls.nested_requests import current_call
 from zyre.calls.tracing import serving
 from zyre.core.messaging.outcome import Outcome
 from zyre.errors import ZyreError
@@ -55,6 +57,8 @@ class Runner(ABC):
 
     async def _serve(self, calls: Calls, job: Job) -> None:
         calls.replying[job] = 0
+        job.thread = threading.get_ident()
+        current_call.set((calls, job))  # the task has its own context
         try:
             await self._reply(calls, job)
         finally:
@@ -81,8 +85,11 @@ class Runner(ABC):
         if content is not None and job.is_wanted():
             try:
                 send = partial(calls.host.sending.whisper_nowait, job.request.peer, content)
-                if not calls.sends_reliably(job, content) and send() is Outcome.BLOCKED:
-                    await send_when_free(calls.host, job.request.peer, send)
+                sent = Outcome.SENT if calls.sends_specially(job, content) else send()
+                if sent is Outcome.BLOCKED:
+                    sent = await send_when_free(calls.host, job.request.peer, send)
+                if sent is not Outcome.SENT:
+                    calls.on_reply_dropped(job)
             except ZyreError:  # the node has stopped
                 pass
 
@@ -117,7 +124,7 @@ class _AsyncioRunner(Runner):
 
         left = job.request.time_left
         scope = asyncio.timeout(None if left == float("inf") else left)
-        task = asyncio.current_task()
+        task = job.task = asyncio.current_task()
         assert task is not None
         job.cancel = lambda: self._cancel(task)
         try:
@@ -171,6 +178,7 @@ class _TrioRunner(Runner):
             calls.done(job, "cancelled")
 
     async def _run_job(self, job: Job) -> tuple[bool, Any]:
+        job.task = self._trio.lowlevel.current_task()
         with self._trio.move_on_after(job.request.time_left) as scope:
             job.cancel = lambda: self._soon(scope.cancel)
             if job.is_wanted():

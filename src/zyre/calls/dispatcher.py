@@ -2,7 +2,7 @@
 
 The node's lock is held while a received message is handled, so the handler itself sends nothing. A reply wakes the
 thread or task that waits for it. Services run in worker threads, which start on demand and end when they are idle, or
-in the event loop of an AsyncNode.
+in the event loop of an AsyncNode. One more thread runs the watchdog while requests are open.
 
 If a thread needs the node's lock and the lock of this module, it must take the node's lock first.
 """
@@ -18,11 +18,13 @@ from numbers import Real
 from typing import TYPE_CHECKING, Any, Final
 
 from zyre.calls.incoming_requests import Job, Service, Serving
+from zyre.calls.nested_requests import current_call, headers_of_nested_request, take_marks
 from zyre.calls.pending import Asking, Inquiry
 from zyre.calls.readable import readable
 from zyre.calls.silent_peers import SilentPeers
 from zyre.calls.tracing import begin_request, serving
 from zyre.calls.values import Request
+from zyre.calls.watchdog import Watchdog
 from zyre.calls.wire import (
     MAGIC,
     Ask,
@@ -34,17 +36,19 @@ from zyre.calls.wire import (
     encode_ask,
     encode_cancel,
     encode_fault,
+    without_middle,
 )
 from zyre.config import Limits
 from zyre.core.host import Closed, Host, Parker, ThreadKilled, Waker, why_ended
 from zyre.core.messaging.outcome import Outcome
-from zyre.errors import DecodeError, ForkedNodeError, InvalidConfig, NodeStopped, ZyreError
+from zyre.errors import DecodeError, ForkedNodeError, InvalidConfig, NodeStopped, ServiceError, ZyreError
 from zyre.events import Enter, Event, Exit, Leave, Shout, Whisper
 from zyre.fates import Fate
 from zyre.identity import PeerId
 from zyre.large_content import frames_of
 from zyre.payload import Codec, codec_of, encode_frames, encode_objects
 from zyre.support.plain_text import text_of
+from zyre.support.system.definitions import Definition
 from zyre.valid_names import check_service
 
 if TYPE_CHECKING:
@@ -65,6 +69,8 @@ _LONGEST_PAUSE: Final = 0.5
 #: A reply that takes at least this many seconds is sent as a reliable message. A node that is silent for a shorter time
 #: does not count as gone.
 _LATE: Final = 2.0
+
+_STOPPING: Final = "is stopping"
 
 _log = logging.getLogger("zyre")
 
@@ -94,6 +100,7 @@ class Calls:
 
     def __init__(self, host: Host, limits: Limits, runner: Runner | None = None) -> None:
         self.host = host
+        self.identity = host.machine.identity
         self.runner = runner
         self.counts: Counter[str] = Counter()
         self._limits = limits
@@ -101,12 +108,20 @@ class Calls:
         self._asking = Asking()
         self._silent = SilentPeers(host, self._awaits, self._on_gone)
         self._serving = Serving(limits)
+        self._definitions: dict[str, Definition] = {}
+        self._watchdog = Watchdog(self._serving, self.identity)
+        self._watchdog_parker: Parker | None = None
+        """Wakes the thread of the watchdog; None if there is no such thread."""
         self._is_finishing = False
         """Whether the node is about to stop, so that it accepts no more requests."""
         self._stopped = False
         self._defect: BaseException | None = None
         self._idle: list[Parker] = []
-        self._workers = 0
+        self._is_worker_coming = False
+        """Whether a worker was woken or started, and has not yet looked for work. When it takes a request, it calls
+        the next worker, so a burst of quick requests needs only a few threads."""
+        self._is_refusing = False
+        """Whether a worker is sending refusals. It also sends those that are added in that time."""
         self._turn = 0
         self._refusals: list[tuple[PeerId, Fault]] = []
         self.replying: dict[Job, int] = {}
@@ -124,15 +139,47 @@ class Calls:
         codec: str | Codec | None = None,
         at_once: int | None = None,
         in_loop: bool = False,
+        replace: bool = False,
     ) -> None:
         """Let peers call ``function`` as the service ``name``. Raises InvalidName, InvalidConfig."""
         if at_once is not None:
             require_count("at_once", at_once, "calls that may run")
         service = Service(check_service(name), function, None if codec is None else codec_of(codec), at_once, in_loop)
+        definition = Definition(function)
         with self._mutex:
-            if name in self._serving.services:
-                raise InvalidConfig(f"this node already has a service {name!r}; use another name")
-            self._serving.services[name] = service
+            earlier = None if replace else self._definitions.get(name)
+            if earlier is not None and not definition.repeats(earlier):
+                raise InvalidConfig(
+                    f"this node already has a service {name!r}, which is {earlier}; give {definition} another name, "
+                    f"or replace that function with node.service({name!r}, replace=True)"
+                )
+            self._definitions[name] = definition
+            self._serving.offer(service)
+            has_waiting = bool(self._serving.queues[name].waiting)
+            self._call_worker_if_needed()
+        if has_waiting and in_loop and self.runner is not None:
+            self.runner.launch(self)
+        if earlier is not None and not definition.is_distinct:
+            _log.warning(
+                "service %r was defined again: %s replaces %s. If that is intended, add replace=True",
+                name,
+                definition,
+                earlier,
+            )
+
+    def offers(self, name: object) -> bool:
+        """Whether this node has a service with this name."""
+        return isinstance(name, str) and name in self._definitions
+
+    def is_exclusive(self, job: Job) -> bool:
+        """Whether a call keeps others out even while it waits for a reply."""
+        return self._serving.is_exclusive(job.service)
+
+    def count_wait(self, job: Job, change: int) -> None:
+        """Note that the function of a service begins (+1) or ends (-1) to wait for a reply."""
+        with self._mutex:
+            self._serving.count_wait(job, change)
+            self._call_worker_if_needed()
 
     # -- calls to other nodes ------------------------------------------------------------------------------------
 
@@ -142,6 +189,10 @@ class Calls:
             inquiry = self._asking.open(service, group, quorum)
             inquiry.stopped = self._stopped
         inquiry.span = begin_request(service, group)
+        if inquiry.span is not None:
+            inquiry.headers = inquiry.span.headers
+        if (outer := current_call.get()) is not None:
+            inquiry.headers = {**inquiry.headers, **headers_of_nested_request(*outer)}
         return inquiry
 
     def next_turn(self) -> int:
@@ -171,13 +222,21 @@ class Calls:
         """Send a request to one peer. The result tells whether there was room in the queue to the peer."""
         if inquiry.waiting is None:
             known = self.host.roster.get(peer)
+            name = known.name if known else self.host.machine.name if peer == self.identity else ""
             with self._mutex:
-                inquiry.expect([(peer, known.name if known else "")])
+                inquiry.expect([(peer, name)])
                 self.counts["asked"] += 1
         try:
-            return self.host.sending.whisper_nowait(peer, (_encode_request(inquiry, left), *content))
+            return self.send_nowait(peer, (_encode_request(inquiry, left), *content))
         except NodeStopped:  # the node has stopped since the request was made
             raise self.ending("request") from None
+
+    def send_nowait(self, peer: PeerId, content: tuple[bytes, ...]) -> Outcome:
+        """Send a message of a call to a peer, or handle it at once if this node has called itself."""
+        if peer != self.identity:
+            return self.host.sending.whisper_nowait(peer, content)
+        self._on_message(Whisper(peer, self.host.machine.name, content))
+        return Outcome.SENT
 
     def park(self, inquiry: Inquiry, seen: int, waker: Waker) -> bool:
         """Call ``waker`` once when a request has more than ``seen`` replies, or when no more can come. Returns False if
@@ -185,17 +244,18 @@ class Calls:
         with self._mutex:
             if inquiry.finished or len(inquiry.replies) > seen:
                 return False
-            inquiry.waker = waker
+            inquiry.wakers.append(waker)
             return True
 
     def ending(self, verb: str) -> BaseException:
         """The exception for a request that ended because the node has stopped."""
         return why_ended(Closed(self._defect), verb)
 
-    def unpark(self, inquiry: Inquiry) -> None:
-        """Undo ``park``: the function that was registered for this request is no longer called."""
+    def unpark(self, inquiry: Inquiry, waker: Waker) -> None:
+        """Undo ``park``: ``waker`` is no longer called."""
         with self._mutex:
-            inquiry.waker = None
+            if waker in inquiry.wakers:
+                inquiry.wakers.remove(waker)
 
     def close(self, inquiry: Inquiry, *, cancel: bool = True) -> None:
         """Close a request. With ``cancel``, peers that still work on it are told to stop."""
@@ -204,6 +264,8 @@ class Calls:
         with self._mutex:
             if not self._asking.close(inquiry) or inquiry.stopped:
                 return
+            if inquiry.wakers:  # other threads or tasks iterate over the same answers
+                self._wake([inquiry])
             working = list(inquiry.waiting or ())
             self.counts["unanswered"] += len(working)
         if cancel:
@@ -214,7 +276,7 @@ class Calls:
         """Send a cancellation or a refusal if there is room in the queue. Otherwise drop it: the request then ends at
         its time limit."""
         try:
-            self.host.sending.whisper_nowait(peer, content)
+            self.send_nowait(peer, content)
         except ZyreError:  # the node has stopped
             pass
 
@@ -266,22 +328,37 @@ class Calls:
             job = self._serving.on_ask(request, ask)
             if isinstance(job, Job):
                 job.arrived_at = now()
-                if self._is_finishing:
-                    self._serving.done(job)
-                    job = _stopping(ask.id)
+                job = self._admit(job)
             if isinstance(job, Fault):
                 self.counts["refused"] += 1
-                # Refusals are sent later, by a worker. Their number is limited, so that a flood of requests cannot fill
-                # the memory.
-                if len(self._refusals) < self._limits.service_requests:
-                    self._refusals.append((event.peer, job))
-                # if all workers are busy, the caller must not wait for the end of their services
-                if not self._wake_worker() and len(self._refusals) == 1:
-                    self.host.spawn(self._refuse)
-            elif job is not None and not job.service.in_loop:
-                self._wake_worker()
+                self._send_later(event.peer, job)
         if isinstance(job, Job) and job.service.in_loop and self.runner is not None:
             self.runner.launch(self)
+
+    def _admit(self, job: Job) -> Job | Fault:
+        """Find a thread for a new request, or take it out of its queue and return the refusal. Called with the lock
+        held."""
+        why = _STOPPING if self._is_finishing else self._watchdog.why_blocked(job) if job.queue.stuck else ""
+        if why:
+            self._serving.done(job)
+            return Fault(job.id, Reason.BUSY, text=why)
+        if job.trace:
+            take_marks(job)
+        if not job.service.in_loop and not self._serving.blockers(job.queue):
+            self._call_worker()
+        if self._watchdog_parker is None:
+            self._start_watchdog()
+        elif job.callers and self._serving.blockers(job.queue):
+            self._watchdog_parker.wake()
+        return job
+
+    def _send_later(self, peer: PeerId, fault: Fault) -> None:
+        """Let a worker send a refusal. Called with the lock held."""
+        # The number of refusals is limited, so that a flood of requests cannot fill the memory.
+        if len(self._refusals) < self._limits.service_requests:
+            self._refusals.append((peer, fault))
+        if not self._is_refusing:
+            self._call_worker()
 
     def _on_gone(self, peer: PeerId, group: str | None = None) -> None:
         with self._mutex:
@@ -300,9 +377,8 @@ class Calls:
 
     def _wake(self, inquiries: list[Inquiry]) -> None:
         for inquiry in inquiries:
-            waker, inquiry.waker = inquiry.waker, None
-            if waker is not None:
-                waker()
+            while inquiry.wakers:
+                inquiry.wakers.pop()()
 
     def _cancel(self, jobs: list[Job]) -> None:
         for job in jobs:
@@ -318,7 +394,7 @@ class Calls:
             self._is_finishing = True
             waiting = self._serving.take_waiting()
             self.counts["refused"] += len(waiting)
-            self._refusals += [(job.request.peer, _stopping(job.id)) for job in waiting]
+            self._refusals += [(job.request.peer, Fault(job.id, Reason.BUSY, text=_STOPPING)) for job in waiting]
         self._refuse()
         while self._is_serving(own) and self.host.now() < deadline:
             self.host.new_parker().park(_CHECK)
@@ -341,6 +417,8 @@ class Calls:
             idle, self._idle = self._idle, []
             for parker in idle:
                 parker.wake()
+            if self._watchdog_parker is not None:
+                self._watchdog_parker.wake()
         self._cancel(jobs)
 
     def abandon(self) -> None:
@@ -348,24 +426,27 @@ class Calls:
         exist only in the parent process."""
         self._mutex = threading.Lock()
         self._idle.clear()
-        self._workers = 0
+        self._watchdog_parker = None
         self._stopped = True
         self._defect = ForkedNodeError("request")
         self._asking.stop()
 
     # -- worker threads ------------------------------------------------------------------------------------------
 
-    def _wake_worker(self) -> bool:
-        """Wake an idle worker thread, or start a new one. Returns False if all are busy. Called with the lock held."""
+    def _call_worker(self) -> None:
+        """Wake an idle worker thread, or start a new one. Called with the lock held. ``Serving`` limits the number of
+        threads, by the requests that it lets begin."""
+        if self._is_worker_coming or self._stopped:
+            return
         if self._idle:
             self._idle.pop().wake()
-        elif self._workers < self._limits.service_threads:
-            self._workers += 1
-            if not self.host.spawn(self._work):
-                self._workers -= 1
-        else:
-            return False
-        return True
+            self._is_worker_coming = True
+        else:  # if the system has no thread left, the watchdog tries again
+            self._is_worker_coming = self.host.spawn(self._work)
+
+    def _call_worker_if_needed(self) -> None:
+        if self._serving.needs_thread() or (self._refusals and not self._is_refusing):
+            self._call_worker()
 
     def _refuse(self) -> None:
         """Send the refusals that wait."""
@@ -375,45 +456,55 @@ class Calls:
             self._send_or_drop(peer, (encode_fault(fault),))
 
     def _work(self) -> None:
-        try:
-            while self._work_once():
-                pass
-        except BaseException:
-            with self._mutex:
-                self._workers -= 1
-            raise
+        while self._work_once():
+            pass
 
     def _work_once(self) -> bool:
-        """Run one waiting request, or wait for one. Returns False if the thread must end, because it was idle for too
-        long or the node has stopped."""
-        with self._mutex:
-            if self._stopped:
-                return False
-            refuses = bool(self._refusals)
-            job = None if refuses else self._serving.next_job(in_loop=False)
-            if not refuses and job is None:
-                parker = self.host.new_parker()
-                self._idle.append(parker)
-        if refuses:
-            self._refuse()
-        elif job is not None:
-            self.run_plain(job)
-        if refuses or job is not None or parker.park(_LINGER):
+        """Do all work that waits, and then wait until this thread is called again. Returns False if the thread must
+        end, because it was idle for too long or the node has stopped."""
+        job, refuses = None, False
+        while True:
+            with self._mutex:
+                if job is not None:
+                    self._serving.release_thread(job)
+                elif refuses:
+                    self._is_refusing = False
+                else:
+                    self._is_worker_coming = False
+                if self._stopped:
+                    return False
+                refuses = bool(self._refusals) and not self._is_refusing
+                self._is_refusing |= refuses
+                job = None if refuses else self._serving.next_job(in_loop=False)
+                if job is None and not refuses:
+                    parker = self.host.new_parker()
+                    self._idle.append(parker)
+                    break
+                self._call_worker_if_needed()
+            if job is None:
+                self._refuse()
+            else:
+                self.run_plain(job)
+        if parker.park(_LINGER):
             return True
         with self._mutex:
             if parker not in self._idle:
                 return True  # another thread has woken this thread in the meantime, so there is work
             self._idle.remove(parker)
-            # Keep the lock: otherwise, a request that comes now could count on this thread, and start no other.
-            self._workers -= 1
             return False
 
     def run_plain(self, job: Job) -> None:
         """Run a service in this thread, and send its reply."""
-        self.replying[job] = threading.get_ident()
+        self.replying[job] = job.thread = threading.get_ident()
+        outer = current_call.set((self, job))
         try:
             self._reply(job)
+        except BaseException:  # the thread ends
+            with self._mutex:
+                self._serving.release_thread(job)
+            raise
         finally:
+            current_call.reset(outer)
             del self.replying[job]
 
     def _reply(self, job: Job) -> None:
@@ -431,17 +522,26 @@ class Calls:
             self.done(job, outcome)
         if job.is_wanted():
             try:
-                if not self.sends_reliably(job, content):
-                    self.host.sending.whisper(job.request.peer, content)
+                if not self.sends_specially(job, content) and not self.host.sending.whisper(job.request.peer, content):
+                    self.on_reply_dropped(job)
             except ZyreError:  # the node has stopped
                 pass
 
-    def sends_reliably(self, job: Job, content: tuple[bytes, ...]) -> bool:
-        """Send a late reply as a reliable message. If the service has kept Python's lock, the caller's node has
-        forgotten this node, and drops its first messages. Returns False if the reply must be sent as others are."""
+    def sends_specially(self, job: Job, content: tuple[bytes, ...]) -> bool:
+        """Send a reply that is not a plain whisper. Returns False if the caller must whisper it."""
+        if job.request.peer == self.identity:
+            return self.send_nowait(self.identity, content) is Outcome.SENT
         if self.host.now() - job.arrived_at < _LATE:
             return False
+        # A late reply is a reliable message. If the service has kept Python's lock, the caller's node has forgotten
+        # this node, and drops its first messages.
         return self.host.sending.post_nowait(job.request.peer, "", content, _Nobody()) is Outcome.SENT
+
+    def on_reply_dropped(self, job: Job) -> None:
+        """Tell the caller that its reply had no room in the queue. A short message may still pass large ones."""
+        if job.request.peer in self.host.roster:
+            text = "the reply was dropped, because the caller reads too slowly: ask for less at a time"
+            self._send_or_drop(job.request.peer, (encode_fault(Fault(job.id, Reason.RAISED, "WouldBlock", text)),))
 
     def next_job(self) -> Job | None:
         """The next waiting request for a coroutine function; None if there is none."""
@@ -462,7 +562,9 @@ class Calls:
             _log.error(
                 "service %r raised an exception, called by %s", job.service.name, job.request.name, exc_info=error
             )
-        return (encode_fault(Fault(job.id, Reason.RAISED, type(error).__name__, text_of(error))),)
+        # In a chain of calls, each service adds to the front of the text, and the first cause is at its end.
+        text = without_middle(text_of(error)) if isinstance(error, ServiceError) else text_of(error)
+        return (encode_fault(Fault(job.id, Reason.RAISED, type(error).__name__, text)),)
 
     def done(self, job: Job, outcome: str) -> None:
         """Record the end of a request, so that the next one can run. Worker threads look for the next request
@@ -470,25 +572,52 @@ class Calls:
         with self._mutex:
             self.counts[outcome if job.is_wanted() else "cancelled"] += 1
             self._serving.done(job)
-        if job.service.in_loop and self.runner is not None:
+            if job.service is not job.queue.service:  # the new function may be of the other kind
+                self._call_worker_if_needed()
+        if job.queue.service.in_loop and self.runner is not None:
             self.runner.launch(self)
+
+    # -- the thread of the watchdog ------------------------------------------------------------------------------
+
+    def _start_watchdog(self) -> None:
+        """Called with the lock held."""
+        parker = self._watchdog_parker = self.host.new_parker()
+        if not self.host.spawn(lambda: self._watch(parker)):
+            self._watchdog_parker = None
+
+    def _watch(self, parker: Parker) -> None:
+        """Let the watchdog check until there are no more requests."""
+        interval, received = 0.0, 0
+        while True:
+            began = self.host.now()
+            parker.park(interval)
+            with self._mutex:
+                if self._stopped or (not self._serving and self._serving.received == received):
+                    self._watchdog_parker = None
+                    return
+                now, received = self.host.now(), self._serving.received
+                warnings = self._watchdog.find_stuck(now - began)
+                for job, why in self._watchdog.take_hopeless(now):
+                    self.counts["refused"] += 1
+                    self._send_later(job.request.peer, Fault(job.id, Reason.BUSY, text=why))
+                self._call_worker_if_needed()
+                interval = self._watchdog.interval()
+                parker = self._watchdog_parker = self.host.new_parker()
+            for warning in warnings:
+                with suppress(Exception):  # as in ``failure``
+                    _log.warning("%s", warning)
 
     def statistics(self) -> Mapping[str, int]:
         """The counters that are not zero. ``Statistics.calls`` explains them."""
         with self._mutex:
             counts = dict(self.counts)
             counts["expired"] = self._serving.expired
+            counts["stuck"] = self._watchdog.stuck
             return {name: count for name, count in counts.items() if count}
 
 
-def _stopping(id: int) -> Fault:
-    return Fault(id, Reason.BUSY, text="is stopping")
-
-
 def _encode_request(inquiry: Inquiry, left: float) -> bytes:
-    if inquiry.span is None:
-        return encode_ask(Ask(inquiry.id, left, inquiry.service))
-    return encode_ask(Ask(inquiry.id, left, inquiry.service, inquiry.span.headers))
+    return encode_ask(Ask(inquiry.id, left, inquiry.service, inquiry.headers))
 
 
 def _encode_result(service: Service, result: Any) -> tuple[bytes, ...]:

@@ -2,17 +2,17 @@
 
     on_ask ──no such service──> UNKNOWN       next_job ──> the oldest request whose service may run once more
        │ ───over a limit──> BUSY                  │ drops requests that timed out or were cancelled
-       └──> waiting ───────────────────────────> running ──done──> removed
+       └──> waiting ───────────────────────────> running ──done──> sending its reply ──release_thread──> removed
 
-Requests for plain functions and for coroutine functions wait in one queue. ``next_job`` returns the next request of the
-kind that its caller can run.
+Each service has its own queue, and its own share of threads and open requests. So a function that hangs can only use
+up what belongs to its service, and the other services still answer.
 """
 
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Mapping
-from typing import Any
+from collections.abc import Callable, Collection, Mapping
+from typing import Any, Final
 
 from zyre.calls.values import Request
 from zyre.calls.wire import Ask, Fault, Reason
@@ -21,7 +21,10 @@ from zyre.identity import PeerId
 from zyre.payload import Codec
 from zyre.support.light.tuples import NamedTuple
 
-__all__ = ["Job", "Service", "Serving"]
+__all__ = ["Job", "Service", "ServiceQueue", "Serving"]
+
+#: When other services have used up ``Limits.service_bytes``, a service may still hold this fraction of that limit.
+_RESERVED_SHARE: Final = 1 / 64
 
 
 class Service(NamedTuple):
@@ -36,21 +39,54 @@ class Service(NamedTuple):
     """Whether the function is a coroutine function, which must run in an event loop."""
 
 
+class ServiceQueue:
+    """The open requests for one name. They stay when the program replaces the function."""
+
+    __slots__ = ("octets", "of_peer", "running", "service", "stuck", "threads", "waiting")
+
+    def __init__(self, service: Service) -> None:
+        self.service = service
+        self.waiting: dict[Job, None] = {}
+        """The requests that have not begun, in the order of their arrival."""
+        self.running: set[Job] = set()
+        self.threads: set[Job] = set()
+        """The requests that count against ``Limits.service_threads``: they run, or send their reply."""
+        self.stuck: set[Job] = set()
+        """The running requests that their callers have given up long ago."""
+        self.of_peer: Counter[PeerId] = Counter()
+        self.octets = 0
+
+
 class Job:
     """A request of a peer for a service. While it runs in an event loop, any thread may call ``cancel``."""
 
-    __slots__ = ("arrived_at", "cancel", "id", "octets", "request", "running", "service", "trace")
+    __slots__ = (
+        "arrived_at", "callers", "cancel", "id", "number", "octets", "overdue", "queue", "request", "running",
+        "service", "task", "thread", "trace", "waits",
+    )  # fmt: skip
 
-    def __init__(self, id: int, service: Service, request: Request, trace: Mapping[str, str]) -> None:
-        self.id = id
-        self.trace = trace
-        self.service = service
+    def __init__(self, ask: Ask, queue: ServiceQueue, request: Request, number: int) -> None:
+        self.id = ask.id
+        self.trace: Mapping[str, str] = ask.trace
+        self.queue = queue
+        self.service = queue.service
         self.request = request
+        self.number = number
+        """The place of the request among all that this node has got."""
         self.octets = sum(map(len, request.content))
         self.running = False
         self.arrived_at = 0.0
         """When the request has arrived, by the clock of the node."""
         self.cancel: Callable[[], object] | None = None
+        self.thread = 0
+        """The identifier of the thread that runs the function, or the event loop of its ``task``."""
+        self.task: object = None
+        self.waits = 0
+        """Number of the function's own requests for whose replies it waits at present."""
+        self.callers: tuple[str, ...] = ()
+        """The marks of the calls that wait for this one; see ``nested_requests``."""
+        self.overdue = 0.0
+        """Seconds for which the function has run on since its caller gave up."""
 
     def is_wanted(self) -> bool:
         """Whether the peer still waits for the reply, as far as it has said."""
@@ -61,63 +97,149 @@ class Serving:
     """The services of one node, and all requests for them that wait or run."""
 
     def __init__(self, limits: Limits) -> None:
-        self.services: dict[str, Service] = {}
+        self.queues: dict[str, ServiceQueue] = {}
         self.expired = 0
         """Number of requests that timed out while they were waiting."""
+        self.received = 0
+        """Number of requests for a service that exists."""
         self._limits = limits
         self._jobs: dict[tuple[PeerId, int], Job] = {}
-        self._of_peer: Counter[PeerId] = Counter()
-        self._running: Counter[str] = Counter()
+        self._backlog: dict[ServiceQueue, None] = {}
+        """The queues in which requests wait."""
+        self._in_threads: set[Job] = set()
         self._octets = 0
+        # A program that allows a single thread may rely on its functions never running at the same time.
+        self._has_one_thread = limits.service_threads == 1
+
+    def offer(self, service: Service) -> None:
+        """Add a service, or replace its function. Requests that have not begun get the new function."""
+        queue = self.queues.setdefault(service.name, ServiceQueue(service))
+        queue.service = service
+        queue.threads.clear()  # the new function may be the remedy for calls of the old one that hang
+        for job in queue.waiting:
+            job.service = service
 
     def on_ask(self, request: Request, ask: Ask) -> Job | Fault | None:
         """Add a request to the queue. Returns an error for the peer if there is no such service or too many requests,
         and None for a duplicate."""
-        service = self.services.get(ask.service)
-        if service is None:
+        queue = self.queues.get(ask.service)
+        if queue is None:
             return Fault(ask.id, Reason.UNKNOWN)
         key = (request.peer, ask.id)
         if key in self._jobs:
             return None
-        job = Job(ask.id, service, request, ask.trace)
-        limits = self._limits
-        if len(self._jobs) >= limits.service_requests:
-            return Fault(ask.id, Reason.BUSY, text="is at its limit of open requests")
-        if self._of_peer[request.peer] >= limits.service_requests_of_peer:
-            return Fault(ask.id, Reason.BUSY, text="is at its limit of open requests from this node")
-        if self._octets and self._octets + job.octets > limits.service_bytes:  # one alone may have any size
-            return Fault(ask.id, Reason.BUSY, text="is at its limit of bytes in open requests")
+        self.received += 1
+        job = Job(ask, queue, request, self.received)
+        if limit := self._exceeded_limit(job):
+            return Fault(ask.id, Reason.BUSY, text=f"is at its limit of {limit}{_why_full(queue)}")
         self._jobs[key] = job
-        self._of_peer[request.peer] += 1
         self._octets += job.octets
+        self._backlog[queue] = queue.waiting[job] = None
+        queue.of_peer[request.peer] += 1
+        queue.octets += job.octets
         return job
+
+    def _exceeded_limit(self, job: Job) -> str:
+        """The limit that leaves no room for a new request, or an empty text."""
+        limits, queue = self._limits, job.queue
+        if len(queue.waiting) + len(queue.running) >= limits.service_requests:
+            return "open requests"
+        if queue.of_peer.get(job.request.peer, 0) >= limits.service_requests_of_peer:
+            return "open requests from this node"
+        is_too_much = self._octets and self._octets + job.octets > limits.service_bytes  # one alone may have any size
+        if is_too_much and queue.octets + job.octets > limits.service_bytes * _RESERVED_SHARE:
+            return "bytes in open requests"
+        return ""
+
+    # -- which requests may run ----------------------------------------------------------------------------------
+
+    def is_exclusive(self, service: Service) -> bool:
+        """Whether a call of the service keeps others out even while it waits for a reply."""
+        return service.at_once is not None or (self._has_one_thread and not service.in_loop)
+
+    def blockers(self, queue: ServiceQueue) -> Collection[Job]:
+        """The calls of which one must end before the next request of a queue can begin. Empty if it can begin now."""
+        service = queue.service
+        if service.at_once is not None and len(queue.running) >= service.at_once:
+            return queue.running
+        if service.in_loop:
+            return ()
+        if self._has_one_thread:
+            return self._in_threads
+        threads = len(queue.threads)
+        return queue.threads if threads >= self._limits.service_threads and threads >= (service.at_once or 0) else ()
+
+    def needs_thread(self) -> bool:
+        """Whether a request for a plain function waits, and may begin."""
+        return any(not queue.service.in_loop and not self.blockers(queue) for queue in self._backlog)
 
     def next_job(self, *, in_loop: bool) -> Job | None:
         """Remove the oldest waiting request that may run now, and return it. ``in_loop`` selects services that are
-        coroutine functions."""
-        for job in list(self._jobs.values()):  # a dictionary keeps the order of arrival
-            service = job.service
-            if job.running or service.in_loop is not in_loop:
-                continue
-            if job.request.time_left <= 0:
-                self.expired += 1
-                self.done(job)
-            elif service.at_once is None or self._running[service.name] < service.at_once:
-                job.running = True
-                self._running[service.name] += 1
+        coroutine functions. For others, the caller must call ``release_thread`` after ``done``."""
+        while self._backlog:
+            job = None
+            for queue in self._backlog:
+                if queue.service.in_loop is in_loop and not self.blockers(queue):
+                    first = next(iter(queue.waiting))
+                    if job is None or first.number < job.number:
+                        job = first
+            if job is None:
+                break
+            if job.request.time_left > 0:
+                self._begin(job)
                 return job
+            self.expire(job)
         return None
+
+    def _begin(self, job: Job) -> None:
+        self._leave_queue(job)
+        job.running = True
+        job.queue.running.add(job)
+        if not job.service.in_loop:
+            job.queue.threads.add(job)
+            self._in_threads.add(job)
+
+    def _leave_queue(self, job: Job) -> None:
+        del job.queue.waiting[job]
+        if not job.queue.waiting:
+            del self._backlog[job.queue]
+
+    def count_wait(self, job: Job, change: int) -> None:
+        """Note that a function begins (+1) or ends (-1) to wait for the reply to a request of its own. While it waits,
+        its thread does not count, because the reply may depend on another call of the same service."""
+        job.waits += change
+        if job.waits:
+            job.queue.threads.discard(job)
+        elif job in self._in_threads:
+            job.queue.threads.add(job)
+
+    # -- the end of requests -------------------------------------------------------------------------------------
 
     def done(self, job: Job) -> None:
         """Remove a request that has ended, or that will never run."""
-        if self._jobs.pop((job.request.peer, job.id), None) is None:
+        peer, queue = job.request.peer, job.queue
+        if self._jobs.get((peer, job.id)) is not job:
             return
+        del self._jobs[peer, job.id]
         self._octets -= job.octets
-        self._of_peer[job.request.peer] -= 1
-        if not self._of_peer[job.request.peer]:
-            del self._of_peer[job.request.peer]
+        queue.octets -= job.octets
+        if (left := queue.of_peer.pop(peer) - 1) > 0:
+            queue.of_peer[peer] = left
         if job.running:
-            self._running[job.service.name] -= 1
+            queue.running.remove(job)
+            queue.stuck.discard(job)
+        else:
+            self._leave_queue(job)
+
+    def release_thread(self, job: Job) -> None:
+        """Note that the thread of a request has sent the reply."""
+        job.queue.threads.discard(job)
+        self._in_threads.discard(job)
+
+    def expire(self, job: Job) -> None:
+        """Remove a request that has timed out while it was waiting."""
+        self.expired += 1
+        self.done(job)
 
     def on_cancel(self, peer: PeerId, id: int) -> list[Job]:
         """Cancel a request on behalf of its sender. A running request is returned, and the caller must stop it."""
@@ -126,7 +248,7 @@ class Serving:
 
     def on_gone(self, peer: PeerId) -> list[Job]:
         """Cancel all requests of a peer that has left. Running requests are returned, and the caller must stop them."""
-        if peer not in self._of_peer:
+        if not any(peer in queue.of_peer for queue in self.queues.values()):
             return []
         return self._cancel([job for (asker, _), job in self._jobs.items() if asker == peer])
 
@@ -135,9 +257,14 @@ class Serving:
         """The requests that are being executed."""
         return {job for job in self._jobs.values() if job.running}
 
+    @property
+    def waiting(self) -> list[Job]:
+        """The requests that have not begun, in the order of their arrival."""
+        return [job for job in self._jobs.values() if not job.running]
+
     def take_waiting(self) -> list[Job]:
         """Remove all requests that wait, and return them."""
-        waiting = [job for job in self._jobs.values() if not job.running]
+        waiting = self.waiting
         for job in waiting:
             self.done(job)
         return waiting
@@ -159,3 +286,15 @@ class Serving:
 
     def __len__(self) -> int:
         return len(self._jobs)
+
+
+def _why_full(queue: ServiceQueue) -> str:
+    """The end of a refusal's text, if more than a burst of requests has filled a queue."""
+    if queue.stuck:
+        return ", because calls of this service are stuck (its log names the line)"
+    if nested := sum(job.waits > 0 for job in queue.running):
+        return (
+            f", and {nested} calls of this service wait for requests of their own (if services call each other, look "
+            "for an endless recursion, or raise Limits.service_requests_of_peer and Limits.service_requests)"
+        )
+    return ""

@@ -7,7 +7,7 @@ application drops them.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from weakref import WeakValueDictionary
 
 from zyre.calls.tracing import RequestSpan
@@ -27,8 +27,10 @@ class Inquiry:
         "departed",
         "errors",
         "group",
+        "headers",
         "id",
-        "waker",
+        "is_closed",
+        "wakers",
         "quorum",
         "replies",
         "service",
@@ -52,13 +54,16 @@ class Inquiry:
         """Whether the node has stopped, so that no more replies can come."""
         self.span: RequestSpan | None = None
         """The span of this request, if the program uses OpenTelemetry."""
-        self.waker: Callable[[], object] | None = None
-        """Wakes the thread or task that waits for replies."""
+        self.headers: Mapping[str, str] = {}
+        """Texts that are sent with the request, such as those of its span."""
+        self.is_closed = False
+        self.wakers: list[Callable[[], object]] = []
+        """Wake the threads and tasks that wait for replies."""
 
     @property
     def finished(self) -> bool:
         """Whether enough replies have arrived, or no more can come."""
-        if self.stopped:
+        if self.stopped or self.is_closed:
             return True
         if self.waiting is None:
             return False
@@ -159,6 +164,7 @@ class Asking:
 
     def close(self, inquiry: Inquiry) -> bool:
         """Remove a request. Returns False if it was already removed."""
+        inquiry.is_closed = True
         return self._open.pop(inquiry.id, None) is not None
 
     def on_message(

@@ -6,10 +6,12 @@ no event loop.
 
 from __future__ import annotations
 
+import threading
 from collections.abc import Callable, Coroutine, Iterator
-from typing import Any, Protocol, TypeAlias, TypeVar, cast
+from typing import Any, Final, Protocol, TypeAlias, TypeVar, cast
 
 from zyre.calls.dispatcher import Calls, next_pause, require_count
+from zyre.calls.nested_requests import current_call
 from zyre.calls.pending import Inquiry
 from zyre.calls.values import Reply
 from zyre.core.host import Host, Parker, Waker
@@ -22,6 +24,10 @@ from zyre.support.deadline import seconds_until
 __all__ = ["Answers", "BaseAnswers", "NewParker", "ask_peer", "in_thread", "request", "run"]
 
 T = TypeVar("T")
+
+#: If a wait ends this many seconds after its deadline, the process was paused. A reply that came in time may then
+#: still be in the socket, so the wait goes on for as long again.
+_PAUSE: Final = 0.5
 
 
 class _Waiting(Protocol):
@@ -139,19 +145,28 @@ async def _send(
 
 async def _wait(calls: Calls, inquiry: Inquiry, seen: int, deadline: float, new_parker: NewParker) -> bool:
     """Wait until there are more than ``seen`` replies, or until no more can come. Returns False after the deadline."""
+    outer, now = current_call.get(), calls.host.now
+    may_extend = now() < deadline
     while True:
         parker = new_parker()
-        if not calls.park(inquiry, seen, parker.wake):
+        wake = parker.wake
+        if not calls.park(inquiry, seen, wake):
             return True
         calls.host.attend()
         woken = False
+        if outer is not None:
+            outer[0].count_wait(outer[1], +1)
         try:
-            woken = await parker.park(seconds_until(calls.host.now, deadline))
+            woken = await parker.park(seconds_until(now, deadline))
         finally:
+            if outer is not None:
+                outer[0].count_wait(outer[1], -1)
             if not woken:
-                calls.unpark(inquiry)
+                calls.unpark(inquiry, wake)
         if not woken:
-            return False
+            if not may_extend or now() < deadline + _PAUSE:
+                return False
+            may_extend, deadline = False, now() + _PAUSE
 
 
 class BaseAnswers:
@@ -167,7 +182,13 @@ class BaseAnswers:
         self._group = group
         self._deadline = calls.host.now() + timeout
         self._given = 0
+        self._giving = threading.Lock()
+        """Lets each reply go to only one of the threads that iterate."""
         self._ended = False
+        self._waiting: list[None] = []
+        """One item for each thread or task that waits for the next reply."""
+        self._is_abandoned = False
+        """Whether the program has closed the request before its end."""
         self._inquiry = calls.open(service, group, quorum)
         try:
             calls.ask_group(self._inquiry, group, timeout, content)
@@ -188,42 +209,54 @@ class BaseAnswers:
     @property
     def silent(self) -> tuple[PeerId, ...]:
         """Peers that have not replied. Nodes of other ZRE implementations never reply."""
-        return tuple(map(self._inquiry.named, self._inquiry.waiting or ()))
+        return tuple(map(self._inquiry.named, tuple(self._inquiry.waiting or ())))  # another thread changes the dict
 
     def close(self) -> None:
         """Do not wait for more replies. Peers that still work on the request are told to stop."""
         if not self._ended:
-            self._ended = True
-            self._calls.close(self._inquiry, cancel=self._calls.host.now() < self._deadline)
+            self._is_abandoned = True
+            self._end()
+
+    def _end(self) -> None:
+        self._ended = True
+        self._calls.close(self._inquiry, cancel=self._calls.host.now() < self._deadline)
+
+    def _close_unless_awaited(self) -> None:
+        """Close the request after an interrupted wait, unless other threads or tasks still wait for its replies."""
+        if not self._waiting:
+            self.close()
 
     async def _next(self, new_parker: NewParker) -> Reply | None:
         """Wait for the next reply. Returns None at the end of the iteration."""
-        while not self._ended:
-            reply = self._take()
-            if reply is not None:
-                return reply
-            if self._inquiry.finished or not await _wait(
-                self._calls, self._inquiry, self._given, self._deadline, new_parker
-            ):
-                # A reply may have arrived between the last check and the end of the request.
-                reply = self._take()
-                if reply is not None:
-                    return reply
-                self._finish()
-        return None
+        if self._ended:
+            return None
+        self._waiting.append(None)
+        try:
+            is_over = False
+            # A reply may arrive between the last check and the end of the request, so the last step is ``_take``.
+            while (reply := self._take()) is None and not is_over:
+                is_over = self._inquiry.finished or not await _wait(
+                    self._calls, self._inquiry, self._given, self._deadline, new_parker
+                )
+        finally:
+            self._waiting.pop()
+        if reply is None:
+            self._finish()
+        return reply
 
     def _take(self) -> Reply | None:
         """The next reply that the iteration has not returned yet; None if there is none."""
-        if len(self._inquiry.replies) > self._given:
+        with self._giving:
+            if len(self._inquiry.replies) <= self._given:
+                return None
             self._given += 1
             return self._inquiry.replies[self._given - 1]
-        return None
 
     def _finish(self) -> None:
         """End the iteration. Raises NoQuorum if too few peers have replied, and NodeStopped if the node has stopped."""
-        ended, inquiry = self._ended, self._inquiry
-        self.close()
-        if ended:
+        inquiry = self._inquiry
+        self._end()
+        if self._is_abandoned:
             return
         if inquiry.stopped:
             raise self._calls.ending("ask")
@@ -264,5 +297,5 @@ class Answers(BaseAnswers, Closing):
             for _ in self:
                 pass
         finally:
-            self.close()
+            self._close_unless_awaited()
         return self.replies

@@ -28,6 +28,7 @@ __all__ = [
     "encode_ask",
     "encode_cancel",
     "encode_fault",
+    "without_middle",
 ]
 
 MAGIC: Final = b"ZYC\x01"
@@ -106,6 +107,13 @@ def encode_fault(fault: Fault) -> bytes:
     text = fault.text[:_LONGEST_TEXT].encode(errors="replace").decode()
     fields = bytes((fault.reason,)) + pack_string(kind) + pack_longstr(text)
     return _HEADER.pack(MAGIC, _FAULT, fault.id) + fields
+
+
+def without_middle(text: str) -> str:
+    """Shorten a text so that its end fits into a Fault, too."""
+    if len(text) <= _LONGEST_TEXT:
+        return text
+    return f"{text[: _LONGEST_TEXT // 4]} ... {text[-_LONGEST_TEXT // 2 :]}"
 
 
 def encode_cancel(id: int) -> bytes:

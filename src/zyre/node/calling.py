@@ -78,7 +78,7 @@ class Offering:
         return timeout
 
     def service(
-        self, name: str, *, codec: str | Codec | None = None, at_once: int | None = None
+        self, name: str, *, codec: str | Codec | None = None, at_once: int | None = None, replace: bool = False
     ) -> Callable[[Service], Service]:
         """Offer a function to peers, which call it with ``node.request`` or ``node.ask``.
 
@@ -89,13 +89,16 @@ class Offering:
         ``codec`` it returns an object that the codec can encode. If it raises an exception, the caller gets a
         ServiceError with the text of the exception.
 
-        Plain functions run in up to ``Limits.service_threads`` threads, coroutine functions (AsyncNode only) in the
-        event loop. ``at_once`` limits how many calls of this service run at the same time. Services can be added before
-        the node has started.
+        Each plain function runs in up to ``Limits.service_threads`` threads, a coroutine function (AsyncNode only) in
+        the event loop. ``at_once`` sets how many calls of this service run at the same time. Services can be added
+        before the node has started.
+
+        If a notebook's cell or a reloaded module defines the same function again, the new one replaces the old one.
+        With ``replace=True``, any function does.
 
         Raises:
             InvalidName: if the name is not valid.
-            InvalidConfig: if the node already has a service with this name.
+            InvalidConfig: if the node already has another function for this name.
             UsageError: if a zyre.Node is given a coroutine function, or if the decorator is used without its brackets.
         """
         if callable(name):
@@ -109,8 +112,9 @@ class Offering:
             in_loop = inspect.iscoroutinefunction(function) or inspect.iscoroutinefunction(type(function).__call__)
             if in_loop and not self._has_loop:
                 raise UsageError(f"{function!r} is a coroutine function: use zyre.AsyncNode to run it")
-            self._node_runtime.calls.offer(name, function, codec=codec, at_once=at_once, in_loop=in_loop)
-            self._note(lambda node: node.service(name, codec=codec, at_once=at_once)(function))
+            calls = self._node_runtime.calls
+            calls.offer(name, function, codec=codec, at_once=at_once, in_loop=in_loop, replace=replace)
+            self._note(lambda node: node.service(name, codec=codec, at_once=at_once, replace=True)(function))
             return function
 
         return register
@@ -163,7 +167,8 @@ class _Requesting(Offering, Generic[Replying]):
             total = alice.request("add", [1, 2, 3], codec="json", group="CREW", one=True).json()
 
         The peer must offer a service with that name. The reply arrives even if the application does not read this
-        node's events. A request is sent as a whisper, and keeps its order among other whispers.
+        node's events. A request is sent as a whisper, and keeps its order among other whispers. A node can also call
+        its own services.
 
         A peer refuses requests above its limits, which raises ServiceBusy at once. With ``retry=True``, a request that
         was refused is sent again until the peer accepts it or the time is over.
@@ -185,6 +190,10 @@ class _Requesting(Offering, Generic[Replying]):
         """Check the other arguments with ``_prepare``, and send the request."""
         raise NotImplementedError
 
+    def _names_own_service(self, service: object) -> bool:
+        """Whether a request to this node's name is meant for this node, and not for a peer with the same name."""
+        return self._node_runtime.calls.offers(service) and not self._host.roster.named(self._host.machine.name)
+
     def _prepare(
         self, peer: Any, service: Any, frames: tuple[Any, ...], group: str | None, one: bool,
         timeout: float | None, codec: str | Codec | None,
@@ -193,6 +202,8 @@ class _Requesting(Offering, Generic[Replying]):
         self._require_running("request")
         seconds = self._request_timeout(timeout)
         if group is None:
+            if peer == self._host.machine.name and self._names_own_service(service):
+                peer = self._host.machine.identity
             content, target = encode_content(frames, codec), identify(self._host, peer, "request", waits=True)
             return _Question(target, "", check_service(service), readable(self._host, frames, content, target), seconds)
         if service is not ...:  # without a peer, ``peer`` has the service, and ``service`` the first frame

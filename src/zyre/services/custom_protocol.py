@@ -197,7 +197,10 @@ class CustomServices(GroupMachine[Exchange]):
         """Begin the exchange of a service in a group, which this node has joined. Raises UsageError."""
         exchange = Exchange(service, group, self)
         if any(other.name == exchange.name for other in self.protocols(group)):
-            raise UsageError(f"the group {group!r} already has a service with the name {exchange.name!r} on this node")
+            raise UsageError(  # it is not replaced, as a function would be, because its data would be lost
+                f"the group {group!r} already has a service with the name {exchange.name!r} on this node: to replace "
+                "it, first call stop() on the object that start() has returned"
+            )
         service._exchange = exchange
         self.add(group, exchange, now, f"{group}\0{exchange.name}")
         exchange.call(service.started)

@@ -1,0 +1,61 @@
+"""Tells a definition that runs again from a second definition that takes the same name by mistake.
+
+A notebook's cell that runs again, or a reloaded module, registers its function once more, and the new function must
+replace the old one. Two functions of one script that claim one name are a mistake, even if both are called ``handler``.
+The difference is the top-level code that leads to the registration: each cell and each reload is compiled anew.
+"""
+
+from __future__ import annotations
+
+import os
+import sys
+from functools import partial
+from types import FrameType
+
+__all__ = ["Definition"]
+
+
+class Definition:
+    """A function of the user, and the run of top-level code that registers it. Create it during the registration."""
+
+    def __init__(self, function: object) -> None:
+        while isinstance(function, partial):
+            function = function.func
+        self._name: str = getattr(function, "__qualname__", None) or f"{type(function).__qualname__}.__call__"
+        self._module = str(getattr(function, "__module__", ""))
+        self._code = getattr(getattr(function, "__wrapped__", function), "__code__", None)
+        # ``importlib.reload`` gives a module a new ``__spec__``.
+        self._spec = getattr(sys.modules.get(self._module), "__spec__", None)
+        frame = _top_level_frame()
+        self._top_level_code = None if frame is None else frame.f_code
+        self._top_level_names = {} if frame is None else frame.f_globals
+
+    @property
+    def is_distinct(self) -> bool:
+        """Whether the name identifies the function. Many lambdas, closures or methods of objects can share a name."""
+        return self._name.isidentifier()
+
+    def repeats(self, earlier: Definition) -> bool:
+        """Whether this is the ``earlier`` definition once more, perhaps after an edit."""
+        if (self._module, self._name) != (earlier._module, earlier._name):
+            return False
+        if self._spec is not earlier._spec:
+            return True
+        names, earlier_names = self._top_level_names, earlier._top_level_names
+        if not names or names.get("__name__") != earlier_names.get("__name__"):
+            return False
+        # Some tools keep the compiled script, and give each run new global variables.
+        return self._top_level_code is not earlier._top_level_code or names is not earlier_names
+
+    def __str__(self) -> str:
+        if self._code is None:
+            return self._name
+        return f"{self._name} ({os.path.basename(self._code.co_filename)}, line {self._code.co_firstlineno})"
+
+
+def _top_level_frame() -> FrameType | None:
+    """The innermost frame that runs a module, a script or a cell. Only the main thread always has one."""
+    frame: FrameType | None = sys._getframe()
+    while frame is not None and frame.f_code.co_name != "<module>":
+        frame = frame.f_back
+    return frame
