@@ -17,6 +17,7 @@ from zyre.node.node import Node
 from zyre.services.circles import Circles
 from zyre.support.deadline import require_seconds
 from zyre.support.folders.left_out import LeftOut
+from zyre.support.system.definitions import Definition
 from zyre.web.access.ties import PAGE, Contents, Standing, Ties
 from zyre.web.files.shared_folder import SharedFolder, Sharing
 from zyre.web.half_characters import with_stand_ins
@@ -121,6 +122,7 @@ class Page:
         self.obstacle: Callable[[], Obstacle | None] = lambda: None
         """Returns the reason why the page cannot do its job, for its tile and the terminal. Called every second."""
         self.calls: dict[str, Callable[..., Any]] = {}
+        self._definitions: dict[str, Definition] = {}
         self.mounts: dict[str, ASGIApp] = {}
         self.files: SharedFolder | None = None
         self.hidden: list[Path] = []
@@ -198,7 +200,17 @@ class Page:
         It gets a ``Caller``, and the fields as arguments. It returns a value for JSON, or the ``Path`` of a file.
         Calls run at the same time, in several threads.
         """
-        self.calls[function.__name__] = function
+        name, definition = function.__name__, Definition(function)
+        earlier = self._definitions.get(name)
+        if earlier is not None and self.calls.get(name, function) != function and not definition.repeats(earlier):
+            _log.warning(
+                "%s: two functions claim the call %r, so %s replaces %s. Rename one of them",
+                self.name,
+                name,
+                definition,
+                earlier,
+            )
+        self.calls[name], self._definitions[name] = function, definition
         return function
 
     def share(self, folder: Path, sharing: Sharing | None = None) -> SharedFolder:

@@ -17,7 +17,6 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Final
 
-from starlette.concurrency import run_in_threadpool
 from starlette.requests import ClientDisconnect, Request
 from starlette.responses import Response
 from starlette.routing import Route
@@ -32,6 +31,7 @@ from zyre.web.files.media.file_answer import FileAnswer
 from zyre.web.frames import json_text
 from zyre.web.half_characters import with_stand_ins
 from zyre.web.http.refusals import refused
+from zyre.web.site.call_threads import CallThreads
 from zyre.web.site.page import Caller, Page, Refusal, Stranger
 
 __all__ = ["ProgramCalls"]
@@ -47,6 +47,7 @@ class ProgramCalls:
 
     def __init__(self, page: Page, gateway: Gateway) -> None:
         self._page, self._gateway, self._access = page, gateway, gateway.access
+        self._threads: dict[str, CallThreads] = {}
         self.route = Route("/calls/{token}/{name}", self._answer, methods=["GET", "POST"])
 
     def token(self, uuid: str, grant: Grant) -> str:
@@ -84,7 +85,7 @@ class ProgramCalls:
             if inspect.iscoroutinefunction(function):
                 result = await function(guest, **arguments)
             else:
-                result = await run_in_threadpool(partial(function, guest, **arguments))
+                result = await self._threads_of(name).run(partial(function, guest, **arguments))
             if isinstance(result, Path):
                 if not right.standing.is_tied and page.group not in page.ties.personal:  # its content is not proven
                     raise NotAdmitted(_FOREIGN, code="other-owner")
@@ -100,6 +101,11 @@ class ProgramCalls:
         if isinstance(result, Response):
             return result
         return self._json_answer(name, result)
+
+    def _threads_of(self, name: str) -> CallThreads:
+        if name not in self._threads:
+            self._threads[name] = CallThreads(self._page.name, name)
+        return self._threads[name]
 
     def _json_answer(self, name: str, result: object) -> Response:
         body = json_text(result).encode()
