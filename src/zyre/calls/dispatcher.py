@@ -539,7 +539,7 @@ class Calls:
 
     def on_reply_dropped(self, job: Job) -> None:
         """Tell the caller that its reply had no room in the queue. A short message may still pass large ones."""
-        if job.request.peer in self.host.roster:
+        if self.host.roster.get(job.request.peer) is not None:
             text = "the reply was dropped, because the caller reads too slowly: ask for less at a time"
             self._send_or_drop(job.request.peer, (encode_fault(Fault(job.id, Reason.RAISED, "WouldBlock", text)),))
 
