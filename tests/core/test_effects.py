@@ -38,6 +38,7 @@ def test_the_first_field_of_link_messages_is_the_link():
         "KeysChanged",
         "KeysComing",
         "Rebind",
+        "ReportRefusal",
         "Warn",
         "LinkLost",
         "ListProven",

@@ -29,6 +29,8 @@ class _Host:
 
     machine = SimpleNamespace(identity=PeerId("6" * 32), name="alice")
 
+    driver = SimpleNamespace(report_refusals=lambda report: None)
+
     def new_parker(self): ...
 
     def intercept(self, calls): ...

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import logging
 import threading
-from collections import Counter
+from collections import Counter, deque
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from numbers import Real
@@ -22,11 +22,13 @@ from zyre.calls.nested_requests import current_call, headers_of_nested_request, 
 from zyre.calls.pending import Asking, Inquiry
 from zyre.calls.readable import readable
 from zyre.calls.silent_peers import SilentPeers
+from zyre.calls.too_large import LateReply, refused_reply, refused_request
 from zyre.calls.tracing import begin_request, serving
 from zyre.calls.values import Request
 from zyre.calls.watchdog import Watchdog
 from zyre.calls.wire import (
     MAGIC,
+    Answer,
     Ask,
     Cancel,
     Fault,
@@ -39,11 +41,11 @@ from zyre.calls.wire import (
     without_middle,
 )
 from zyre.config import Limits
+from zyre.core.effects import ReportRefusal
 from zyre.core.host import Closed, Host, Parker, ThreadKilled, Waker, why_ended
 from zyre.core.messaging.outcome import Outcome
 from zyre.errors import DecodeError, ForkedNodeError, InvalidConfig, NodeStopped, ServiceError, ZyreError
 from zyre.events import Enter, Event, Exit, Leave, Shout, Whisper
-from zyre.fates import Fate
 from zyre.identity import PeerId
 from zyre.large_content import frames_of
 from zyre.payload import Codec, codec_of, encode_frames, encode_objects
@@ -70,6 +72,11 @@ _LONGEST_PAUSE: Final = 0.5
 #: does not count as gone.
 _LATE: Final = 2.0
 
+#: Number of the latest replies for which the log can name the service if they are refused.
+_REMEMBERED_REPLIES: Final = 256
+#: Most frames of a reliable message.
+_MAX_RELIABLE_FRAMES: Final = 65535
+
 _STOPPING: Final = "is stopping"
 
 _log = logging.getLogger("zyre")
@@ -84,14 +91,6 @@ def require_count(name: str, count: object, what: str) -> None:
 def next_pause(pause: float) -> float:
     """The next retry delay of a refused request in seconds, after a delay of ``pause`` seconds."""
     return min(2 * pause, _LONGEST_PAUSE)
-
-
-class _Nobody:
-    """Ignores the outcome of a reliable message."""
-
-    def settle(self, fate: Fate) -> None: ...
-
-    def store(self) -> None: ...
 
 
 class Calls:
@@ -124,10 +123,15 @@ class Calls:
         """Whether a worker is sending refusals. It also sends those that are added in that time."""
         self._turn = 0
         self._refusals: list[tuple[PeerId, Fault]] = []
+        self._warnings: list[str] = []
+        """Logged by the thread that sends the refusals, because a handler of the log must not run under the locks."""
         self.replying: dict[Job, int] = {}
         """The requests that are being served, until their reply is sent. The value is the identifier of the thread, or
         0 for a task."""
+        self._last_replies: deque[tuple[PeerId, int, str, str]] = deque(maxlen=_REMEMBERED_REPLIES)
+        """For the latest replies: the caller, the request's id, the service and the caller's name."""
         host.intercept(self)
+        host.driver.report_refusals(self.on_refusal)
 
     # -- services of this node -----------------------------------------------------------------------------------
 
@@ -360,6 +364,26 @@ class Calls:
         if not self._is_refusing:
             self._call_worker()
 
+    def on_refusal(self, refusal: ReportRefusal) -> None:
+        """If a peer has refused a request or a reply for its size, end the call with an error. Called with the
+        node's lock held."""
+        try:
+            message = decode(refusal.first_frame)
+        except DecodeError:  # a message of the program
+            return
+        peer = refusal.peer
+        with self._mutex:
+            if isinstance(message, Ask):
+                inquiry = self._asking.on_message(peer, "", refused_request(message.id, refusal), ())
+                self._wake([] if inquiry is None else [inquiry])
+            elif isinstance(message, Answer):
+                fault = refused_reply(message.id, refusal)
+                calls = {(caller, id): (service, name) for caller, id, service, name in self._last_replies}
+                service, name = calls.get((peer, message.id), ("?", peer))
+                self._warnings.append(f"service {service!r}, called by {name}: {fault.text}")
+                self._refusals.append((peer, fault))
+                self._call_worker_if_needed()
+
     def _on_gone(self, peer: PeerId, group: str | None = None) -> None:
         with self._mutex:
             self._wake(self._asking.on_gone(peer, group))
@@ -452,6 +476,8 @@ class Calls:
         """Send the refusals that wait."""
         with self._mutex:
             refusals, self._refusals = self._refusals, []
+            warnings, self._warnings = self._warnings, []
+        _warn(warnings)
         for peer, fault in refusals:
             self._send_or_drop(peer, (encode_fault(fault),))
 
@@ -531,11 +557,12 @@ class Calls:
         """Send a reply that is not a plain whisper. Returns False if the caller must whisper it."""
         if job.request.peer == self.identity:
             return self.send_nowait(self.identity, content) is Outcome.SENT
-        if self.host.now() - job.arrived_at < _LATE:
+        if self.host.now() - job.arrived_at < _LATE or len(content) > _MAX_RELIABLE_FRAMES:
             return False
         # A late reply is a reliable message. If the service has kept Python's lock, the caller's node has forgotten
         # this node, and drops its first messages.
-        return self.host.sending.post_nowait(job.request.peer, "", content, _Nobody()) is Outcome.SENT
+        sink = LateReply(job.request.peer, content, self.on_refusal)
+        return self.host.sending.post_nowait(job.request.peer, "", content, sink) is Outcome.SENT
 
     def on_reply_dropped(self, job: Job) -> None:
         """Tell the caller that its reply had no room in the queue. A short message may still pass large ones."""
@@ -572,6 +599,7 @@ class Calls:
         with self._mutex:
             self.counts[outcome if job.is_wanted() else "cancelled"] += 1
             self._serving.done(job)
+            self._last_replies.append((job.request.peer, job.id, job.service.name, job.request.name))
             if job.service is not job.queue.service:  # the new function may be of the other kind
                 self._call_worker_if_needed()
         if job.queue.service.in_loop and self.runner is not None:
@@ -603,9 +631,7 @@ class Calls:
                 self._call_worker_if_needed()
                 interval = self._watchdog.interval()
                 parker = self._watchdog_parker = self.host.new_parker()
-            for warning in warnings:
-                with suppress(Exception):  # as in ``failure``
-                    _log.warning("%s", warning)
+            _warn(warnings)
 
     def statistics(self) -> Mapping[str, int]:
         """The counters that are not zero. ``Statistics.calls`` explains them."""
@@ -614,6 +640,12 @@ class Calls:
             counts["expired"] = self._serving.expired
             counts["stuck"] = self._watchdog.stuck
             return {name: count for name, count in counts.items() if count}
+
+
+def _warn(warnings: list[str]) -> None:
+    for warning in warnings:
+        with suppress(Exception):  # ``logging`` raises ValueError if a service has closed standard error
+            _log.warning("%s", warning)
 
 
 def _encode_request(inquiry: Inquiry, left: float) -> bytes:

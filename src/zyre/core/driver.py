@@ -41,6 +41,7 @@ from zyre.core.effects import (
     Rebind,
     ReclaimDirect,
     Report,
+    ReportRefusal,
     Send,
     SendNewest,
     SkipUnread,
@@ -115,6 +116,7 @@ class Driver:
         "_durable", "_effects", "_group_users", "_guests", "_handshake", "_is_observed", "_links", "_on_settled",
         "_outgoing", "_reliable", "_roster", "_sinks", "_store", "_take_events", "_tap", "_tickets", "_traffic",
         "_transport", "_warn", "_circuits", "flooded", "machine", "now", "subscriptions", "_skip_unread",
+        "_on_refusal",
     )  # fmt: skip
 
     def __init__(
@@ -162,6 +164,7 @@ class Driver:
         self._deliver = deliver
         self._tap = tap
         self._warn = warn
+        self._on_refusal: Callable[[ReportRefusal], object] = lambda refusal: None
         self._circuits = circuits
         self._skip_unread = skip_unread
         self._is_observed = not bursts or store is not None
@@ -798,6 +801,8 @@ class Driver:
             self._transport.listen_anew()
         elif isinstance(effect, Warn):
             self._warn(effect.text)
+        elif isinstance(effect, ReportRefusal):
+            self._on_refusal(effect)
         elif isinstance(effect, SkipUnread):
             self._skip_unread()
         elif isinstance(effect, DeliverEvents):
@@ -808,6 +813,10 @@ class Driver:
             self._circuits(effect)
         elif self._direct_links is not None:
             self._tell_direct_links(self._direct_links, effect)
+
+    def report_refusals(self, report: Callable[[ReportRefusal], object]) -> None:
+        """Call ``report`` whenever a peer refuses a large best-effort message. It must neither wait nor send."""
+        self._on_refusal = report
 
     def _tell_time(self, effect: SendNewest | TimeLink) -> None:
         # a replay must get the same time, so with a journal it is that of the recorded call

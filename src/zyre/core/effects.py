@@ -51,6 +51,7 @@ __all__ = [
     "KeysComing",
     "ListProven",
     "Rebind",
+    "ReportRefusal",
     "Warn",
     "LocalityChanged",
     "Mark",
@@ -190,6 +191,16 @@ class Warn(NamedTuple):
     text: str
 
 
+class ReportRefusal(NamedTuple):
+    """Tell the sender of a large best-effort message that ``peer`` has refused it for its ``size`` in bytes."""
+
+    peer: PeerId
+    first_frame: bytes
+    size: int
+    is_final: bool
+    """Whether the message exceeds the peer's limit on its own. Otherwise other large messages have taken the room."""
+
+
 class Rebind(NamedTuple):
     """Reopen the listening socket with new keys. Requested when all peers have stopped sending, so that no message is
     lost, or after a timeout. The I/O layer then reports KeysChanged."""
@@ -286,6 +297,7 @@ Effect: TypeAlias = (
     | Mark
     | Rebind
     | Warn
+    | ReportRefusal
     | DeliverEvents
     | SendNewest
     | SkipUnread

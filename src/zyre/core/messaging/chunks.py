@@ -26,6 +26,7 @@ from io import BytesIO
 from itertools import accumulate, islice
 from typing import Final
 
+from zyre.core.effects import ReportRefusal
 from zyre.core.messaging.durable_sender import DurableSender
 from zyre.core.messaging.link_speed import LinkSpeed
 from zyre.core.messaging.outcome import Outcome
@@ -320,6 +321,9 @@ class ChunkedTransfers(Part):
         if progress.flags & REFUSED:
             refusal = f"{record.name!r} has refused a message of {outgoing_transfer.total:,} bytes"
             self._warn(record, refusal, "that node", outgoing_transfer.head, progress.flags)
+            if not outgoing_transfer.kept:
+                first, size = outgoing_transfer.frames[0], outgoing_transfer.total
+                self._delivery.effects.append(ReportRefusal(record.peer, first, size, bool(progress.flags & NEVER)))
         if progress.flags & NEVER and outgoing_transfer.kept:
             stream = self._reliable if outgoing_transfer.head[0] == BATCH else self._durable
             stream.on_never_accepted(record, outgoing_transfer.head[1:], now)

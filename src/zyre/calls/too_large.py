@@ -1,0 +1,56 @@
+"""The errors for a request or a reply that its receiver has refused for its size.
+
+The receiver drops such a message before it knows the content. So the sender turns the refusal into the error of the
+call, which would otherwise end at its timeout, with the advice to wait longer.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Final
+
+from zyre.calls.wire import Fault, Reason
+from zyre.core.effects import ReportRefusal
+from zyre.fates import Fate
+from zyre.identity import PeerId
+
+__all__ = ["LateReply", "refused_reply", "refused_request"]
+
+#: The ``kind`` of the ServiceError.
+_KIND: Final = "MessageTooLarge"
+
+
+def refused_request(id: int, refusal: ReportRefusal) -> Fault:
+    """The error for a request. If it may fit later, the peer counts as busy, so that ``retry=True`` repeats it."""
+    if not refusal.is_final:
+        return Fault(id, Reason.BUSY, text="is at its limit of large messages that arrive (Limits.unfinished_bytes)")
+    text = (
+        f"the request of {refusal.size:,} bytes is too large, so the function was not called. Raise "
+        "Limits.unfinished_bytes of that node (a quarter of Limits.within), or send a file"
+    )
+    return Fault(id, Reason.RAISED, _KIND, text)
+
+
+def refused_reply(id: int, refusal: ReportRefusal) -> Fault:
+    """The error for a reply."""
+    beside = "" if refusal.is_final else " while other large messages arrive"
+    text = (
+        f"the function has run, but its reply of {refusal.size:,} bytes is too large for the caller{beside}. Raise "
+        "Limits.unfinished_bytes of the caller (a quarter of Limits.within), or send a file"
+    )
+    return Fault(id, Reason.RAISED, _KIND, text)
+
+
+class LateReply:
+    """Gets the outcome of a reply that is sent as a reliable message, and reports it if it is a refusal."""
+
+    def __init__(self, peer: PeerId, content: tuple[bytes, ...], report: Callable[[ReportRefusal], object]) -> None:
+        # A reliable message that may fit later is sent again, so each refusal is final.
+        self._refusal = ReportRefusal(peer, content[0], sum(map(len, content)), is_final=True)
+        self._report = report
+
+    def settle(self, fate: Fate) -> None:
+        if fate is Fate.REFUSED:
+            self._report(self._refusal)
+
+    def store(self) -> None: ...
