@@ -59,8 +59,9 @@ class ServedSite:
         a program. The pass is empty if the page has it from the computer that has made its link."""
         link, offer = right.invitation, right.offer
         found: dict[str, str] = {}
+        common_groups = link.groups - self.ties.private
         for one in () if link.once else tuple(self.neighbours.values()):
-            has_same_data = all(self.ties.circles.passes_filter(name, one.peer) for name in link.groups)
+            has_same_data = all(self.ties.circles.passes_filter(name, one.peer) for name in common_groups)
             if has_same_data and self.ties.opens(group, one.own_standing):
                 for place in self.others.get(one.peer, ()):
                     found.setdefault(place, self._pass(link, offer, one) if offer is None or offer.is_left else "")
