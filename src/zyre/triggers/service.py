@@ -16,6 +16,7 @@ from zyre.support.closing import Closing
 from zyre.support.deadline import require_seconds
 from zyre.support.environment import MAY_STAY, TRIGGER_HEADER
 from zyre.support.event_json import event_record, json_line
+from zyre.support.system.stuck_functions import STUCK_AFTER, place_of_thread
 from zyre.triggers.machine import Batch, TriggerMachine
 from zyre.triggers.program import Program, Run
 from zyre.triggers.rule import Rule
@@ -69,6 +70,8 @@ class Trigger(Closing):
         """The commands that the program has started, each with the time from which it counts as a service. None while
         the program still runs."""
         self._on_run = on_run
+        self._stuck_at = math.inf
+        """The time from which the present call of ``on_run`` counts as stuck; infinite after the warning."""
         self._changed = threading.Condition()
         self._is_closed = False
         self._thread = threading.Thread(target=self._work, name="zyre trigger", daemon=True)
@@ -81,6 +84,17 @@ class Trigger(Closing):
             if self._machine.take(event, _encode, now, is_own=self._is_own(event, now)):
                 # The thread starts the program, because starting it here would take longer; see bench/triggers.py.
                 self._changed.notify()
+        self._warn_if_stuck()
+
+    def _warn_if_stuck(self) -> None:
+        if time.monotonic() >= self._stuck_at:
+            self._stuck_at = math.inf
+            _log.warning(
+                "the function on_run of a trigger has not returned for %g s, and stands in %s. Until it returns, no "
+                "event starts the program",
+                STUCK_AFTER,
+                place_of_thread(self._thread.ident or 0),
+            )
 
     def _is_own(self, event: Event, now: float) -> bool:
         """Whether an event comes from a command that the program has started. It would start the program again.
@@ -104,8 +118,11 @@ class Trigger(Closing):
             self._is_closed = True
             self._changed.notify()
         self._program.stop()
-        if threading.current_thread() is not self._thread:  # otherwise ``on_run`` has called this method
-            self._thread.join()
+        if threading.current_thread() is self._thread:  # ``on_run`` has called this method
+            return
+        while self._thread.is_alive():
+            self._thread.join(1.0)
+            self._warn_if_stuck()
 
     def _next(self) -> Batch | None:
         """Wait for the next batch. Returns None after ``close``."""
@@ -128,7 +145,9 @@ class Trigger(Closing):
                 self.runs += 1
                 self.failures += bool(run.trouble)
             if self._on_run is not None:
+                self._stuck_at = time.monotonic() + STUCK_AFTER
                 try:
                     self._on_run(run)
                 except BaseException:  # also SystemExit: the next event must still start the program
                     _log.exception("the function on_run of a trigger failed")
+                self._stuck_at = math.inf
