@@ -73,6 +73,7 @@ PURE_MODULES = {
         for name in ("examination", "judgement", "machine", "messages", "report", "sentences")
     ),
     *("jobs.issuer", "jobs.machine", "jobs.all_jobs", "jobs.wire", "jobs.worker"),
+    *("jobs.refusals", "jobs.stuck_jobs"),
     *("metrics.families", "metrics.text", "metrics.totals", "metrics.wire"),
     *("triggers.cluster", "triggers.machine", "triggers.rule"),
     *("flight.wire", "flight.reporter", "flight.collector"),

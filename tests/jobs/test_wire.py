@@ -25,6 +25,7 @@ def recorded():
     world.run_for(1.0)
     assert not answers.missing
     assert len(answers.rows) == 20
+    messages.append(wire.encode_stuck(GROUP, [wire.StuckJob(b"queue", 1, "fetch (crawl.py, line 3)")]))
     return world, messages
 
 

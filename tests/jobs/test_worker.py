@@ -32,7 +32,7 @@ def test_issuers_of_earlier_versions_get_an_ordinary_failure(takes_final, outcom
 
 def test_jobs_that_have_not_begun_are_dropped_on_request_with_their_issuer_and_after_a_tenth_of_a_second():
     worker, _ = begin()
-    worker.cancel(ANN, [1])
+    worker.cancel(ANN, [1], 0.0)
     assert [(task.peer, task.number) for task in worker._queue] == [(ANN, 2), (BEN, 1), (BEN, 2)]
     worker.member_left(BEN, 10.0)
     worker.handle_timeout(10.09)

@@ -38,6 +38,8 @@ class Surroundings:
     mesh = 1 << 30
     tells_versions = False
     """Whether ``earlier_versions`` is exact. Otherwise it returns all peers."""
+    largest_message = 1 << 40
+    """Size in bytes of the largest message that the node accepts."""
 
     def is_sparse(self) -> bool:
         return False
@@ -53,6 +55,10 @@ class Surroundings:
     def lack(self, members: int) -> str:
         """Make room for connections to so many members. Returns the remedy if that fails, and otherwise ""."""
         return ""
+
+    def large_messages(self, peer: PeerId) -> tuple[bool, int]:
+        """Whether a large message about jobs is on its way to a peer, and how many messages the peer has refused."""
+        return False, 0
 
 
 def _role(prefix: str, group: str) -> str:

@@ -17,13 +17,17 @@ from zyre.core.timers import NEVER
 from zyre.identity import PeerId
 from zyre.jobs import wire
 from zyre.jobs.store import Book, Kept, State
-from zyre.jobs.wire import Assignment, Outcome, Report
+from zyre.jobs.values import id_of
+from zyre.jobs.wire import Assignment, Outcome, Report, StuckJob
 from zyre.services.machine import Frames
 
-__all__ = ["MOST_LOSSES", "Issuer"]
+__all__ = ["MOST_INTERRUPTIONS", "MOST_LOSSES", "Issuer"]
 
 MOST_LOSSES: Final = 10
 """A job has failed if this many workers have vanished while they did it: the job itself is probably the reason."""
+MOST_INTERRUPTIONS: Final = 100
+"""The same for workers that were stopped in an orderly way. A job can cause that, too: a watchdog may stop each worker
+that does it."""
 #: While failed jobs wait for another try, all workers are told again at this interval in seconds: each of these jobs
 #: may go to some workers only later, and a worker that has asked too early does not ask again by itself.
 _INTERVAL: Final = 2.0
@@ -82,6 +86,13 @@ class _Member:
         self.until = NEVER
         """Deadline for the worker to return, after the issuer was restarted or the worker fell silent. If the worker
         misses it, other workers get its jobs."""
+        self.size_limit: int | None = None
+        """The largest job in bytes that the worker accepts, if its budget of memory is small."""
+        self.stuck: Sequence[StuckJob] = ()
+        """The cancelled jobs, also of other issuers, that still run on the worker."""
+
+    def accepts(self, job: Assignment) -> bool:
+        return self.size_limit is None or len(job.content) <= self.size_limit
 
 
 class Issuer:
@@ -108,6 +119,8 @@ class Issuer:
         self._owners: dict[int, PeerId] = {}
         """The worker of each assigned job."""
         self._retries: dict[int, _Retry] = {}
+        self._interruptions: dict[int, int] = {}
+        """How many of the stored losses of a job were orderly ends. A restart of the issuer forgets that."""
         self._requests: dict[PeerId, _Request] = {}
         """Open requests of free workers, the oldest first."""
         self._turn = 1
@@ -156,6 +169,11 @@ class Issuer:
         """The worker of each assigned job."""
         return self._owners.values()
 
+    def describe_stuck(self) -> list[str]:
+        """A sentence for each of the first workers that are held up by a cancelled job."""
+        stuck = (_describe_stuck(member.name, member.stuck[0]) for member in self._members.values() if member.stuck)
+        return list(islice(stuck, 3))
+
     def is_worker(self, peer: PeerId) -> bool:
         return peer in self._members and self._members[peer].works
 
@@ -198,12 +216,14 @@ class Issuer:
 
     # -- members -----------------------------------------------------------------------------------------------------
 
-    def member_here(self, peer: PeerId, name: str, works: bool, now: float) -> None:
+    def member_here(self, peer: PeerId, name: str, works: bool, now: float, size_limit: int | None = None) -> None:
         """Process the greeting of a member. ``works`` tells whether the member takes jobs. An offer from before the
         greeting may be lost, so it is repeated."""
         is_new = peer not in self._members
         member = self._member(peer)
         member.name, member.works, member.is_told = name, works, False
+        member.size_limit = size_limit
+        member.stuck = ()  # the worker repeats them after its greeting
         if member.jobs or (works and is_new):  # a worker may still do jobs that it had before a partition
             self._audit(peer)
         if works:
@@ -222,16 +242,16 @@ class Issuer:
         self._members[peer].works = False
         self._requests.pop(peer, None)
 
-    def member_left(self, peer: PeerId, now: float, may_return: bool = False) -> None:
+    def member_left(self, peer: PeerId, now: float, may_return: bool = False, is_orderly: bool = False) -> None:
         """Assign the jobs of a worker again, because it is gone. If it ``may_return``, it keeps those that it has begun
-        until ``member_checked`` tells whether its process runs."""
+        until ``member_checked`` tells whether its process runs. ``is_orderly`` tells whether it has said goodbye."""
         self._requests.pop(peer, None)
         member = self._members.get(peer)
         if member is None:
             return
         if not may_return or not member.jobs:
             del self._members[peer]
-            self._lose(peer, member, now)
+            self._lose(peer, member, now, is_orderly)
             return
         for number in list(member.jobs)[member.slots :]:
             self._forget(number)
@@ -254,7 +274,7 @@ class Issuer:
         member.until = now + _RETURN
         return True
 
-    def _lose(self, peer: PeerId, member: _Member, now: float) -> None:
+    def _lose(self, peer: PeerId, member: _Member, now: float, is_orderly: bool = False) -> None:
         for place, number in enumerate(member.jobs):
             self._owners.pop(number, None)
             kept = self._find(number)
@@ -262,14 +282,31 @@ class Issuer:
                 continue
             if place >= member.slots:  # the worker had not begun this job
                 self._release(number, State.RUNNING, State.WAITING)
-            elif kept.losses + 1 >= MOST_LOSSES:
-                reason = f"{MOST_LOSSES} workers have vanished while they did this job"
-                self._release(number, State.RUNNING, State.FAILED, losses=1, reason=reason)
+            elif is_orderly:
+                self._count_interruption(number, member.name or peer.short)
             else:
-                reason = f"the worker {member.name or peer.short} has vanished"
-                self._release(number, State.RUNNING, State.WAITING, losses=1, reason=reason)
+                self._count_loss(number, kept, member.name or peer.short, "vanished")
         member.jobs.clear()
         self._announce(now)
+
+    def _count_interruption(self, number: int, worker: str) -> None:
+        """Let a job wait again, because its worker was stopped."""
+        count = self._interruptions[number] = self._interruptions.get(number, 0) + 1
+        if count >= MOST_INTERRUPTIONS:
+            reason = f"{MOST_INTERRUPTIONS} workers were stopped while they did this job"
+            self._release(number, State.RUNNING, State.FAILED, losses=1, reason=reason)
+        else:
+            self._release(number, State.RUNNING, State.WAITING, losses=1, reason=f"the worker {worker} was stopped")
+
+    def _count_loss(self, number: int, kept: Kept, worker: str, verb: str, cause: str = "") -> None:
+        """Let a job wait again, because its worker has "vanished" or "ended"."""
+        cause = cause and f": {cause}"
+        if kept.losses - self._interruptions.get(number, 0) + 1 >= MOST_LOSSES:
+            reason = f"{MOST_LOSSES} workers have {verb} while they did this job{cause}"
+            self._release(number, State.RUNNING, State.FAILED, losses=1, reason=reason)
+        else:
+            reason = f"the worker {worker} has {verb}{cause}"
+            self._release(number, State.RUNNING, State.WAITING, losses=1, reason=reason)
 
     # -- messages of workers -----------------------------------------------------------------------------------------
 
@@ -295,7 +332,10 @@ class Issuer:
         """Assign up to ``count`` jobs to a worker. Returns False if there is none for it."""
         workers = sum(other.works for other in self._members.values())
         share = max(1, min(count, wire.MOST_NUMBERS, self.waiting // workers))
-        jobs = self._choose(peer, share, workers == 1, now)
+        if member.size_limit is None:
+            jobs = self._choose(peer, share, workers == 1, now)
+        else:
+            jobs = self._choose_small(peer, member, workers == 1, now)
         member.is_told = self._book.counts[self.group, State.WAITING] > len(jobs)
         if not jobs:
             return False
@@ -337,10 +377,34 @@ class Issuer:
                 job = self._book.assignment(number)
                 if job is None:
                     del self._retries[number]
-                else:
+                elif self._members[peer].accepts(job) or not self._has_worker_for(job):
                     found.append((job, State.RETRYING))
         jobs = self._book.next(self.group, count - len(found), _MOST_BYTES)
         return found + [(job, State.WAITING) for job in jobs]
+
+    def _choose_small(self, peer: PeerId, member: _Member, is_only: bool, now: float) -> list[tuple[Assignment, int]]:
+        """Like ``_choose``, for a worker that would refuse a large message. It gets one job at a time. A job that is
+        too large waits for another worker; if none would accept it, it has failed."""
+        while chosen := self._choose(peer, 1, is_only, now):
+            job, state = chosen[0]
+            if member.accepts(job):
+                break
+            reason = (
+                f"it has {len(job.content):,} bytes, more than the worker {member.name} accepts: raise its "
+                "Limits.unfinished_bytes (a quarter of Limits.within), or share the data with node.files"
+            )
+            if self._has_worker_for(job):
+                self._release(job.number, state, State.RETRYING, reason=reason)
+                self._retries[job.number] = _Retry(now, peer)
+                self._next = now  # tell the other workers
+            else:
+                self._assign(job.number, state, peer, member)
+                self._fail(peer, job.number, job.tries, reason, False, now)
+                self._plan(now)
+        return chosen
+
+    def _has_worker_for(self, job: Assignment) -> bool:
+        return any(member.works and member.accepts(job) for member in self._members.values())
 
     def done(self, peer: PeerId, reports: Sequence[Report], now: float) -> None:
         """Store the outcomes of jobs, and confirm them."""
@@ -352,6 +416,8 @@ class Issuer:
                 if outcome in (Outcome.FAILED, Outcome.FINAL):
                     reason = content.decode("utf-8", "replace")
                     self._fail(peer, number, tries, reason, outcome == Outcome.FINAL, now)
+                elif outcome in (Outcome.INTERRUPTED, Outcome.EXITED):
+                    self._on_ended(peer, number, tries, outcome, content.decode("utf-8", "replace"))
                 else:
                     self._forget(number)
                     self._release(number, State.RUNNING, State.WAITING)
@@ -376,6 +442,7 @@ class Issuer:
             if owner is not None:
                 self._tell(owner, wire.CANCEL, [number])
         self._retries.pop(number, None)
+        self._interruptions.pop(number, None)
         name = self._members[peer].name if peer in self._members else ""
         self._book.finish(self.group, number, state, result, peer, name, self._clock())
         self.changed[number] = State.DONE
@@ -391,6 +458,27 @@ class Issuer:
         self._release(number, State.RUNNING, State.RETRYING, failures=1, reason=reason)
         delay = min(_LONGEST_RETRY, _RETRY * 2.0 ** min(kept.failures, 10))
         self._retries[number] = _Retry(now + delay, peer)
+
+    def _on_ended(self, peer: PeerId, number: int, tries: int, outcome: int, cause: str) -> None:
+        """Process the report that a worker has given up a job, because its program or task ends."""
+        kept = self._find(number)
+        if kept is None or kept.failures + kept.losses != tries:
+            return  # a repeated report, as in ``_fail``
+        self._forget(number)
+        worker = self._member(peer).name or peer.short
+        if outcome == Outcome.INTERRUPTED:
+            self._count_interruption(number, worker)
+        else:
+            self._count_loss(number, kept, worker, "ended", cause)
+
+    def on_stuck(self, peer: PeerId, jobs: Sequence[StuckJob]) -> None:
+        """Note the cancelled jobs that still run on a worker. Those of this node get the line as their reason."""
+        member = self._member(peer)
+        known, member.stuck = member.stuck, jobs
+        for job in jobs:
+            kept = self._find(job.number) if job.queue == self._book.queue and job not in known else None
+            if kept is not None and kept.state == State.CANCELLED:
+                self._book.set_reason(self.group, job.number, kept.state, f"its function ran on, in {job.place}")
 
     def held(self, peer: PeerId, turn: int, numbers: Collection[int], now: float) -> None:
         """Process a worker's answer to the audit ``turn``: compare the jobs that the worker has with those that are
@@ -517,6 +605,8 @@ class Issuer:
         self, number: int, before: int, after: int, failures: int = 0, losses: int = 0, reason: str | None = None
     ) -> None:
         self._retries.pop(number, None)
+        if after >= State.DONE:
+            self._interruptions.pop(number, None)
         time = self._clock()
         self._book.release(self.group, number, before, after, time, failures, losses, reason)
         self.changed[number] = after
@@ -524,3 +614,7 @@ class Issuer:
     def _tell(self, peer: PeerId, kind: int, numbers: Sequence[int]) -> None:
         for part in wire.batches(numbers):
             self._send(peer, (wire.begin(kind, self.group, wire.pack_numbers(part)),))
+
+
+def _describe_stuck(worker: str, job: StuckJob) -> str:
+    return f"the worker {worker} still runs the cancelled job {id_of(job.queue, job.number)}, in {job.place}"

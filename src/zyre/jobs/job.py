@@ -4,42 +4,43 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from typing import TYPE_CHECKING
 from weakref import ref
 
 from zyre.errors import DecodeError, InvalidConfig, UsageError
 from zyre.jobs.nested_jobs import begun
-from zyre.jobs.values import id_of
+from zyre.jobs.unreported import outcome_of
+from zyre.jobs.values import id_of, reason_of
 from zyre.jobs.wire import Outcome, pack_content, unpack_content
 from zyre.payload import Codec, Payload, encode_content
-from zyre.support.plain_text import safe, text_of
+from zyre.support.plain_text import safe
 
 if TYPE_CHECKING:
     from zyre.jobs.service import GroupJobs
+    from zyre.jobs.takers import Taker
     from zyre.jobs.worker import Task
 
-__all__ = ["Job", "begin_job", "reason_of"]
+__all__ = ["Job", "begin_job"]
 
 _log = logging.getLogger("zyre")
-
-#: Longest reason of a failure in characters. The rest is not sent.
-_LONGEST_REASON = 2000
 
 
 class Job(Payload):
     """A job that this program does: ``content``, ``text``, ``json()``. End it with ``done`` or ``fail``.
 
-    If the program drops this object without calling one of them, the job has failed.
+    If the program drops this object without calling one of them, the job has failed, unless the program is ending
+    or the task was cancelled.
     """
 
     __slots__ = ("__weakref__", "_group", "_refusal", "_task", "content", "id", "name", "peer", "tries")
 
-    def __init__(self, group: GroupJobs, task: Task) -> None:
+    def __init__(self, group: GroupJobs, task: Task, taker: Taker) -> None:
         self._group = group
-        self._task = task
         self._refusal: UsageError | None = None
         """Why the latest result was refused. Another try of the job would probably have the same result."""
         self.content = unpack_content(task.content)
+        self._task = task
         self.id = id_of(task.queue, task.number)
         """Identifies the job in all tries, on all nodes."""
         self.peer = task.peer
@@ -48,12 +49,12 @@ class Job(Payload):
         """Name of the node that has put the job."""
         self.tries = task.tries
         """Number of earlier tries."""
-        begun.set(ref(self))
+        self.pass_to(taker)
 
     @property
     def cancelled(self) -> bool:
-        """Whether the result is not needed any more, because the job was cancelled, or done by another worker. A long
-        job should look at this from time to time."""
+        """Whether the result is not needed any more, because the job was cancelled, was done by another worker, or has
+        passed its time limit. A long job should look at this from time to time."""
         return self._task.is_cancelled
 
     def done(self, *result: object, codec: str | Codec | None = None) -> bool:
@@ -80,10 +81,15 @@ class Job(Payload):
     def fail(self, reason: object, *, retry: bool = True) -> bool:
         """Report that the job has failed. ``reason`` is a text or an exception. The job is tried again until it reaches
         its limit of failures. With ``retry=False``, or if ``done`` has refused its result for this reason, it has
-        failed for good. Returns False if the job was cancelled, or has already ended."""
+        failed for good. An exception that was raised is logged with its traceback, which stays on this node. Returns
+        False if the job was cancelled, or has already ended."""
         if self._refusal is not None and (reason is self._refusal or reason == str(self._refusal)):
             retry = False
-        return self._end(Outcome.FAILED if retry else Outcome.FINAL, reason_of(reason).encode("utf-8", "replace"))
+        text = reason_of(reason)
+        if isinstance(reason, BaseException) and reason.__traceback__ is not None:
+            with suppress(Exception):  # ``logging`` raises ValueError if the program has closed standard error
+                _log.error("the job %s has failed: %s", self.id, text, exc_info=reason)
+        return self._end(Outcome.FAILED if retry else Outcome.FINAL, text.encode("utf-8", "replace"))
 
     def give_back(self) -> bool:
         """Let another worker do the job at once, because the reason lies in this one: it ends, or lacks a program. This
@@ -117,11 +123,55 @@ class Job(Payload):
         """Why ``done`` has refused the result, if it has."""
         return self._refusal
 
+    # -- for the other modules of this package -----------------------------------------------------------------------
+
+    def pass_to(self, taker: Taker) -> None:
+        """Note that the calling thread or task, ``taker``, does the job."""
+        self._task.taker, self._task.turn = taker, taker.turn
+        reference = ref(self)
+        taker.latest = taker.latest or reference  # a job for which the first one waits is a part of the same turn
+        begun.set(reference)
+
+    @property
+    def was_signalled(self) -> bool:
+        """Whether the program has got Ctrl-C or SIGTERM since it asked for this job."""
+        return self._task.taker is not None and self._task.taker.was_signalled
+
+    def interrupt(self, error: BaseException | None = None) -> None:
+        """Give the job back, because the worker ends. ``error`` is the exception that ends it."""
+        if error is None or isinstance(error, Exception):  # a consequence of the end, and no fault of the job
+            outcome, reason = Outcome.INTERRUPTED, ""
+        else:
+            outcome, reason = outcome_of(self._task, error)
+        self._end(outcome, reason.encode("utf-8", "replace"))
+        self._task.is_cancelled = True
+
+    def lose_task(self, error: BaseException | None) -> None:
+        """Report an outcome, because the task that took the job was cancelled or has raised ``error``. That task may
+        have passed the job on to another one, so a later ``done`` still counts."""
+        if self.ended:
+            return
+        outcome, reason = outcome_of(self._task, error)
+        if self._refusal is not None:
+            outcome, reason = Outcome.FINAL, reason_of(self._refusal)
+        self._task.takes_late_result = self._group.finish(self._task, outcome, reason.encode("utf-8", "replace"))
+
+    def time_out(self, limit: float) -> None:
+        """Let the job fail, because its function has not returned within ``limit`` seconds."""
+        task = self._task
+        if task.is_cancelled:
+            return  # ``stuck_jobs`` names the function
+        place = None if task.taker is None else task.taker.place(task.turn)
+        reason = f"took longer than {limit:g} s" + (f", in {place}" if place else "")
+        if self._end(Outcome.FAILED, reason.encode("utf-8", "replace")):
+            _log.warning("the job %s has failed: %s. That call runs on until it returns", self.id, reason)
+        task.is_cancelled = True
+
     def drop(self) -> None:
-        """Let the job fail if it has no outcome. Called when the program does not use it any more."""
-        if not self.ended:
-            self._task.is_over = True
-            self._group.drop(self._task, None if self._refusal is None else reason_of(self._refusal))
+        """Called when the program does not use the job any more. If it has no outcome, ``unreported`` decides."""
+        is_open, self._task.is_over = not self.ended, True
+        if is_open:
+            self._group.unreported.add(self._task, None if self._refusal is None else reason_of(self._refusal))
 
     def __del__(self) -> None:
         if hasattr(self, "_task"):  # missing if ``__init__`` could not decode the content
@@ -131,21 +181,13 @@ class Job(Payload):
         return f"<Job {self.id} {self.text[:60]!r} of {safe(self.name)}>"
 
 
-def begin_job(group: GroupJobs, task: Task | None) -> Job | None:
+def begin_job(group: GroupJobs, task: Task | None, taker: Taker) -> Job | None:
     """Return the object for a job. If the issuer has sent damaged content, the job has failed, and the result is None.
     The program must not end because of it: the job would then end all workers, one after the other."""
     try:
-        return None if task is None else Job(group, task)
+        return None if task is None else Job(group, task, taker)
     except DecodeError as error:
         assert task is not None
         _log.warning("a job of %s is damaged: %s", task.name, error)
         group.finish(task, Outcome.FINAL, f"the stored job is damaged: {error}".encode())
         return None
-
-
-def reason_of(reason: object) -> str:
-    """Return the reason of a failure as text."""
-    text = text_of(reason)
-    if isinstance(reason, BaseException):
-        text = f"{type(reason).__name__}: {text}"
-    return text if len(text) <= _LONGEST_REASON else f"{text[:_LONGEST_REASON]}…"

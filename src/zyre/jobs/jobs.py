@@ -5,14 +5,11 @@ from __future__ import annotations
 import inspect
 import logging
 from collections.abc import AsyncIterator, Callable, Iterator
-from contextlib import suppress
 from functools import partial
 from typing import Any, Final, TypeAlias
 
-from zyre.core.host import ThreadKilled
 from zyre.errors import (
     InvalidConfig,
-    InvalidPayload,
     NodeStopped,
     RecvTimeout,
     UsageError,
@@ -20,17 +17,18 @@ from zyre.errors import (
     require_function,
 )
 from zyre.jobs.all_jobs import Answers
-from zyre.jobs.job import Job, begin_job, reason_of
+from zyre.jobs.job import Job, begin_job
 from zyre.jobs.nested_jobs import doing
 from zyre.jobs.service import GroupJobs
+from zyre.jobs.takers import Taker, asking_taker
 from zyre.jobs.ticket import Ticket
-from zyre.jobs.values import STATES, JobInfo, info_of, parse_id
+from zyre.jobs.values import STATES, JobInfo, info_of, parse_id, reason_of
 from zyre.jobs.wire import pack_content
 from zyre.jobs.worker import Task
-from zyre.payload import Codec, Frame, encode_content, encode_frames, encode_objects
+from zyre.jobs.working import do_job, work_with_limit
+from zyre.payload import Codec, encode_content
 from zyre.services.feed import Feed
 from zyre.support.deadline import require_seconds
-from zyre.support.signals import ends_program
 from zyre.waiting.waits import checkpoint
 
 __all__ = ["Jobs"]
@@ -40,8 +38,6 @@ Infos: TypeAlias = list[JobInfo]
 
 #: Number of jobs that are read from the file at once.
 _PAGE: Final = 1000
-#: Types of results that are sent as JSON.
-_JSON: Final = (dict, list, int, float)
 _MOST_PRIORITY: Final = 1_000_000
 _MOST_TRIES: Final = 10_000
 _FORGOTTEN: Final = "the program took its next job without job.done() or job.fail()"
@@ -168,10 +164,10 @@ class Jobs:
 
     def get_nowait(self) -> Job:
         """Return the next job for this program. Raises WouldBlock if none is here yet, NodeStopped."""
-        return self._started(self._group.poll())
+        return self._started(asking_taker(), self._group.poll())
 
-    def _started(self, task: Task | None) -> Job:
-        job = begin_job(self._group, task)
+    def _started(self, taker: Taker, task: Task | None) -> Job:
+        job = begin_job(self._group, task, taker)
         if job is None:
             raise WouldBlock("no job is here yet; jobs.get(timeout=...) waits for one")
         return job
@@ -179,23 +175,25 @@ class Jobs:
     def get(self, timeout: float | None = None) -> Job:
         """Return the next job for this program, and wait for it up to ``timeout`` seconds. Several threads may call
         this: each job goes to one of them. Raises RecvTimeout, NodeStopped."""
+        taker = asking_taker()
         try:
-            return self._started(self._group.take(is_waiting=False))
+            return self._started(taker, self._group.take(is_waiting=False))
         except WouldBlock:
             pass
-        with _Waiting(self._group) as waiting:
+        with _Waiting(self._group, taker) as waiting:
             if not self._group.wait_for(self._group.arrived, waiting.take, timeout):
                 raise RecvTimeout(timeout or 0.0)
         return waiting.job
 
     async def get_async(self, timeout: float | None = None) -> Job:
         """Like ``get``, for a task of asyncio or trio."""
+        taker = asking_taker()
         await checkpoint()
         try:
-            return self._started(self._group.take(is_waiting=False))
+            return self._started(taker, self._group.take(is_waiting=False))
         except WouldBlock:
             pass
-        with _Waiting(self._group) as waiting:
+        with _Waiting(self._group, taker) as waiting:
             if not await self._group.arrived.wait_async(waiting.take, timeout):
                 raise RecvTimeout(timeout or 0.0)
         return waiting.job
@@ -206,19 +204,34 @@ class Jobs:
     def __aiter__(self) -> AsyncIterator[Job]:
         return _Loop(self)
 
-    def work(self, function: Callable[[Job], Any], codec: str | Codec | None = None) -> None:
+    def work(
+        self, function: Callable[[Job], Any], codec: str | Codec | None = None, *, limit: float | None = None
+    ) -> None:
         """Call ``function`` with each job, until the node stops. The function returns the result of the job: None,
         bytes, text, an array or a dict with arrays, a tuple of these, or one object for ``codec``. Without ``codec``,
         other objects such as a list become JSON. If the function raises an exception, also with ``sys.exit``, the job
-        has failed, and the next one begins.
+        has failed, and the next one begins. Ctrl-C, or ``sys.exit`` in a signal handler, gives the job back instead.
 
-        Raises UsageError if ``function`` cannot be called, or is a coroutine function."""
+        With ``limit``, the function runs in another thread, and a job that takes more seconds has failed. Python cannot
+        end that call, so it runs on with ``job.cancelled`` set, while a new thread does the next job.
+
+        Raises UsageError if ``function`` cannot be called, or is a coroutine function. Raises ResourceError if 100
+        calls run on after their limit."""
         require_function("work", function)
+        if limit is not None:
+            require_seconds(limit, "limit")
+            if limit <= 0:
+                raise InvalidConfig(
+                    f"limit is {limit!r}; it must be a positive number of seconds, or None for no limit"
+                )
         if inspect.iscoroutinefunction(function):
             raise UsageError(f"{function!r} is a coroutine function: await it in a loop, 'async for job in jobs'")
         if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
             raise UsageError(f"{function!r} is a generator function: return the result with 'return', not with 'yield'")
-        do = partial(_do, function, codec)
+        do = partial(do_job, function, codec)
+        if limit is not None:
+            work_with_limit(self, do, limit, self._group.service.host)
+            return
         token = doing.set(do)
         try:
             for job in self:
@@ -235,14 +248,15 @@ class _Waiting:
 
     job: Job
 
-    def __init__(self, group: GroupJobs) -> None:
+    def __init__(self, group: GroupJobs, taker: Taker) -> None:
         self._group = group
+        self._taker = taker
         self._has_job = False
 
     def take(self) -> bool:
         """Take the next job, if one is here."""
         while (task := self._group.take(is_waiting=True)) is not None:
-            job = begin_job(self._group, task)
+            job = begin_job(self._group, task, self._taker)
             if job is not None:
                 self._has_job, self.job = True, job
                 return True
@@ -260,7 +274,7 @@ class _Waiting:
 
 class _Loop:
     """Iterates over the jobs for this program, one at a time. If the program has not reported an outcome of a job when
-    the loop continues or ends, for instance because of an exception, this job has failed."""
+    the loop continues, this job has failed. If the loop ends, ``unreported`` decides."""
 
     def __init__(self, jobs: Jobs) -> None:
         self._jobs = jobs
@@ -271,7 +285,7 @@ class _Loop:
         if job is not None and not job.ended:
             reason = job.refusal or _FORGOTTEN
             _log.warning("the job %s has failed: %s", job.id, reason)
-            job.fail(reason)
+            job.fail(reason_of(reason), retry=job.refusal is None)
 
     def __iter__(self) -> Iterator[Job]:
         return self
@@ -298,39 +312,6 @@ class _Loop:
     def __del__(self) -> None:
         if self._job is not None:
             self._job.drop()
-
-
-def _do(function: Callable[[Job], Any], codec: str | Codec | None, job: Job) -> None:
-    """Call the function of ``Jobs.work`` with a job, and report the outcome."""
-    try:
-        result = function(job)
-        job.finish(partial(_encode_result, result, codec))
-    except BaseException as error:  # such as SystemExit, which many scripts raise for wrong arguments
-        if isinstance(error, ThreadKilled) or ends_program(error):
-            raise
-        job.fail(error)
-        with suppress(Exception):  # ``logging`` raises ValueError if the function has closed standard error
-            _log.warning("the job %s has failed: %s", job.id, reason_of(error))
-
-
-def _encode_result(result: Any, codec: str | Codec | None) -> tuple[bytes, ...]:
-    """Return the frames of a function's result. Without ``codec``, numbers, lists and dicts become JSON. Raises
-    InvalidFrame, InvalidPayload, InvalidConfig."""
-    if codec is not None:
-        return encode_objects(codec, (result,))
-    if result is None:
-        return ()
-    values = result if isinstance(result, tuple) else (result,)
-    return encode_frames(tuple(_prefer_json(value) if isinstance(value, _JSON) else value for value in values))
-
-
-def _prefer_json(value: object) -> Frame:
-    try:
-        return encode_objects("json", (value,))[0]
-    except InvalidPayload:
-        if isinstance(value, dict):  # it may contain arrays
-            return value
-        raise
 
 
 def _state(name: str | None) -> int | None:

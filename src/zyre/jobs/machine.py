@@ -19,6 +19,7 @@ from zyre.jobs import wire
 from zyre.jobs.all_jobs import Survey
 from zyre.jobs.contacts import Contacts, Surroundings
 from zyre.jobs.issuer import Issuer
+from zyre.jobs.refusals import LARGE, Refusals
 from zyre.jobs.store import Book
 from zyre.jobs.wire import Flag
 from zyre.jobs.worker import Task, Worker
@@ -33,17 +34,24 @@ T = TypeVar("T")
 
 #: Retry delay in seconds after the jobs could not be stored, for example because the disk is full.
 _RETRY: Final = 2.0
+#: A node tells the members the size of the largest message that it accepts, if that is below this number of bytes.
+_SMALL_BUDGET: Final = 32 << 20
+#: Most bytes of a message besides the content of its one job or result.
+_ENVELOPE: Final = 300
+#: Earlier versions tell no size. If one refuses a message this often in a row, the message counts as too large for it.
+_MAX_REFUSALS: Final = 6
 
 
 class Section(NamedTuple):
     """The jobs of one group on this node. ``silent`` has the workers that may still do their jobs; see
-    ``JobsMachine.silent``."""
+    ``JobsMachine.silent``. ``vanished`` has the peer that is just leaving, if it has not said goodbye."""
 
     issuer: Issuer
     worker: Worker
     survey: Survey
     silent: Collection[PeerId]
     contacts: Contacts
+    vanished: Collection[PeerId]
 
     @property
     def next_timeout(self) -> float:
@@ -74,7 +82,7 @@ class Section(NamedTuple):
         self.contacts.leave(peer)
         self.worker.member_left(peer, now)
         self.survey.member_left(peer)
-        self.issuer.member_left(peer, now, may_return=peer in self.silent)
+        self.issuer.member_left(peer, now, may_return=peer in self.silent, is_orderly=peer not in self.vanished)
 
 
 class JobsMachine(GroupMachine[Section]):
@@ -101,6 +109,8 @@ class JobsMachine(GroupMachine[Section]):
         self._address_of = address_of
         self._addresses: dict[PeerId, str | None] = {}
         self._node = node or Surroundings()
+        self._vanished: set[PeerId] = set()
+        self._refusals = Refusals(self._node.large_messages)
         self._own = own
         self._name = name
         self._book = book
@@ -119,9 +129,12 @@ class JobsMachine(GroupMachine[Section]):
         if section is None:
             issuer = self.read(lambda: Issuer(group, self._book, self._send, self._clock, now), now)
             worker = Worker(group, self._book.queue, self._send, self.transit)
+            if self._node.largest_message < _SMALL_BUDGET:
+                worker.own_limit = max(0, self._node.largest_message - _ENVELOPE)
+            worker.takes_exited.add(self._own)
             contacts = Contacts(self._own, issuer, worker, self._node)
             survey = Survey(group, self._book, issuer, contacts, self._send)
-            section = self.groups[group] = Section(issuer, worker, survey, self.silent.keys(), contacts)
+            section = self.groups[group] = Section(issuer, worker, survey, self.silent.keys(), contacts, self._vanished)
             worker.member_here(self._own, self._name, now, takes_final=True)
             issuer.member_here(self._own, self._name, False, now)
             for peer in self.members(group):
@@ -187,6 +200,17 @@ class JobsMachine(GroupMachine[Section]):
             self._undo(error, now)
         for section in self.groups.values():
             section.contacts.look(now)
+        for peer, frames in self.outbox:
+            if len(frames) > 1 and (size := sum(map(len, frames))) > LARGE:
+                self._refusals.watch(peer, size, now)
+
+    def _repeat_refused(self, now: float) -> None:
+        """Begin again with each peer that has refused a large message. Both sides then repeat what the other lacks."""
+        for peer, size, in_a_row in self._refusals.take_refused(now):
+            for section in self.groups.values():
+                if in_a_row >= _MAX_REFUSALS and peer not in section.worker.takes_exited:
+                    section.worker.size_limits[peer] = size - _ENVELOPE
+                section.greet(peer, now)
 
     def _undo(self, error: sqlite3.Error, now: float) -> None:
         """Drop the changes that were not written, and all unsent messages, because they may depend on these changes.
@@ -220,7 +244,7 @@ class JobsMachine(GroupMachine[Section]):
     @property
     def next_timeout(self) -> float:
         """The time at which ``handle_timeout`` must be called."""
-        return min(self._retry, super().next_timeout)
+        return min(self._retry, self._refusals.next_timeout, super().next_timeout)
 
     def handle_timeout(self, now: float) -> None:
         """Run the timers that are due."""
@@ -232,6 +256,8 @@ class JobsMachine(GroupMachine[Section]):
                 for group, section in self.groups.items():
                     for peer in (self._own, *self.members(group)):
                         section.greet(peer, now)
+            if self._refusals.next_timeout <= now:
+                self._repeat_refused(now)
             super().handle_timeout(now)
 
     def peer_entered(self, peer: PeerId, name: str, groups: Collection[str], now: float) -> None:
@@ -241,9 +267,15 @@ class JobsMachine(GroupMachine[Section]):
         self._names[peer] = name
         self._addresses[peer] = self._address_of(peer)
 
+    def peer_broke_off(self, peer: PeerId) -> None:
+        """Note that the peer of the next ``peer_exited`` has not said goodbye."""
+        self._vanished.add(peer)
+
     def peer_exited(self, peer: PeerId, now: float) -> None:
         """Assign the jobs of a peer to other workers, because the peer is gone."""
         super().peer_exited(peer, now)
+        self._vanished.discard(peer)
+        self._refusals.forget(peer)
         self._names.pop(peer, None)
         self._addresses.pop(peer, None)
 
@@ -297,6 +329,8 @@ class JobsMachine(GroupMachine[Section]):
         if kind == wire.HERE:
             flags = cursor.number1("flags")
             queue = cursor.raw(wire.QUEUE_BYTES, "queue") if cursor.left else b""
+            if cursor.left >= 4 and peer != self._own:  # a node's messages to itself have no limit
+                section.worker.size_limits[peer] = cursor.number4("size")
             self._on_here(peer, section, flags, queue, now)
         elif kind in wire.TO_ISSUER:
             section.contacts.on_message(peer)
@@ -310,10 +344,13 @@ class JobsMachine(GroupMachine[Section]):
     def _on_here(self, peer: PeerId, section: Section, flags: int, queue: bytes, now: float) -> None:
         name = self._names.get(peer, self._name)
         section.contacts.on_greeting(peer, bool(flags & Flag.ASKS))
+        if flags & Flag.TAKES_EXITED:
+            section.worker.takes_exited.add(peer)
         section.worker.member_here(peer, name, now, queue, bool(flags & Flag.TAKES_FINAL))
         if peer != self._own:
             section.survey.member_here(peer)
-        section.issuer.member_here(peer, name, bool(flags & Flag.WORKS) and section.contacts.may_work(peer), now)
+        works = bool(flags & Flag.WORKS) and section.contacts.may_work(peer)
+        section.issuer.member_here(peer, name, works, now, section.worker.size_limits.get(peer))
 
 
 def _to_issuer(section: Section, peer: PeerId, kind: int, cursor: Cursor, contents: list[bytes], now: float) -> None:
@@ -329,6 +366,8 @@ def _to_issuer(section: Section, peer: PeerId, kind: int, cursor: Cursor, conten
         issuer.done(peer, wire.decode_done(cursor, contents), now)
     elif kind == wire.HELD:
         issuer.held(peer, cursor.number4("turn"), wire.numbers_of(cursor), now)
+    elif kind == wire.STUCK:
+        issuer.on_stuck(peer, wire.decode_stuck(cursor, contents))
     elif contents:
         wire.unpack_content(contents[0])
         issuer.on_progress(peer, cursor.number8("number"), contents[0])
@@ -343,6 +382,6 @@ def _to_worker(worker: Worker, peer: PeerId, kind: int, cursor: Cursor, contents
     elif kind == wire.CONFIRM:
         worker.confirm(peer, wire.numbers_of(cursor))
     elif kind == wire.CANCEL:
-        worker.cancel(peer, wire.numbers_of(cursor))
+        worker.cancel(peer, wire.numbers_of(cursor), now)
     else:
         worker.audit(peer, cursor.number4("turn"))

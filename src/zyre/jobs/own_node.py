@@ -5,6 +5,7 @@ from __future__ import annotations
 from contextlib import suppress
 from typing import Final
 
+from zyre.core.node import NodeMachine
 from zyre.engine.node_host import NodeHost
 from zyre.engine.transport.descriptor_budget import LINK, budget, open_limit
 from zyre.errors import NodeStopped
@@ -12,6 +13,7 @@ from zyre.identity import PeerId
 from zyre.jobs.contacts import Surroundings
 from zyre.process.limits import raise_open_limit
 from zyre.services.runtime import ServiceNode, runtime_of
+from zyre.wire.services import JOBS, MARK
 
 __all__ = ["OwnNode"]
 
@@ -29,6 +31,7 @@ class OwnNode(Surroundings):
     def __init__(self, node: ServiceNode) -> None:
         self._host, self._limits = runtime_of(node).host, runtime_of(node).limits
         self.mesh = runtime_of(node).limits.mesh
+        self.largest_message = self._limits.unfinished_bytes
         self.tells_versions = _EXTENSION in runtime_of(node).host.machine.extensions
 
     def is_sparse(self) -> bool:
@@ -44,6 +47,16 @@ class OwnNode(Surroundings):
                 return False
             self._host.join(group, "jobs")
         return True
+
+    def large_messages(self, peer: PeerId) -> tuple[bool, int]:
+        def read(machine: NodeMachine) -> tuple[bool, int]:
+            fates = machine.transfers.fates(peer)
+            return machine.transfers.is_sending(peer, MARK + bytes([JOBS])), 0 if fates is None else fates.refused
+
+        try:
+            return self._host.ask(read)
+        except NodeStopped:
+            return False, 0
 
     def lack(self, members: int) -> str:
         if members <= _LEAST:

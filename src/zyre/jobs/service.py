@@ -5,7 +5,6 @@ from __future__ import annotations
 import logging
 import time
 import weakref
-from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from itertools import islice
@@ -20,9 +19,10 @@ from zyre.jobs.own_node import OwnNode
 from zyre.jobs.store import MOST_IN_MEMORY, Book, State, Syncing
 from zyre.jobs.tables import LOST
 from zyre.jobs.ticket import Ticket
+from zyre.jobs.unreported import Unreported
 from zyre.jobs.values import JobInfo, Result, info_of
 from zyre.jobs.waiting import wait_in_thread
-from zyre.jobs.wire import Outcome, unpack_content
+from zyre.jobs.wire import unpack_content
 from zyre.services.absence import why_absent
 from zyre.services.bell import Bell
 from zyre.services.feed import Feed
@@ -45,7 +45,6 @@ _MOST_CHANGES: Final = 100
 #: Finished jobs stay in the list until all readers have read them. A reader that is behind by more than this number of
 #: changed jobs is ignored, because it may have stopped reading, and the list would fill the disk.
 _MOST_UNREAD: Final = 1_000_000
-_DROPPED: Final = "the program ended its work on the job without job.done() or job.fail()"
 
 
 class JobsService:
@@ -73,8 +72,15 @@ class JobsService:
             self.book.close()
             raise
         self._syncing = None if path is None else Syncing(path)
+        self._last_messages = runtime_of(node).last_messages
+        self._last_messages.add(self._report_unfinished)
         if path is None:
-            runtime_of(node).last_messages.add(self._warn)
+            self._last_messages.add(self._warn)
+
+    def _report_unfinished(self, timeout: float) -> None:
+        """Before the node stops, tell the issuers why the program has not finished their jobs."""
+        for group in list(self._groups.values()):
+            group.unreported.on_stop(group.end_work(), self._last_messages.reason)
 
     def _warn(self, timeout: float) -> None:
         """Log a warning if the stop of the node loses unfinished jobs in memory."""
@@ -171,7 +177,7 @@ class GroupJobs:
         """An object for each job that waits for a job which this node has put for the group."""
         self.blocked: set[object] = set()
         """An object for each job of this program that waits for other jobs."""
-        self._dropped: deque[tuple[Task, str | None]] = deque()
+        self.unreported = Unreported(service.host, self.finish, section.worker.takes_exited)
 
     def wait_for(self, bell: Bell, condition: Callable[[], bool], timeout: float | None) -> bool:
         """Let this thread wait until ``condition`` returns True. ``bell``, which is ``arrived`` or ``finished``, wakes
@@ -183,6 +189,11 @@ class GroupJobs:
         """Name of the group."""
         return self._section.issuer.group
 
+    @property
+    def is_over(self) -> bool:
+        """Whether the node has stopped."""
+        return self._host.life.over or self._runner.over
+
     def check_running(self, method: str) -> None:
         """Raise NodeStopped if the node has stopped, ForkedNodeError in a forked process."""
         life = self._host.life
@@ -192,7 +203,9 @@ class GroupJobs:
     def tell(self, is_over: bool) -> bool:
         """Pass changes to the tickets, and wake waiting threads and tasks. ``is_over`` tells whether the node has
         stopped. Returns whether a job has changed."""
-        issuer, worker, survey, _, _ = self._section
+        issuer, worker, survey, _, _, _ = self._section
+        while worker.warnings:
+            _log.warning("%s", worker.warnings.pop(0))
         changed, issuer.changed = issuer.changed, {}
         progress, issuer.progress = issuer.progress, {}
         for number, state in changed.items() if self._tickets else ():
@@ -200,7 +213,7 @@ class GroupJobs:
                 ticket = self._tickets.get(number)
                 if ticket is not None:
                     self._settle(ticket, progress.get(number))
-        for watcher in list(self.watchers) if changed or is_over else ():
+        for watcher in list(self.watchers) if (changed or is_over) and self.watchers else ():
             watcher.note(changed, is_over)
         if is_over or worker.has_jobs:
             self.arrived.ring()
@@ -299,10 +312,16 @@ class GroupJobs:
             return "it is not listed any more"
         if info.state == "running":
             return f"it is running on {info.worker}"
+        with self._use():
+            stuck = self._section.issuer.describe_stuck()
         start = f"start a worker: node.jobs({self.group!r}).work(function)"
         if self._host.roster.in_group(self.group):
             why = f"it is {info.state}" + (f", after a failure: {info.reason}" if info.reason else "")
-            return why if self.has_workers else f"{why}, and no member of the group works on jobs; {start}"
+            if not self.has_workers:
+                return f"{why}, and no member of the group works on jobs; {start}"
+            return "; ".join((why, *stuck))
+        if stuck:  # in the program of this node
+            return "; ".join((f"it is {info.state}", *stuck))
         why = why_absent(self._host.statistics().violations)
         return f"no other node is in the group {self.group!r}; {why or start}"
 
@@ -378,31 +397,22 @@ class GroupJobs:
 
     def finish(self, task: Task, outcome: int, content: bytes) -> bool:
         """Report the outcome of a job."""
-        if self._host.life.over or self._runner.over:
+        if self.is_over:
             return False
         with self._runner.use():
             return self._section.worker.finish(task, outcome, content, self._host.unadjusted_time())
 
     def report_progress(self, task: Task, content: bytes) -> bool:
         """Send a progress report."""
-        if self._host.life.over or self._runner.over:
+        if self.is_over:
             return False
         with self._runner.use():
             return self._section.worker.report_progress(task, content)
 
-    def drop(self, task: Task, refusal: str | None) -> None:
-        """Let a job fail, because the program has dropped its ``Job`` object. ``refusal`` says why its result was
-        refused. Python may call this at any moment, also while this thread holds a lock. So another thread reports the
-        failure."""
-        self._dropped.append((task, refusal))
-        if not self._host.life.over:
-            self._host.spawn(self._take_dropped)
-
-    def _take_dropped(self) -> None:
-        while self._dropped:
-            task, refusal = self._dropped.popleft()
-            outcome = Outcome.FAILED if refusal is None else Outcome.FINAL
-            self.finish(task, outcome, (refusal or _DROPPED).encode("utf-8", "replace"))
+    def end_work(self) -> list[Task]:
+        """Ask for no more jobs. Returns those that the program has begun, and that have no outcome yet."""
+        with self._runner.use():
+            return self._section.worker.end()
 
     # -- other members -----------------------------------------------------------------------------------------------
 

@@ -219,6 +219,12 @@ class Book:
             job[Column.REASON] = reason
         self._move(job, state, time)
 
+    def set_reason(self, group: str, number: int, state: int, reason: str) -> None:
+        """Change the reason of a job, but not its state."""
+        job = self._require(group, number, state)
+        job[Column.REASON] = reason
+        self._tables.write(JOBS, job)
+
     def finish(self, group: str, number: int, before: int, result: bytes, peer: PeerId, name: str, time: float) -> None:
         """Store the result of a job."""
         job = self._require(group, number, before)

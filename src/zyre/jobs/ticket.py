@@ -10,6 +10,7 @@ from zyre.identity import PeerId
 from zyre.jobs.job import Job, begin_job
 from zyre.jobs.nested_jobs import pieces
 from zyre.jobs.store import State
+from zyre.jobs.takers import current_taker
 from zyre.jobs.values import JobCancelled, JobFailed, JobInfo, JobTimeout, Result, id_of
 from zyre.jobs.wire import unpack_content
 
@@ -108,7 +109,7 @@ class Ticket:
         if task is None:
             group = job.group
             task = group.poll_awaited()
-        return begin_job(group, task)
+        return begin_job(group, task, current_taker())
 
     def is_stuck(self, job: Job) -> bool:
         """Whether only the worker of ``job``, which waits for this one, could do it."""

@@ -9,9 +9,20 @@ from zyre.identity import PeerId
 from zyre.jobs.store import State
 from zyre.jobs.wire import QUEUE_BYTES, Row
 from zyre.payload import Payload
-from zyre.support.plain_text import safe
+from zyre.support.plain_text import safe, text_of
 
-__all__ = ["STATES", "JobCancelled", "JobFailed", "JobInfo", "JobTimeout", "Result", "id_of", "info_of", "parse_id"]
+__all__ = [
+    "STATES",
+    "JobCancelled",
+    "JobFailed",
+    "JobInfo",
+    "JobTimeout",
+    "Result",
+    "id_of",
+    "info_of",
+    "parse_id",
+    "reason_of",
+]
 
 STATES: Final = {
     "waiting": State.WAITING,
@@ -23,6 +34,8 @@ STATES: Final = {
 }
 _NAMES: Final = {number: name for name, number in STATES.items()}
 _MICROSECOND: Final = 1e-6
+#: Longest reason of a failure in characters. The rest is not sent.
+_LONGEST_REASON: Final = 2000
 
 
 class JobInfo(NamedTuple):
@@ -39,7 +52,7 @@ class JobInfo(NamedTuple):
     worker: str
     """Name of the worker that has the job, or had it last."""
     reason: str
-    """Why the last try has failed."""
+    """Why the last try has failed. For a cancelled job, the line at which its function ran on, if it did."""
     put_at: float
     """Time at which the job was put, in seconds since 1970."""
     changed_at: float
@@ -103,6 +116,14 @@ def id_of(queue: bytes, number: int) -> str:
     """Return the id of a job, which no other job ever has. ``queue`` is the random number that identifies the list of
     jobs of the node that has put it, and ``number`` is the job's number in this list."""
     return f"{queue.hex()}-{number}"
+
+
+def reason_of(reason: object) -> str:
+    """Return the reason of a failure as text."""
+    text = text_of(reason)
+    if isinstance(reason, BaseException):
+        text = f"{type(reason).__name__}: {text}"
+    return text if len(text) <= _LONGEST_REASON else f"{text[:_LONGEST_REASON]}…"
 
 
 def parse_id(text: object) -> tuple[bytes, int]:

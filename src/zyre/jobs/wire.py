@@ -2,8 +2,9 @@
 
     every message  version, 1 byte | kind, 1 | group, string    then the fields of its kind
 
-    HERE           flags, 1 | queue, 5              to each member: this node is here, and may work. Earlier versions
-                                                    send no ``queue``
+    HERE           flags, 1 | queue, 5 | size, 4    to each member: this node is here, and may work. Earlier versions
+                                                    send no ``queue``. ``size``, the largest content that the node
+                                                    accepts, is sent only by nodes with a small budget of memory
     OFFER          flags, 1, or nothing             the issuer has jobs for free workers
     WANT           request, 4 | jobs, 2 | slots, 2 | flags, 1     a worker asks an issuer for up to ``jobs`` jobs
     JOBS           request, 4 | flags, 1 | queue, 5 | each job: number, 8 | earlier tries, 2      then its content
@@ -17,6 +18,7 @@
     LISTED         request, 4 | flags, 1 | queue, 5 | rows; see ``Row``
     TAKE_BACK      request, 4 | queue, 5 | numbers, 8 each                              cancels jobs from another node
     TAKEN_BACK     request, 4 | queue, 5 | numbers, 8 each                              those that were cancelled
+    STUCK          each job: queue, 5 | number, 8   then the line of its function: all cancelled jobs that still run
 
 An issuer is the node that has put a job. It numbers its jobs from 1. ``queue`` is a random number that identifies the
 issuer's list of jobs, so that a job keeps its identity after a restart. The content of each job is one frame; see
@@ -44,9 +46,11 @@ __all__ = [
     "LIST",
     "LISTED",
     "MOST_NUMBERS",
+    "MOST_STUCK",
     "OFFER",
     "PROGRESS",
     "QUEUE_BYTES",
+    "STUCK",
     "SURVEY",
     "TAKEN_BACK",
     "TAKE_BACK",
@@ -60,6 +64,7 @@ __all__ = [
     "Outcome",
     "Report",
     "Row",
+    "StuckJob",
     "SurveyMessage",
     "TakeBack",
     "TakenBack",
@@ -67,8 +72,10 @@ __all__ = [
     "begin",
     "decode_done",
     "decode_jobs",
+    "decode_stuck",
     "encode_done",
     "encode_jobs",
+    "encode_stuck",
     "numbers_of",
     "open_message",
     "pack_content",
@@ -93,17 +100,22 @@ LISTED: Final = 11
 TAKE_BACK: Final = 12
 TAKEN_BACK: Final = 13
 OFFER: Final = 14
+STUCK: Final = 15
 
-TO_ISSUER: Final = frozenset((WANT, DONE, HELD, PROGRESS))
+TO_ISSUER: Final = frozenset((WANT, DONE, HELD, PROGRESS, STUCK))
 TO_WORKER: Final = frozenset((OFFER, JOBS, CONFIRM, CANCEL, AUDIT))
 
 QUEUE_BYTES: Final = 5
 #: Largest number of jobs in one message.
 MOST_NUMBERS: Final = 4096
+#: Largest number of jobs in STUCK, and the most bytes of the line of each.
+MOST_STUCK: Final = 16
+_MAX_PLACE_BYTES: Final = 500
 #: Largest valid number of a job: SQLite stores signed numbers of eight bytes.
 _LAST_NUMBER: Final = (1 << 63) - 1
 _JOB: Final = struct.Struct(">QH")
 _REPORT: Final = struct.Struct(">QHB")
+_STUCK_JOB: Final = struct.Struct(f">{QUEUE_BYTES}sQ")
 _MOST_TRIES: Final = 0xFFFF
 
 
@@ -118,6 +130,8 @@ class Flag:
     """The sender has waiting jobs, or further rows of a list."""
     TAKES_FINAL: Final = 16
     """Flag of HERE: the sender understands ``Outcome.FINAL``."""
+    TAKES_EXITED: Final = 32
+    """Flag of HERE: the sender understands ``Outcome.EXITED``, and would send ``size`` if its budget were small."""
     AWAITED: Final = 1
     """Flag of OFFER: jobs of the issuer's program wait for these jobs."""
     STAYS: Final = 8
@@ -135,6 +149,10 @@ class Outcome:
     """The worker has not begun the job."""
     FINAL: Final = 4
     """Another try would fail, too. Issuers of earlier versions get FAILED instead."""
+    INTERRUPTED: Final = 5
+    """The worker was told to end, by a signal or a cancellation. Earlier versions take this for RETURNED."""
+    EXITED: Final = 6
+    """The worker's program has ended by itself, perhaps because of the job. Earlier versions get FAILED instead."""
 
 
 class Report(NamedTuple):
@@ -157,6 +175,15 @@ class Assignment(NamedTuple):
     tries: int
     """Number of earlier tries."""
     content: bytes
+
+
+class StuckJob(NamedTuple):
+    """A cancelled job that still runs."""
+
+    queue: bytes
+    number: int
+    place: str
+    """The line at which its function stands."""
 
 
 class Row(NamedTuple):
@@ -280,6 +307,26 @@ def decode_done(cursor: Cursor, contents: Sequence[bytes]) -> list[Report]:
         if report.outcome == Outcome.DONE:
             unpack_content(report.content)
     return reports
+
+
+def encode_stuck(group: str, jobs: Sequence[StuckJob]) -> Frames:
+    """Encode STUCK. Without jobs, it says that the worker has none any more."""
+    entries = b"".join(_STUCK_JOB.pack(job.queue, job.number) for job in jobs)
+    return begin(STUCK, group, entries), *(job.place.encode("utf-8", "replace")[:_MAX_PLACE_BYTES] for job in jobs)
+
+
+def decode_stuck(cursor: Cursor, places: Sequence[bytes]) -> list[StuckJob]:
+    """Decode STUCK. Raises DecodeError."""
+    if cursor.left != _STUCK_JOB.size * len(places) or len(places) > MOST_STUCK:
+        raise DecodeError("the list of jobs has a wrong size")
+    entries = _STUCK_JOB.iter_unpack(cursor.raw(cursor.left, "entries"))
+    jobs = [
+        StuckJob(queue, number, place[:_MAX_PLACE_BYTES].decode("utf-8", "replace"))
+        for (queue, number), place in zip(entries, places, strict=True)
+    ]
+    if any(not 0 < job.number <= _LAST_NUMBER for job in jobs):
+        raise DecodeError("the number of a job is wrong")
+    return jobs
 
 
 def _entries(cursor: Cursor, entry: struct.Struct, count: int) -> Iterable[tuple[int, ...]]:

@@ -12,14 +12,19 @@ from __future__ import annotations
 import struct
 from collections import deque
 from collections.abc import Callable, Sequence
-from typing import Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from zyre.core.timers import NEVER
 from zyre.identity import PeerId
 from zyre.jobs import wire
+from zyre.jobs.stuck_jobs import StuckJobs
+from zyre.jobs.values import id_of
 from zyre.jobs.wire import Assignment, Outcome, Report
 from zyre.services.machine import Frames
 from zyre.services.meeting.transit import RECHECK, Overdue, Transit, Verdict
+
+if TYPE_CHECKING:
+    from zyre.jobs.takers import Taker
 
 __all__ = ["Task", "Worker"]
 
@@ -42,7 +47,20 @@ _MOST_KEPT: Final = 64 << 20
 class Task:
     """A job that this node does."""
 
-    __slots__ = ("begun", "content", "is_cancelled", "is_over", "name", "number", "peer", "queue", "tries")
+    __slots__ = (
+        "begun",
+        "content",
+        "is_cancelled",
+        "is_over",
+        "name",
+        "number",
+        "peer",
+        "queue",
+        "taker",
+        "takes_late_result",
+        "tries",
+        "turn",
+    )
 
     def __init__(self, peer: PeerId, name: str, queue: bytes, job: Assignment) -> None:
         self.peer = peer
@@ -53,6 +71,12 @@ class Task:
         self.begun = 0.0
         self.is_cancelled = False
         self.is_over = False
+        """Whether the program has reported an outcome, or has dropped the job."""
+        self.takes_late_result = False
+        """Whether a result is still sent, although the job was given back."""
+        self.taker: Taker | None = None
+        """The thread or task that does the job; ``turn`` is its ``Taker.turn`` for this job."""
+        self.turn = 0
 
 
 class _Request(NamedTuple):
@@ -74,6 +98,16 @@ class Worker:
         """Whether the program has ever asked for a job."""
         self.readers = 0
         """Number of the program's threads and tasks that wait for a job."""
+        self.own_limit: int | None = None
+        """The largest content in bytes that this node accepts, if its budget of memory is small."""
+        self.size_limits: dict[PeerId, int] = {}
+        """The same for the members."""
+        self.takes_exited: set[PeerId] = set()
+        """Members with ``Flag.TAKES_EXITED``."""
+        self.warnings: list[str] = []
+        """``GroupJobs`` takes these texts from here, and logs them."""
+        self._is_ending = False
+        self._stuck = StuckJobs(self.warnings.append)
         self._send = send
         self._own_queue = queue
         """The random number that identifies the list of jobs that this node has put."""
@@ -109,6 +143,12 @@ class Worker:
     def has_jobs(self) -> bool:
         """Whether jobs are here that the program has not begun."""
         return bool(self._queue)
+
+    def end(self) -> list[Task]:
+        """Ask for no more jobs, because the node is about to stop. Returns those that the program has begun."""
+        self._is_ending = True
+        self._stop_asking_home()
+        return list(self._tasks.values())
 
     def wait(self, change: int, now: float) -> None:
         """Add ``change``, 1 or -1, to the number of threads and tasks that wait for a job."""
@@ -164,10 +204,14 @@ class Worker:
 
     def finish(self, task: Task, outcome: int, content: bytes, now: float) -> bool:
         """Report the outcome of a job. Returns False if the job was cancelled."""
-        if self._tasks.pop((task.peer, task.number), None) is None:
+        if self._tasks.get((task.peer, task.number)) is task:  # otherwise, another try of the job may be running here
+            del self._tasks[task.peer, task.number]
+        elif not (task.takes_late_result and outcome == Outcome.DONE):
             return False
         duration = now - task.begun
         self._pace = duration if duration > _AHEAD else 0.9 * self._pace + 0.1 * duration
+        if outcome in (Outcome.INTERRUPTED, Outcome.EXITED):
+            self._pace = _AHEAD  # fetch nothing in advance, or the ending worker would get this job again
         report = self._reports[task.peer, task.number] = Report(task.number, task.tries, outcome, content, task.queue)
         if task.peer in self._members:
             self._send_report(task.peer, report)
@@ -177,7 +221,7 @@ class Worker:
 
     def report_progress(self, task: Task, content: bytes) -> bool:
         """Send a progress report. Returns False if the job was cancelled."""
-        if (task.peer, task.number) not in self._tasks:
+        if self._tasks.get((task.peer, task.number)) is not task:
             return False
         self._send(task.peer, (wire.begin(wire.PROGRESS, self.group, task.number.to_bytes(8, "big")), content))
         return True
@@ -186,7 +230,7 @@ class Worker:
         """Ask an issuer for jobs, if the program needs some."""
         ahead = min(_MOST_AHEAD, int(_AHEAD / max(self._pace, 1e-6))) if self._pace < _AHEAD else 0
         wanted = self.readers + ahead - len(self._queue)
-        if self._request is not None or wanted <= (ahead // 2 if self._queue else 0):
+        if self._request is not None or self._is_ending or wanted <= (ahead // 2 if self._queue else 0):
             return
         if self._offers:
             peer = next(iter(self._offers))
@@ -215,8 +259,12 @@ class Worker:
 
     def greet_one(self, peer: PeerId, asks: bool = False) -> None:
         """Tell a member that this node is here, and whether it works."""
-        flags = wire.Flag.TAKES_FINAL | (wire.Flag.WORKS if self.works else 0) | (wire.Flag.ASKS if asks else 0)
-        self._send(peer, (wire.begin(wire.HERE, self.group, bytes((flags,)) + self._own_queue),))
+        flags = wire.Flag.TAKES_FINAL | wire.Flag.TAKES_EXITED
+        flags |= (wire.Flag.WORKS if self.works else 0) | (wire.Flag.ASKS if asks else 0)
+        size = b"" if self.own_limit is None else self.own_limit.to_bytes(4, "big")
+        self._send(peer, (wire.begin(wire.HERE, self.group, bytes((flags,)) + self._own_queue + size),))
+        if stuck := self._stuck.jobs:
+            self._send(peer, wire.encode_stuck(self.group, stuck))
 
     def repeat(self, peer: PeerId, now: float) -> None:
         """Greet a member again, and repeat requests and unconfirmed outcomes, because messages were lost."""
@@ -233,7 +281,7 @@ class Worker:
         identifies its present list of jobs; empty if it is not known."""
         (self._takes_final.add if takes_final else self._takes_final.discard)(peer)
         if queue:
-            self._forget_other_lists(peer, queue)
+            self._forget_other_lists(peer, queue, now)
         is_new = peer not in self._members
         self._members[peer] = name
         if is_new:
@@ -241,7 +289,7 @@ class Worker:
             if self.works:  # the program may have begun to work after the first greeting
                 self.greet_one(peer)
 
-    def _forget_other_lists(self, peer: PeerId, queue: bytes) -> None:
+    def _forget_other_lists(self, peer: PeerId, queue: bytes, now: float) -> None:
         """Cancel the jobs that an issuer had put before it was restarted without its list of jobs. Its new jobs have
         the same numbers, so it would take the old results for those of the new jobs."""
         tasks = (*self._queue, *self._tasks.values())
@@ -249,7 +297,7 @@ class Worker:
         reports = (report for (issuer, _), report in self._reports.items() if issuer == peer)
         old += [report.number for report in reports if report.queue != queue]
         if old:
-            self.cancel(peer, old)
+            self.cancel(peer, old, now)
 
     def member_left(self, peer: PeerId, now: float) -> None:
         """Forget the jobs of an issuer that is gone, except for those that have begun. When the issuer returns, it
@@ -257,6 +305,8 @@ class Worker:
         self._members.pop(peer, None)
         self._offers.pop(peer, None)
         self._takes_final.discard(peer)
+        self.takes_exited.discard(peer)
+        self.size_limits.pop(peer, None)
         self._awaited.discard(peer)
         if peer == self._home:
             self._asks_home = False
@@ -310,13 +360,14 @@ class Worker:
         for number in numbers:
             self._reports.pop((peer, number), None)
 
-    def cancel(self, peer: PeerId, numbers: Sequence[int]) -> None:
+    def cancel(self, peer: PeerId, numbers: Sequence[int], now: float) -> None:
         """Cancel jobs. The program notices this when it checks ``Job.cancelled``, or reports an outcome."""
         for number in numbers:
             self._reports.pop((peer, number), None)
             task = self._tasks.pop((peer, number), None)
             if task is not None:
                 task.is_cancelled = True
+                self._stuck.add(task, now)
         gone = set(numbers)
         self._queue = deque(task for task in self._queue if task.peer != peer or task.number not in gone)
 
@@ -341,9 +392,22 @@ class Worker:
                 self._send_report(peer, report)
 
     def _send_report(self, peer: PeerId, report: Report) -> None:
+        if report.outcome == Outcome.DONE and len(report.content) > self.size_limits.get(peer, len(report.content)):
+            report = self._reports[peer, report.number] = self._too_large(report)
         if report.outcome == Outcome.FINAL and peer not in self._takes_final:
             report = report._replace(outcome=Outcome.FAILED)
+        elif report.outcome == Outcome.EXITED and peer not in self.takes_exited:
+            report = report._replace(outcome=Outcome.FAILED, content=report.content or b"the worker has ended")
         self._send(peer, wire.encode_done(self.group, [report]))
+
+    def _too_large(self, report: Report) -> Report:
+        """Return the failure that replaces a result which its issuer would refuse."""
+        reason = (
+            f"its result has {len(report.content):,} bytes, more than its issuer accepts: raise the issuer's "
+            "Limits.unfinished_bytes (a quarter of Limits.within), or send the result with node.files"
+        )
+        self.warnings.append(f"the job {id_of(report.queue, report.number)} has failed: {reason}")
+        return report._replace(outcome=Outcome.FINAL, content=reason.encode("utf-8", "replace"))
 
     def _limit_reports(self) -> None:
         """Drop the oldest results for issuers that are gone, if they take too much memory."""
@@ -361,10 +425,15 @@ class Worker:
         """The time at which ``handle_timeout`` must be called."""
         answer = NEVER if self._request is None else self._request.until
         has_surplus = len(self._queue) > self.readers
-        return min(answer, self._taken + _PATIENCE if has_surplus else NEVER, self._polls_until)
+        return min(
+            answer, self._taken + _PATIENCE if has_surplus else NEVER, self._polls_until, self._stuck.next_timeout
+        )
 
     def handle_timeout(self, now: float) -> None:
         """Return jobs that have waited for too long, and stop waiting for issuers that do not answer."""
+        if self._stuck.next_timeout <= now and self._stuck.handle_timeout(now):
+            for peer in self._members:
+                self._send(peer, wire.encode_stuck(self.group, self._stuck.jobs))
         if self._polls_until <= now:
             self._polls_until = NEVER
             self.wait(-1, now)

@@ -20,10 +20,12 @@ from zyre.process.switch import hooks_are_on
 
 __all__ = [
     "ShieldedLock",
+    "count_end_signals",
     "ends_program",
     "first_piece",
     "forget_signal",
     "interruptible",
+    "is_from_handler",
     "is_inside",
     "last_piece",
     "next_piece",
@@ -162,17 +164,27 @@ def is_inside(frame: FrameType | None) -> bool:
 
 #: The signals for which ``run_handler`` was called.
 _received: Final[set[int]] = set()
+_end_signals = 0
 
 
 def run_handler(handler: Callable[[int, FrameType | None], object], number: int, frame: FrameType | None) -> None:
-    """Call a signal handler of the program. ``ends_program`` looks for this function in tracebacks."""
+    """Call a signal handler of the program. ``is_from_handler`` looks for this function in tracebacks."""
+    global _end_signals
     _received.add(number)
+    if number in (signal.SIGINT, signal.SIGTERM):
+        _end_signals += 1
     handler(number, frame)
 
 
 def was_told_to_end() -> bool:
     """Whether the program has got Ctrl-C or SIGTERM while it had a node. Handlers of event loops do not count."""
     return signal.SIGINT in _received or signal.SIGTERM in _received
+
+
+def count_end_signals() -> int:
+    """How often the program has got Ctrl-C or SIGTERM while it had a node. It may have gone on afterwards, as a
+    notebook does. Handlers of event loops do not count."""
+    return _end_signals
 
 
 def forget_signal(number: int) -> None:
@@ -187,8 +199,11 @@ def ends_program(error: BaseException) -> bool:
     if isinstance(error, Exception) or threading.get_ident() != _main_thread:
         return False
     # If the switch is off, handlers are not wrapped, and their exceptions look like those of the function.
-    if isinstance(error, KeyboardInterrupt) or not hooks_are_on():
-        return True
+    return isinstance(error, KeyboardInterrupt) or not hooks_are_on() or is_from_handler(error)
+
+
+def is_from_handler(error: BaseException) -> bool:
+    """Whether a signal handler has raised an exception."""
     step = error.__traceback__
     while step is not None:
         if step.tb_frame.f_code is run_handler.__code__:

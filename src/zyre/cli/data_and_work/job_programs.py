@@ -18,6 +18,7 @@ from zyre.cli.common.sending import forget_events
 from zyre.cli.common.terminal import warn
 from zyre.cli.common.waiting import deadline_after
 from zyre.jobs import Job, Jobs
+from zyre.jobs.values import reason_of
 from zyre.support.disk.temporary import temporary_file
 from zyre.support.plain_text import safe_join
 from zyre.support.system.processes import UserProgram
@@ -29,6 +30,11 @@ __all__ = ["JobPrograms"]
 _LOOK: Final = 0.5
 #: Seconds that a program has to end after SIGTERM.
 _GRACE: Final = 5.0
+#: Seconds for which a failure is held back, in case this command is ending, too: systemd sends SIGTERM to all processes
+#: of a service, and the program may end first. The longer delay is for exit codes that tell of such a signal.
+_FAILURE_DELAY: Final = 0.05
+_SIGNAL_DELAY: Final = 1.0
+_SIGNAL_CODES: Final = (-signal.SIGTERM, -signal.SIGINT, 128 + signal.SIGTERM, 128 + signal.SIGINT)
 #: Longest first frame, in characters, that is passed in the environment.
 _LONGEST_VARIABLE: Final = 32_000
 #: Number of bytes to keep from the end of a program's standard error. Their last line is the reason of a failure.
@@ -49,7 +55,7 @@ class JobPrograms:
         self._guard = threading.Lock()
         """Lock for the output, for ``_left`` and for ``_running``."""
         self._running: set[UserProgram] = set()
-        self._is_over = False
+        self._over = threading.Event()
         self._error: OSError | SystemFailure | None = None
         """The error that has ended a thread, such as a closed output, a full disk or a missing program."""
 
@@ -80,9 +86,9 @@ class JobPrograms:
     def _may_begin(self) -> bool:
         with self._guard:
             if self._left is None:
-                return not self._is_over
+                return not self._over.is_set()
             self._left -= 1
-            return self._left >= 0 and not self._is_over
+            return self._left >= 0 and not self._over.is_set()
 
     def _do(self, job: Job) -> None:
         """Run the program for a job, and report the outcome."""
@@ -96,7 +102,7 @@ class JobPrograms:
                 job.give_back()
                 raise SystemFailure(f"{self._command[0]} cannot be started any more: {error.strerror}") from None
             except OSError as error:
-                job.fail(error)
+                job.fail(reason_of(error))
                 return
             errors = _Errors(process)
             deadline = deadline_after(self._limit)
@@ -104,8 +110,10 @@ class JobPrograms:
             reason = errors.end()
             if code and deadline is not None and time.monotonic() > deadline:
                 reason = f"took longer than {self._limit:g} s"
-            if self._is_over:
-                job.give_back()
+            elif code and not job.cancelled:
+                self._over.wait(_SIGNAL_DELAY if code in _SIGNAL_CODES else _FAILURE_DELAY)
+            if self._over.is_set() or job.was_signalled:  # even with exit code 0, the output may be incomplete
+                job.interrupt()
                 return
             self._report(job, code, reason, result)
 
@@ -113,7 +121,7 @@ class JobPrograms:
         text = job.text if len(job.text) <= _LONGEST_VARIABLE else None
         variables = {"JOB": text, "JOB_ID": job.id, "JOB_TRIES": str(job.tries), "JOB_FROM": job.name}
         with self._guard:  # so that ``_end_all`` misses no program
-            if self._is_over:
+            if self._over.is_set():
                 raise zyre.NodeStopped("jobs")
             process = UserProgram(self._command, variables, stdin=given, stdout=result, stderr=PIPE)
             self._running.add(process)
@@ -130,7 +138,9 @@ class JobPrograms:
                 is_late = deadline is not None and time.monotonic() > deadline
                 # An output that is too long cannot be sent. Without an end, it would fill the disk.
                 is_too_long = os.fstat(result.fileno()).st_size > Jobs.MOST_BYTES
-                if job.cancelled or self._is_over or is_late or is_too_long:
+                if job.cancelled:
+                    job.drop()  # the program may take some seconds to end, but it is not stuck
+                if job.cancelled or self._over.is_set() or is_late or is_too_long:
                     _end(process)
         with self._guard:
             self._running.discard(process)
@@ -160,7 +170,7 @@ class JobPrograms:
 
     def _end_all(self) -> None:
         with self._guard:
-            self._is_over = True
+            self._over.set()
             running = list(self._running)
         for process in running:
             _end(process)

@@ -1,0 +1,72 @@
+"""Notices that a member has refused a large message with jobs or results: a part of the state machine.
+
+A node refuses a message if it exceeds ``Limits.unfinished_bytes``, alone or together with others that are arriving. The
+core does not send it again, and does not report it as lost. So the job would stay "running" for ever.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Final
+
+from zyre.core.timers import NEVER
+from zyre.identity import PeerId
+
+__all__ = ["LARGE", "Refusals"]
+
+LARGE: Final = 1 << 15
+"""A message of up to this many bytes is not watched: under any ``Limits.within``, it goes in one piece."""
+
+#: Seconds until the first check of a message. The delay doubles with each refusal in a row, up to the second value.
+_FIRST_DELAY: Final = 0.25
+_MAX_DELAY: Final = 4.0
+
+
+@dataclass
+class _Watch:
+    refused: int
+    """The node's count of the messages that the peer has refused, at the last check."""
+    due: float
+    size: int = 0
+    """Size of the largest message since the last check."""
+    in_a_row: int = 0
+
+
+class Refusals:
+    """``progress`` returns whether large messages to a peer are unfinished, and how many the peer has refused."""
+
+    def __init__(self, progress: Callable[[PeerId], tuple[bool, int]]) -> None:
+        self.next_timeout = NEVER
+        self._progress = progress
+        self._watches: dict[PeerId, _Watch] = {}
+
+    def watch(self, peer: PeerId, size: int, now: float) -> None:
+        """Note that a large message is about to be sent."""
+        watch = self._watches.get(peer)
+        if watch is None:
+            watch = self._watches[peer] = _Watch(self._progress(peer)[1], now + _FIRST_DELAY)
+            self.next_timeout = min(self.next_timeout, watch.due)
+        watch.size = max(watch.size, size)
+
+    def forget(self, peer: PeerId) -> None:
+        """Stop watching a peer that is gone."""
+        self._watches.pop(peer, None)
+
+    def take_refused(self, now: float) -> list[tuple[PeerId, int, int]]:
+        """Return each peer that has refused a message, with the largest size and the number of refusals in a row."""
+        found = []
+        for peer, watch in list(self._watches.items()):
+            if watch.due > now:
+                continue
+            is_sending, refused = self._progress(peer)
+            if not is_sending and refused > watch.refused:
+                watch.refused, watch.in_a_row = refused, watch.in_a_row + 1
+                if watch.size:
+                    found.append((peer, watch.size, watch.in_a_row))
+                watch.size = 0
+            elif not is_sending:
+                del self._watches[peer]
+            watch.due = now + min(_MAX_DELAY, _FIRST_DELAY * 2 ** min(watch.in_a_row, 10))
+        self.next_timeout = min((watch.due for watch in self._watches.values()), default=NEVER)
+        return found

@@ -1,0 +1,125 @@
+"""Remembers which thread or task has taken a job, to tell later where it stands, and why it has given the job up."""
+
+from __future__ import annotations
+
+import sys
+import threading
+from collections.abc import Callable
+from contextvars import ContextVar
+from typing import TYPE_CHECKING, Any, Final
+from weakref import ref
+
+from zyre.support.event_loop import ask_if_loaded, running_trio
+from zyre.support.signals import count_end_signals
+from zyre.support.system.stuck_functions import place_of_task, place_of_thread
+
+if TYPE_CHECKING:
+    from zyre.jobs.job import Job
+
+__all__ = ["Taker", "asking_taker", "current_taker"]
+
+_current: Final[ContextVar[Taker | None]] = ContextVar("zyre_taker", default=None)
+
+
+class Taker:
+    """A thread, or a task of asyncio or trio, that takes jobs."""
+
+    def __init__(self, task: Any) -> None:
+        self.thread = threading.get_ident()
+        self.turn = 0
+        """How often it has asked for a job. If it asks again, it has finished with the former job or passed it on."""
+        self.latest: ref[Job] | None = None
+        """The job of the present turn."""
+        self._task = None if task is None else ref(task)
+        self._signals = count_end_signals()
+        self._cancellations = 0
+        """Requests for cancellation that an asyncio task had ignored before this turn."""
+        self._has_ended_cancelled = False
+        self._trio_scopes: list[Any] = []
+        if hasattr(task, "add_done_callback"):
+            task.add_done_callback(self._on_task_done)
+
+    def is_running_here(self, task: Any) -> bool:
+        """Whether this is the calling thread, or its present ``task``. New tasks inherit the taker of their parent."""
+        return self.thread == threading.get_ident() and task is (None if self._task is None else self._task())
+
+    def begin_turn(self) -> None:
+        """Note that the thread or task asks for its next job."""
+        self.turn += 1
+        self.latest = None
+        self._signals = count_end_signals()
+        if self._task is not None:
+            self._cancellations = self._count_cancellations()
+            # trio has no public way to ask from outside whether a task is cancelled, nor to ask after its end.
+            self._trio_scopes = []
+            status = getattr(self._task(), "_cancel_status", None)
+            while status is not None:
+                self._trio_scopes.append(status)
+                status = getattr(status, "parent", None)
+
+    @property
+    def was_signalled(self) -> bool:
+        """Whether the program has got Ctrl-C or SIGTERM during this turn."""
+        return count_end_signals() != self._signals
+
+    @property
+    def was_cancelled(self) -> bool:
+        """Whether this is a task, and it was cancelled."""
+        if self._has_ended_cancelled or self._count_cancellations() > self._cancellations:
+            return True
+        return any(getattr(status, "effectively_cancelled", False) for status in self._trio_scopes)
+
+    def _count_cancellations(self) -> int:
+        cancelling = getattr(self._task and self._task(), "cancelling", None)
+        return 0 if cancelling is None else int(cancelling())
+
+    def handled_exception(self) -> BaseException | None:
+        """The exception that the thread handles at this moment, in an ``except``, ``finally`` or ``with``."""
+        found: Any = sys._current_exceptions().get(self.thread)
+        error: BaseException | None = found[1] if isinstance(found, tuple) else found  # a tuple before Python 3.12
+        return error
+
+    def place(self, turn: int) -> str | None:
+        """The line at which the work on the job of ``turn`` stands. None if the thread or task has gone on or ended."""
+        if turn != self.turn:
+            return None
+        if self._task is None:
+            return place_of_thread(self.thread) if self.thread in sys._current_frames() else None
+        task = self._task()
+        is_done: Callable[[], bool] = getattr(task, "done", lambda: task is None or task.coro.cr_frame is None)
+        return None if is_done() else place_of_task(task, self.thread)
+
+    def _on_task_done(self, task: Any) -> None:
+        """A task of asyncio keeps its exception, and through the traceback its job. So the job is not dropped as long
+        as the program refers to the task."""
+        self._has_ended_cancelled = task.cancelled() or self.was_cancelled
+        job = None if self.latest is None else self.latest()
+        # ``task.exception()`` would silence asyncio's report of an exception that the program never retrieves.
+        error = getattr(task, "_exception", None)
+        if job is not None and (self._has_ended_cancelled or error is not None):
+            job.lose_task(error)
+
+
+def current_taker() -> Taker:
+    """Return the taker for the calling thread or task."""
+    task = _current_task()
+    taker = _current.get()
+    if taker is None or not taker.is_running_here(task):
+        taker = Taker(task)
+        _current.set(taker)
+    return taker
+
+
+def asking_taker() -> Taker:
+    """Like ``current_taker``, for a caller that asks for its next job."""
+    taker = current_taker()
+    taker.begin_turn()
+    return taker
+
+
+def _current_task() -> Any:
+    if "trio" in sys.modules and (trio := running_trio()) is not None:
+        return trio.lowlevel.current_task()
+    if "asyncio" in sys.modules and (loop := ask_if_loaded("asyncio", "_get_running_loop")) is not None:
+        return ask_if_loaded("asyncio", "current_task", loop)
+    return None

@@ -1,0 +1,164 @@
+"""Calls the function of ``Jobs.work`` with a job, and reports the outcome, with or without a time limit."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from contextvars import copy_context
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final
+
+from zyre.core.host import ThreadKilled
+from zyre.errors import InvalidPayload, NodeStopped, ResourceError
+from zyre.jobs.job import Job
+from zyre.jobs.nested_jobs import doing
+from zyre.jobs.takers import asking_taker
+from zyre.payload import Codec, Frame, encode_frames, encode_objects
+from zyre.services.bell import Bell
+from zyre.support.signals import ends_program, is_from_handler
+from zyre.support.system.stuck_functions import STUCK_AFTER
+
+if TYPE_CHECKING:
+    from zyre.core.host import Host
+
+__all__ = ["do_job", "work_with_limit"]
+
+#: Types of results that are sent as JSON.
+_JSON: Final = (dict, list, int, float)
+#: Most functions that may run on after their time limit. Each keeps a thread and its memory.
+_MAX_ABANDONED: Final = 100
+#: Seconds between two checks whether the running job was cancelled, or the node has stopped.
+_POLL_INTERVAL: Final = 0.5
+
+
+def do_job(function: Callable[[Job], Any], codec: str | Codec | None, job: Job) -> None:
+    """Call the function with a job, and report the outcome. Raises only exceptions that are meant to end the worker."""
+    try:
+        result = function(job)
+        job.finish(partial(_encode_result, result, codec))
+    except ThreadKilled:
+        raise
+    except BaseException as error:  # such as SystemExit, which many scripts raise for wrong arguments
+        # The function may have caught Ctrl-C to call sys.exit, and a handler may raise an ordinary exception.
+        follows_signal = job.was_signalled and (isinstance(error, SystemExit) or is_from_handler(error))
+        if follows_signal or ends_program(error):
+            job.interrupt(error)
+            raise
+        if job.was_signalled or (isinstance(error, NodeStopped) and job.group.is_over):
+            job.interrupt(error)  # Ctrl-C and systemd also end the programs that the function has started
+        else:
+            job.fail(error)
+
+
+def work_with_limit(jobs: Iterable[Job], do: Callable[[Job], None], limit: float, host: Host) -> None:
+    """Let another thread ``do`` each job. If one takes over ``limit`` seconds, leave it to its thread, and go on with a
+    new thread."""
+    abandoned: list[_JobThread] = []
+    thread = _JobThread(host, do)
+    try:
+        for job in jobs:
+            if thread.run(job, limit):
+                continue
+            thread.close()
+            abandoned = [other for other in (*abandoned, thread) if other.is_busy]
+            if len(abandoned) >= _MAX_ABANDONED:
+                raise ResourceError(
+                    f"jobs.work: {_MAX_ABANDONED} calls of the function have not returned after their time limit. Give "
+                    "its blocking calls a timeout, or run it as a program with 'zyre jobs work --limit'"
+                )
+            thread = _JobThread(host, do)
+    finally:
+        thread.close()
+
+
+class _JobThread:
+    """A thread that does one job after the other. It stays, so that thread-local objects of the function last."""
+
+    def __init__(self, host: Host, do: Callable[[Job], None]) -> None:
+        self._host = host
+        self._do = do
+        self._changed = Bell(host)
+        self._job: Job | None = None
+        self._begun: list[Job] = []
+        """The job that runs, and those that the function does while that job waits for them."""
+        self._error: BaseException | None = None
+        self._is_closed = False
+        if not host.spawn(partial(copy_context().run, self._serve)):
+            raise ResourceError("jobs.work: limit= needs a thread, but the process cannot start another one")
+
+    @property
+    def is_busy(self) -> bool:
+        return self._job is not None
+
+    def close(self) -> None:
+        """Let the thread end when its function returns."""
+        self._is_closed = True
+        self._changed.ring()
+
+    def run(self, job: Job, limit: float) -> bool:
+        """Do a job, and wait for its end. Returns False if the function still runs after the time limit, or long after
+        the job's cancellation or the stop of the node."""
+        self._job = job
+        self._changed.ring()
+        try:
+            is_done = self._wait(job, limit)
+        except BaseException as error:  # from a signal handler
+            for begun in (job, *self._begun):
+                begun.interrupt(error)
+            raise
+        if self._error is not None:
+            raise self._error
+        if not is_done:
+            for begun in dict.fromkeys((job, *self._begun)):
+                begun.time_out(limit)
+        return is_done
+
+    def _wait(self, job: Job, limit: float) -> bool:
+        deadline = self._host.now() + limit
+        while not self._changed.wait(
+            lambda: not self.is_busy, max(0, min(_POLL_INTERVAL, deadline - self._host.now()))
+        ):
+            if job.cancelled or job.group.is_over:
+                deadline = min(deadline, self._host.now() + STUCK_AFTER)
+            if self._host.now() >= deadline:
+                return False
+        return True
+
+    def _serve(self) -> None:
+        doing.set(self._do_part)
+        while self._changed.wait(lambda: self.is_busy or self._is_closed, None) and self._job is not None:
+            try:
+                self._job.pass_to(asking_taker())
+                self._do_part(self._job)
+            except ThreadKilled:
+                raise
+            except BaseException as error:  # SystemExit after a signal, which must end the caller of ``work``
+                self._error = error
+            self._job = None
+            self._changed.ring()
+
+    def _do_part(self, job: Job) -> None:
+        self._begun.append(job)
+        try:
+            self._do(job)
+        finally:
+            self._begun.pop()
+
+
+def _encode_result(result: Any, codec: str | Codec | None) -> tuple[bytes, ...]:
+    """Return the frames of a function's result. Without ``codec``, numbers, lists and dicts become JSON. Raises
+    InvalidFrame, InvalidPayload, InvalidConfig."""
+    if codec is not None:
+        return encode_objects(codec, (result,))
+    if result is None:
+        return ()
+    values = result if isinstance(result, tuple) else (result,)
+    return encode_frames(tuple(_prefer_json(value) if isinstance(value, _JSON) else value for value in values))
+
+
+def _prefer_json(value: object) -> Frame:
+    try:
+        return encode_objects("json", (value,))[0]
+    except InvalidPayload:
+        if isinstance(value, dict):  # it may contain arrays
+            return value
+        raise
