@@ -1,4 +1,4 @@
-"""A queue between a service and one reader in a program: a thread, or an asyncio or trio task."""
+"""A queue between a service and its readers in a program: threads, or asyncio or trio tasks."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ _node_stopped: Final[Callable[[], NodeStopped]] = partial(NodeStopped, "get")
 
 class Feed(Generic[T]):
     """A queue of items. Iterate over it with ``for`` or ``async for``, or call ``get``. The iteration ends when the
-    node stops, or after ``close``.
+    node stops, or after ``close``. If several threads or tasks read, each item goes to one of them.
 
     When the queue is empty, it calls ``more`` for further items of the service, which may return none.
     """
@@ -34,7 +34,9 @@ class Feed(Generic[T]):
         self._more = more
         self._mutex = ShieldedLock()
         self._items: deque[T] = deque()
-        self._waker: Waker | None = None
+        self._refilling = ShieldedLock()
+        """Held while ``more`` runs and its items are added, so that several readers keep their order."""
+        self._wakers: list[Waker] = []
         self._news = False
         self._over = False
         self._why = _node_stopped
@@ -45,14 +47,14 @@ class Feed(Generic[T]):
     # -- the service's side ------------------------------------------------------------------------------------------
 
     def put(self, *items: T) -> None:
-        """Add items, and wake the reader. Without items, only wake it, because ``more`` can return new ones."""
+        """Add items, and wake the readers. Without items, only wake them, because ``more`` can return new ones."""
         self._items.extend(items)
         self._news = True
-        if self._waker is None:  # usual, and safe without the lock: a reader adds its waker before it checks for news
+        if not self._wakers:  # usual, and safe without the lock: a reader adds its waker before it checks for news
             return
         with self._mutex:
-            waker, self._waker = self._waker, None
-        if waker is not None:
+            wakers, self._wakers = self._wakers, []
+        for waker in wakers:
             waker()
 
     def __len__(self) -> int:
@@ -87,11 +89,13 @@ class Feed(Generic[T]):
             self._news = False
         is_over = self._over  # read this before the queue, because ``close`` sets it after the last item was added
         if self._more is not None:
-            self._items.extend(self._more())
+            with self._refilling:
+                if not self._items and (items := tuple(self._more())):
+                    self.put(*items)
         try:
             return self._items.popleft()
         except IndexError:
-            if is_over:
+            if is_over and not self._news:  # with news, another reader has taken the new items, and more may follow
                 raise self._why() from None
         return _NOTHING
 
@@ -142,12 +146,15 @@ class Feed(Generic[T]):
         """Store the function ``waker``, which is called once when there may be an item. Returns False if there may be
         one already: then ``waker`` is not called."""
         with self._mutex:
-            self._waker = waker
+            self._wakers.append(waker)
             if not (self._items or self._news or self._over):
                 return True
-            self._waker = None
+            self._wakers.pop()
         return False
 
     def unpark(self, waker: Waker) -> None:
         """Remove the function that ``park`` has stored, because the reader does not wait any more."""
-        self._waker = None
+        if self._wakers:  # otherwise ``put`` has removed it
+            with self._mutex:
+                if waker in self._wakers:
+                    self._wakers.remove(waker)

@@ -22,7 +22,8 @@ class MessageWait:
 
     def __init__(self, runner: Runner[Any], park: Callable[[Waker], bool], unpark: Callable[[Waker], None]) -> None:
         self._runner, self._park, self._unpark = runner, park, unpark
-        self._alarm: Waker | None = None
+        self._alarms: dict[Waker, Waker] = {}
+        """For the ``waker`` of each waiting thread or task, the function that stands for it."""
 
     def park(self, waker: Waker) -> bool:
         """Store the function ``waker``, which is called once for a signal or a message. Returns False if there may be
@@ -39,15 +40,18 @@ class MessageWait:
 
         if not self._park(wake):
             return False
-        self._alarm = wake
+        self._alarms[waker] = wake
         if self._runner.wake_instead(wake):
             return True
         self._unpark(wake)
-        return not wakers  # True if ``waker`` was already called: the wait then ends at once
+        if wakers:
+            del self._alarms[waker]  # the caller does not wait, and so does not call ``unpark``
+            return False
+        return True  # ``waker`` was already called: the wait ends at once
 
     def unpark(self, waker: Waker) -> None:
         """Remove the function that ``park`` has stored, because the thread does not wait any more."""
-        alarm, self._alarm = self._alarm, None
+        alarm = self._alarms.pop(waker, None)
         if alarm is not None:
             self._unpark(alarm)
             self._runner.end_reading(alarm, is_interrupted=sys.exc_info()[0] is not None)
