@@ -72,7 +72,7 @@ def test_a_key_is_popped_while_another_node_deletes_it(monkeypatch):
     with zyre.Node("alice", interface="lo", port=0) as alice:
         show = alice.state("SHOW")
         show["scene"] = 3
-        monkeypatch.setattr("zyre.state.shared.decode_value", lambda value: show.clear())
+        monkeypatch.setattr(show, "_check_open", lambda key: alice.state("SHOW").clear())
         assert show.pop("scene", "gone") == "gone"
         with pytest.raises(KeyError):
             show.pop("scene")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 import os
 import threading
 from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -24,6 +25,7 @@ from zyre.state.batch import batch_of, new_batch
 from zyre.state.file_format import KIND, VERSION, content_of, encode_change, encode_content, encode_write, read_damaged
 from zyre.state.group_sync import GroupSync
 from zyre.state.guest_notes import count_values
+from zyre.state.lost_updates import LastRead, find_lost_update, warn_of_lost_update
 from zyre.state.machine import StateMachine
 from zyre.state.replica import COUNTER, Replica, Slot, Update
 from zyre.state.returned_values import ReturnedValues
@@ -45,6 +47,8 @@ _MOST_KEYS: Final = 100_000
 _MOST_BYTES: Final = 64 << 20
 #: Number of changes that are prepared together for a reader.
 _CHUNK: Final = 256
+
+_log = logging.getLogger("zyre")
 
 
 class Watch(Generic[T]):
@@ -119,7 +123,10 @@ class Content:
         self.group = sync.group
         self._subject = sync.subject
         self.first_copy = FirstCopy(host, self._subject, f"node.state({self.group!r})", lambda: self._sync.answers)
-        self.returned = ReturnedValues(self._subject)
+        self.returned = ReturnedValues(host, self._subject)
+        self._last_read = LastRead()
+        self._has_lost_update = False
+        self._local_time = host.unadjusted_time
         self._handover = handover
         self._has_written = False
         self._require_room = require_room
@@ -135,6 +142,7 @@ class Content:
         self._file_life = 0
         """The value of ``Replica.life`` when the whole state was last written to the file."""
         self._opening = ShieldedLock()
+        self._taking = ShieldedLock()
 
     @property
     def _sync(self) -> GroupSync:
@@ -180,13 +188,15 @@ class Content:
     def get(self, slot: Slot) -> bytes | None:
         """Return the value of a key, or None if the key does not exist."""
         batch = batch_of(self)
-        if batch is not None and slot in batch.values:
-            return batch.values[slot]
-        item = self._sync.replica.get(slot)
+        if batch is not None and slot in batch.visible:
+            return batch.visible[slot]
+        item = (self._open_sync or self._sync).replica.get(slot)  # the property is slower, and raises ObjectClosed
         if not self.first_copy.is_known and (item is None or item.life != self._sync.replica.life):
             self.first_copy.before_read()
             item = self._sync.replica.get(slot)
-        return None if item is None else item.value
+        value = None if item is None else item.value
+        self._last_read.found = slot, value, self._local_time()
+        return value
 
     def section(self, name: str) -> dict[str, bytes]:
         """Return a consistent copy of all keys and values of a section."""
@@ -195,7 +205,7 @@ class Content:
             items = list(self._sync.replica.sections.get(name, {}).items())
         found = {key: item.value for key, item in items if item.value is not None}
         batch = batch_of(self)
-        for (section, key), value in batch.values.items() if batch is not None else ():
+        for (section, key), value in batch.visible.items() if batch is not None else ():
             if section == name and value is not None:
                 found[key] = value
             elif section == name:
@@ -221,14 +231,26 @@ class Content:
         batch = batch_of(self)
         with self._runner.use():
             total = counters.total(self._sync.replica, counter)
-        return total if batch is None else total + batch.amounts.get(counter, 0)
+        return total if batch is None else total + batch.amount(counter)
 
     # -- writing -----------------------------------------------------------------------------------------------------
 
-    def write(self, values: dict[Slot, bytes | None]) -> None:
+    def write(self, values: dict[Slot, bytes | None], objects: Iterable[object] = ()) -> None:
         """Write several keys at once; the value None deletes a key. Within a batch, the writes are collected until its
-        end."""
-        self.returned.on_write(values)
+        end. ``objects`` are the values before they were encoded."""
+        self.returned.on_write(values, objects)
+        self._write_or_collect(values)
+
+    def take(self, slot: Slot) -> bytes | None:
+        """Delete a key, and return its value, or None if there is none. Of several threads, only one gets the value."""
+        if self.get(slot) is None:  # may wait for the first copy, so it is outside of the lock
+            return None
+        with self._taking:
+            if (value := self.get(slot)) is not None:
+                self.write({slot: None})
+        return value
+
+    def _write_or_collect(self, values: dict[Slot, bytes | None]) -> None:
         batch = batch_of(self)
         if batch is not None:
             batch.values.update(values)
@@ -242,7 +264,7 @@ class Content:
         if batch is None:
             self._write({}, {}, {slot: value})
             return
-        if slot not in batch.values:  # otherwise the batch deletes the key, and so replaces its value anyway
+        if slot not in batch.visible:  # otherwise the batch deletes the key, and so replaces its value anyway
             batch.defaults.add(slot)
         batch.values[slot] = value
 
@@ -257,13 +279,16 @@ class Content:
     @contextmanager
     def batch(self) -> Iterator[None]:
         """Make the writes of a ``with`` block together at its end, or none of them if the block raises an exception."""
-        if batch_of(self) is not None:  # the outer batch makes the writes
-            yield
-            return
         with new_batch(self) as batch:
             yield
-        if batch.values or batch.amounts:
-            defaults = {slot: batch.values.pop(slot) or b"" for slot in sorted(batch.defaults)}
+        defaults = {slot: batch.values.pop(slot) or b"" for slot in sorted(batch.defaults)}
+        if batch_of(self) is not None:  # the enclosing batch makes the writes
+            self._write_or_collect(batch.values)
+            for slot, value in defaults.items():
+                self.write_default(slot, value)
+            for counter, amount in batch.amounts.items():
+                self.add(counter, amount)
+        elif batch.values or batch.amounts or defaults:
             self._write(batch.values, batch.amounts, defaults)
 
     def _write(
@@ -279,12 +304,16 @@ class Content:
             for counter, amount in amounts.items():
                 everything |= counters.add(replica, counter, amount)
             now = self._host.unadjusted_time()
+            lost = find_lost_update(self._last_read, replica, values, now)
             if defaults:
                 self._sync.add_defaults(defaults, now, is_last=not everything)
             if everything:
                 self._has_written = True
                 self._sync.write(everything, now)
             # The message leaves at the end of this block (``Runner._end_use``), or some milliseconds later with others.
+        if lost is not None and not (self._has_lost_update or self.is_for_guests):  # guests write as this node, too
+            self._has_lost_update = True
+            warn_of_lost_update(lost, self._subject)
 
     def write_stored(self, values: dict[Slot, bytes | None], is_urgent: bool) -> None:
         """Write several keys, but first to the file, if there is one. Raises StoreError if the file does not accept
@@ -385,6 +414,10 @@ class Content:
     def agreement(self) -> Feed[int]:
         """Return a queue that gets one item as soon as this node and all other members have the same writes. The item
         is the number of the other members."""
+        if (batch := batch_of(self)) is not None and (batch.visible or batch.amounts):
+            _log.warning(
+                "sync() does not wait for the writes of an open batch to %s: call it after the block", self._subject
+            )
         feed: Feed[int] = Feed(self._host)
         with self._runner.use():
             self._require_room(self.group)
@@ -436,7 +469,8 @@ class Content:
             self._end(partial(NodeStopped, "get"))
 
     def _end(self, why: Callable[[], NodeStopped]) -> None:
-        """End all readers and waiting calls, and let the thread of the file end."""
+        """End all readers and waiting calls, and let the threads of this state end."""
+        self.returned.end()
         for wait in self._waits:
             wait.close(why)
         for watch in self._watches:

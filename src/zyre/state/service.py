@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 import os
 from contextlib import suppress
 from hashlib import blake2b
@@ -9,6 +10,7 @@ from typing import Final
 
 from zyre.clock.service import clock_of
 from zyre.core.host import require_started
+from zyre.core.timers import NEVER
 from zyre.errors import NodeStopped
 from zyre.identity import PeerId
 from zyre.services.meeting.handover import handover_of
@@ -17,11 +19,14 @@ from zyre.services.runtime import ServiceNode, runtime_of
 from zyre.state.content import Content
 from zyre.state.machine import StateMachine
 from zyre.support.signals import ShieldedLock
+from zyre.waiting.waits import SILENCE
 
 __all__ = ["States"]
 
 #: Name under which this service joins groups; see ``Host.join``.
 _USER: Final = "state"
+
+_log = logging.getLogger("zyre")
 
 
 class States:
@@ -41,6 +46,9 @@ class States:
         machine = StateMachine(node.uuid, node.name, life, clock)
         machine.attach(node, "node.state")
         self._require_opening = machine.require_opening
+        self._wrong_clocks = machine.wrong_clocks
+        self._warn_at: float | None = None
+        """While a member has a wrong clock, the time for the warning about it; NEVER after that warning."""
         self._runner = Runner(host, machine, self._tell)
         runtime_of(node).last_messages.add(self._runner.send_rest)
         runtime_of(node).last_messages.add(self._warn_of_changed_copies)
@@ -92,3 +100,20 @@ class States:
         """Pass changes to their readers. The caller must hold the lock of the state machine."""
         for content in self._contents.values():
             content.tell()
+        if self._wrong_clocks:
+            self._warn_of_wrong_clock(now)
+        else:
+            self._warn_at = None
+
+    def _warn_of_wrong_clock(self, now: float) -> None:
+        """Warn only after some time, because the clocks of nodes that have just met need seconds to agree."""
+        if self._warn_at is None:
+            self._warn_at = now + SILENCE
+        elif now >= self._warn_at:
+            self._warn_at = NEVER
+            peer, ahead = next(iter(self._wrong_clocks.items()))
+            _log.warning(
+                "no state is exchanged with %s, because its clock differs from this node's by %.0f s. Set the date of "
+                "both computers",
+                *(found.name if (found := self._host.roster.get(peer)) else peer.short, abs(ahead)),
+            )

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import ItemsView, Iterable, Iterator, KeysView, Mapping, MutableMapping, ValuesView
-from contextlib import AbstractContextManager
+from contextlib import AbstractContextManager, suppress
+from functools import partial
 from typing import Any, Final
 
 from zyre.errors import ObjectClosed, RecvTimeout
@@ -12,7 +14,8 @@ from zyre.services.meeting.first_copy import SharedData
 from zyre.state import counters
 from zyre.state.content import Content
 from zyre.state.guest_notes import author_of
-from zyre.state.replica import COUNTER, MAP, Replica, Update
+from zyre.state.replica import COUNTER, MAP, Replica, Slot, Update
+from zyre.state.returned_values import ALL_COUNTERS, ReturnedValues
 from zyre.state.values import Change, MapClosed, StateError, check_key, check_name, decode_value, encode_value
 
 __all__ = ["Counter", "State", "StateMap"]
@@ -42,10 +45,7 @@ class _Section(MutableMapping[str, Any]):
         self.update({key: value})
 
     def __delitem__(self, key: str) -> None:
-        if key not in self:
-            raise KeyError(key)
-        self._check_open(key)
-        self._content.write({(self._section, key): None})
+        self.pop(key)
 
     def __contains__(self, key: object) -> bool:
         return isinstance(key, str) and self._content.get((self._section, key)) is not None
@@ -76,16 +76,20 @@ class _Section(MutableMapping[str, Any]):
 
     def _watched_copy(self) -> dict[str, Any]:
         """Like ``copy``, for a program that may take the values for those of the state."""
-        section, watch = self._section, self._content.returned.watch
-        encoded = self._content.section(section)
-        return {key: watch((section, key), decode_value(value), value) for key, value in encoded.items()}
+        encoded = self._content.section(self._section)
+        values = dict(zip(encoded, map(decode_value, encoded.values()), strict=True))
+        self._content.returned.watch_all(self._section, values, encoded)
+        return values
 
     def update(self, other: Mapping[str, Any] | Iterable[tuple[str, Any]] = (), /, **more: Any) -> None:  # type: ignore[override]
         """Write several keys at once: other nodes get them together. If this raises StateError, no key has changed."""
         values = {check_key(key): value for key, value in (dict(other) | more).items()}
         for key in values:
             self._check_open(key)
-        self._content.write({(self._section, key): encode_value(key, value) for key, value in values.items()})
+        encoded: dict[Slot, bytes | None] = {
+            (self._section, key): encode_value(key, value) for key, value in values.items()
+        }
+        self._content.write(encoded, values.values())
 
     def setdefault(self, key: str, default: Any = None) -> Any:
         """Return the value of a key. If there is none, write ``default``. It never replaces a value of another member,
@@ -107,18 +111,28 @@ class _Section(MutableMapping[str, Any]):
         self._content.write({(self._section, key): None for key in keys})
 
     def pop(self, key: str, default: Any = _MISSING) -> Any:
-        """Delete a key, and return its value. If there is none, return ``default`` or raise KeyError."""
-        try:
-            return super().pop(key)
-        except KeyError:  # perhaps because another node has deleted the key since the value was read
-            if default is _MISSING:
-                raise
-            return default
+        """Delete a key, and return its value. If there is none, return ``default`` or raise KeyError. Of several
+        threads, only one gets the value."""
+        if key in self:
+            self._check_open(key)
+            if (value := self._content.take((self._section, key))) is not None:
+                return decode_value(value)
+        if default is _MISSING:
+            raise KeyError(key)
+        return default
+
+    def popitem(self) -> tuple[str, Any]:
+        """Delete a key, and return it with its value. Raises KeyError if there is none."""
+        while keys := self.keys():
+            for key in keys:
+                with suppress(KeyError):  # another thread or node has deleted it
+                    return key, self.pop(key)
+        raise KeyError("popitem(): there are no keys")
 
     def changes(self) -> Feed[Change]:
         """Iterate with ``for`` or ``async for`` over the present content, one change for each key, and then over each
         later change. The iteration ends when the node stops. A slow reader gets only the last change of each key."""
-        return self._content.watch(self._section, _change)
+        return self._content.watch(self._section, partial(_change, self._content.returned))
 
     def _check_open(self, key: str) -> None:
         """Raise MapClosed if this is a map that may not be changed any more, see ``State.map``."""
@@ -153,7 +167,8 @@ class State(_Section, SharedData):
     @property
     def counters(self) -> dict[str, float]:
         """The values of all counters."""
-        return {name: self._content.total(name) for name in self._content.names(COUNTER)}
+        totals = {name: self._content.total(name) for name in self._content.names(COUNTER)}
+        return self._content.returned.watch(ALL_COUNTERS, totals, json.dumps(totals).encode())
 
     @property
     def maps(self) -> dict[str, StateMap]:
@@ -266,8 +281,9 @@ class Counter:
             return f"<Counter {self.name} closed>"
 
 
-def _change(replica: Replica, update: Update) -> Change:
-    (_, key), (_, life, value), lost = update
+def _change(returned: ReturnedValues, replica: Replica, update: Update) -> Change:
+    slot, (_, life, encoded), lost = update
     author = author_of(replica, update.slot, update.item)
     name = replica.names.get(life, "") if author is None else author.name
-    return Change(key, decode_value(value), name, lost and decode_value(lost), value is None)
+    value = None if encoded is None else returned.watch(slot, decode_value(encoded), encoded)
+    return Change(slot[1], value, name, lost and decode_value(lost), encoded is None)

@@ -1,0 +1,86 @@
+"""Examines copies of a state's values: does the program still refer to them, and has it changed them?
+
+Both functions first examine all copies together, with little Python code for each. They look at single copies only if
+that finds something.
+"""
+
+from __future__ import annotations
+
+import gc
+import sys
+from itertools import compress
+from operator import itemgetter, not_
+from typing import Any, Final, TypeAlias
+
+from zyre.state.replica import Slot
+from zyre.state.values import decode_value, encode_value
+
+__all__ = ["CONTAINERS", "Copy", "changed_keys", "split_by_use"]
+
+#: A list or dict that the program has got: its key, the serial number of the read, the original, and the object.
+Copy: TypeAlias = tuple[Slot, int, bytes, Any]
+
+#: The types of values that a program can change in place.
+CONTAINERS: Final[frozenset[type]] = frozenset((list, dict))
+
+_original: Final = itemgetter(2)
+_object: Final = itemgetter(3)
+
+
+def split_by_use(copies: list[Copy]) -> tuple[list[Copy], list[Copy]]:
+    """Return the copies that the program can still change, also through a part of them, and those that it has
+    dropped."""
+    are_kept = list(map(_ONE_OWNER.__lt__, _reference_counts(list(map(_object, copies)))))
+    kept, rest = list(compress(copies, are_kept)), list(compress(copies, map(not_, are_kept)))
+    if not _has_kept_part(list(map(_object, rest))):
+        return kept, rest
+    dropped: list[Copy] = []
+    for copy in rest:
+        (kept if _has_kept_part([copy[3]]) else dropped).append(copy)
+    return kept, dropped
+
+
+def _has_kept_part(level: list[Any]) -> bool:
+    """Whether the program refers to a list or dict within these objects. A cycle counts as such a reference."""
+    while level := [part for part in gc.get_referents(*level) if type(part) in CONTAINERS]:
+        if max(_reference_counts(level)) > _ONE_OWNER:
+            return True
+    return False
+
+
+def _reference_counts(objects: list[Any]) -> list[int]:
+    return list(map(sys.getrefcount, objects))
+
+
+def _count_with_one_owner() -> int:
+    owner: tuple[list[Any]] = ([],)
+    return _reference_counts(list(owner))[0]
+
+
+#: The reference count of an object to which only its container refers. It depends on the version of Python.
+_ONE_OWNER: Final = _count_with_one_owner()
+
+
+def changed_keys(copies: list[Copy]) -> list[Slot]:
+    """Return the key of each copy that differs from its original."""
+    originals = list(map(_original, copies))
+    different = dict.fromkeys(originals)
+    decoded = dict(zip(different, decode_value(b"[%b]" % b",".join(different)), strict=False))
+    if _are_equal(list(map(_object, copies)), list(map(decoded.get, originals))):
+        return []
+    return [slot for slot, _, original, value in copies if _differs(value, original)]
+
+
+def _differs(value: object, original: bytes) -> bool:
+    """The first comparison is quick. The second one is for defaults with tuples, which come back as lists."""
+    try:
+        return not _are_equal(value, decode_value(original)) and encode_value("", value) != original
+    except (ValueError, RuntimeError):  # the program has added an array, or is changing the value in another thread
+        return True
+
+
+def _are_equal(value: object, original: object) -> bool:
+    try:
+        return bool(value == original)
+    except Exception:  # the program has added an object, such as an array, that cannot be compared in this way
+        return False
