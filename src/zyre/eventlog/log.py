@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 import weakref
 from collections.abc import Callable
 from contextlib import suppress
@@ -11,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Final
 from zyre.core.host import why_not
 from zyre.errors import InvalidConfig, NodeStopped, ObjectClosed, UsageError
 from zyre.eventlog.disk import Disk
+from zyre.eventlog.handout import Handout
 from zyre.eventlog.reading import Reading, Since
 from zyre.eventlog.receipt import KeptReceipts, Receipt
 from zyre.eventlog.replica import Replica
@@ -24,6 +26,7 @@ from zyre.services.meeting.answers import Answers
 from zyre.services.meeting.first_copy import FirstCopy, SharedData
 from zyre.services.meeting.handover import Handover, Writes
 from zyre.support.signals import ShieldedLock
+from zyre.waiting.waits import SILENCE
 
 if TYPE_CHECKING:
     from zyre.eventlog.agreed.disk import AgreedDisk
@@ -49,6 +52,8 @@ _FEW_WAITING: Final = 8
 _SHARE_WAITING: Final = 0.03
 #: Size limit of one record in bytes. Programs should send larger data as files.
 _MOST_BYTES: Final = 1024 * 1024
+
+_log = logging.getLogger("zyre")
 
 
 class EventLog(SharedData):
@@ -95,6 +100,7 @@ class EventLog(SharedData):
         self._was_complete = False
         self._is_over = False
         self._readings: tuple[weakref.ref[Reading], ...] = ()
+        self._handouts: dict[str, Handout] = {}
         self._receipts = KeptReceipts()
         self._own_receipt: Receipt | None = None
         if isinstance(replica, Replica):
@@ -130,14 +136,14 @@ class EventLog(SharedData):
         """
         receipt, is_full = self._append(content, codec)
         if is_full and self._waits and self._is_ahead():
-            self.wait_until(lambda: not self._is_ahead(), self._patience)
+            self._bell.wait(self._or_over(lambda: not self._is_ahead()), self._patience)
         return receipt
 
     async def append_async(self, *content: Any, codec: str | Codec | None = None) -> Receipt:
         """Like ``append``, for a task of asyncio or trio. Waits if a member is so slow that it could miss records."""
         receipt, is_full = self._append(content, codec)
         if is_full and self._is_ahead():
-            await self.wait_until_async(lambda: not self._is_ahead(), self._patience)
+            await self._bell.wait_async(self._or_over(lambda: not self._is_ahead()), self._patience)
         return receipt
 
     def _is_ahead(self) -> bool:
@@ -280,8 +286,8 @@ class EventLog(SharedData):
         """Continue to read where the reader with this name has stopped, even if the node was restarted. The first time,
         begin at ``since``.
 
-        A record counts as read when the program asks for the next one. After a crash, the last records may be read
-        again. Raises UsageError for a node without a store, InvalidConfig, StoreError.
+        A record counts as read when the thread or task that got it asks for the next one. After a crash, the last
+        records may be read again. Raises UsageError for a node without a store, InvalidConfig, StoreError.
         """
         place = self.disk.places.load(name)
         begin = since if place is None else place
@@ -291,8 +297,13 @@ class EventLog(SharedData):
             if place is None:
                 raise
             raise self.disk.places.unreadable(name, error) from error
+        if (former := self._handouts.get(name)) is not None:
+            former.warning = (
+                f"two loops read {self._subject} as {name!r}, so both get each record, and only the position of the "
+                "later one is saved. Give each its own name, or let them share the result of one call of reader()"
+            )
+        self._handouts[name] = reading.track(self.disk.note_place)
         self.disk.places.keep(name, reading.place)
-        reading.on_moved = self.disk.note_place
         return self._attach(reading)
 
     def _attach(self, reading: Reading) -> Reading:
@@ -312,15 +323,18 @@ class EventLog(SharedData):
     def wait_complete(self, timeout: float | None = None) -> bool:
         """Wait until this node has all records that the connected members have. Returns False after ``timeout``
         seconds."""
-        is_complete = self.wait_until(lambda: self._replica.is_complete, timeout)
+        is_complete = self.wait_until(lambda: self._replica.is_complete, timeout, self._why_incomplete)
         self._first_copy.is_known |= is_complete
         return is_complete
 
     async def wait_complete_async(self, timeout: float | None = None) -> bool:
         """Like ``wait_complete``, for a task of asyncio or trio."""
-        is_complete = await self.wait_until_async(lambda: self._replica.is_complete, timeout)
+        is_complete = await self.wait_until_async(lambda: self._replica.is_complete, timeout, self._why_incomplete)
         self._first_copy.is_known |= is_complete
         return is_complete
+
+    def _why_incomplete(self) -> str:
+        return "a member has not sent all its records yet. 'zyre doctor' checks the network"
 
     # -- waiting ---------------------------------------------------------------------------------------------------
 
@@ -344,13 +358,24 @@ class EventLog(SharedData):
 
         return check
 
-    def wait_until(self, condition: Callable[[], bool], timeout: float | None) -> bool:
-        """Wait until ``condition`` returns True. It is checked after each change of an event log."""
-        return self._bell.wait(self._or_over(condition), timeout)
+    def wait_until(
+        self, condition: Callable[[], bool], timeout: float | None, cause: Callable[[], str] | None = None
+    ) -> bool:
+        """Wait until ``condition`` returns True. It is checked after each change of an event log. If a wait without a
+        timeout is long, the result of ``cause`` is logged."""
+        check = self._or_over(condition)
+        if timeout is None and cause is not None and not self._bell.wait(check, SILENCE):
+            _log.warning("still waiting for %s: %s", self._subject, cause())
+        return self._bell.wait(check, timeout)
 
-    async def wait_until_async(self, condition: Callable[[], bool], timeout: float | None) -> bool:
+    async def wait_until_async(
+        self, condition: Callable[[], bool], timeout: float | None, cause: Callable[[], str] | None = None
+    ) -> bool:
         """Like ``wait_until``, for a task of asyncio or trio."""
-        return await self._bell.wait_async(self._or_over(condition), timeout)
+        check = self._or_over(condition)
+        if timeout is None and cause is not None and not await self._bell.wait_async(check, SILENCE):
+            _log.warning("still waiting for %s: %s", self._subject, cause())
+        return await self._bell.wait_async(check, timeout)
 
     def wake_readers(self, is_over: bool) -> None:
         """Wake readers if there are new records, if the log ends, or if all old records have arrived, for which some

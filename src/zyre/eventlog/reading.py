@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import heapq
-from collections.abc import AsyncIterator, Callable, Iterator
+from collections.abc import AsyncIterator, Callable, Iterable, Iterator
 from contextlib import AbstractContextManager, nullcontext
 from datetime import UTC, datetime
 from operator import length_hint
@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from zyre.core.timers import NEVER
 from zyre.errors import InvalidConfig, NodeStopped, RecvTimeout, WouldBlock
+from zyre.eventlog.handout import Handout
 from zyre.eventlog.history import Gap
 from zyre.eventlog.ordering import FUTURE, WAIT, TimeOrder
 from zyre.eventlog.quick_feed import QuickFeed
@@ -48,7 +49,8 @@ class _Planned(Exception):
 
 
 class Reading:
-    """One reader of a log, for ``for`` or ``async for``. Ends when the node stops, or after ``close``."""
+    """One reader of a log, for ``for`` or ``async for``. Ends when the node stops, or after ``close``. If several
+    threads or tasks use it, each record goes to one of them."""
 
     def __init__(
         self,
@@ -72,12 +74,13 @@ class Reading:
         self._before: dict[StreamKey, int] = {}
         """The values of ``_given`` before the records in ``_chunk`` were prepared, for the streams of these records."""
         self._chunk: list[Entry] = []
-        self._ready = self._prepared = iter(self._chunk)
+        self._prepared = iter(self._chunk)
+        self._ready: Iterator[Entry] = self._prepared
         self._guard = ShieldedLock()
         """Lock for replacing ``_chunk`` and the numbers that belong to it, because another thread reads and saves the
         position."""
-        self.on_moved: Callable[[], object] | None = None
-        """Called when the position of the reader has changed."""
+        self._handout: Handout | None = None
+        """For a reader with a name, this takes the place of ``_ready``."""
         self.before_read: Callable[[], bool] = lambda: False
         """Waits until a log that was just opened has the records of the present members. Returns whether it has."""
         self._is_alone = False
@@ -125,6 +128,11 @@ class Reading:
                 f"since= is 'beginning', 'now', a number of records, a time or a position, not {since!r}"
             )
 
+    def track(self, on_moved: Callable[[], object]) -> Handout:
+        """Make this a reader with a name, before it is used. ``on_moved`` is called when ``place`` may have changed."""
+        self._ready = self._handout = Handout(self._guard, on_moved)
+        return self._handout
+
     # -- the program's side ----------------------------------------------------------------------------------------
 
     def __iter__(self) -> Iterator[Entry]:
@@ -155,37 +163,41 @@ class Reading:
         """Return the next record, and wait for it up to ``timeout`` seconds. Raises RecvTimeout, NodeStopped."""
         for entry in self._ready:
             return entry
-        if self._order is None:
-            self._ready = self.feed.get(timeout)
-            return next(self._ready)
         deadline = deadline_of(self._host.now, timeout)
-        while True:
+        while True:  # another thread may take all records that the feed has returned
             wait, is_over = self._next_wait(deadline)
             try:
-                self._ready = self.feed.get(wait)
-                return next(self._ready)
+                for entry in self._continue_with(self.feed.get(wait)):
+                    return entry
             except _Planned:
                 pass
             except RecvTimeout:
                 if is_over:
-                    raise
+                    raise RecvTimeout(timeout or 0.0) from None
 
     async def get_async(self, timeout: float | None = None) -> Entry:
         """Like ``get``, for a task of asyncio or trio."""
-        if length_hint(self._ready):
+        if length_hint(self._prepared):
             await checkpoint()
-            return next(self._ready)
+        for entry in self._ready:
+            return entry
         deadline = deadline_of(self._host.now, timeout)
         while True:
             wait, is_over = self._next_wait(deadline)
             try:
-                self._ready = await self.feed.get_async(wait)
-                return next(self._ready)
+                for entry in self._continue_with(await self.feed.get_async(wait)):
+                    return entry
             except _Planned:
                 pass
             except RecvTimeout:
                 if is_over:
-                    raise
+                    raise RecvTimeout(timeout or 0.0) from None
+
+    def _continue_with(self, records: Iterator[Entry]) -> Iterator[Entry]:
+        """Let the next calls return ``records``, which come from the feed. Returns the iterator for these calls."""
+        if self._handout is None:
+            self._ready = records
+        return self._ready
 
     def _next_wait(self, deadline: float | None) -> tuple[float | None, bool]:
         """Return how many seconds to wait for new records, and whether this wait ends with the caller's timeout. With
@@ -201,13 +213,13 @@ class Reading:
 
     def get_nowait(self) -> Entry:
         """Return the next record. Raises WouldBlock if there is none yet, NodeStopped if none will come."""
-        for entry in self._ready:
-            return entry
-        try:
-            self._ready = self.feed.get_nowait()
-        except _Planned:
-            raise WouldBlock from None
-        return next(self._ready)
+        while True:
+            for entry in self._ready:
+                return entry
+            try:
+                self._continue_with(self.feed.get_nowait())
+            except _Planned:
+                raise WouldBlock from None
 
     def at_hand(self) -> Iterator[Entry]:
         """Iterate over the records that have arrived. The iteration ends instead of waiting for new ones."""
@@ -227,15 +239,18 @@ class Reading:
     def position(self) -> str:
         """The position after the last record that was returned. A later call of ``read`` continues there if it gets
         this text as ``since=``, even in another process."""
-        return self._position(0)
+        return self._position(())
 
     def place(self) -> str | None:
-        """The position to save for this reader. It is before the last returned record, because the program may still be
-        processing this record. None if the reader begins with the latest records, and has not found the first of them
-        yet. Any thread may call this."""
-        return self._position(1) if self._count is None else None
+        """The position to save for a reader with a name. It is before each record that a thread or task may still be
+        handling. None if the reader begins with the latest records, and has not found the first of them yet. Any thread
+        may call this."""
+        if self._count is not None:
+            return None
+        return self._position(() if self._handout is None else self._handout.unfinished.values())
 
-    def _position(self, unfinished: int) -> str:
+    def _position(self, unfinished: Iterable[Entry | None]) -> str:
+        """Return the position after the returned records, but before the ``unfinished`` ones."""
         with self._guard:
             places = {**self._given, **self._before}
             if self._is_new_only:
@@ -243,18 +258,23 @@ class Reading:
                     key: max(number, places.get(key, 0)) for key, number in list(self._replica.old.items())
                 } | places
             returned = len(self._chunk) - length_hint(self._prepared)
-            for entry in self._chunk[: max(0, returned - unfinished)]:
+            for entry in self._chunk[:returned]:
                 places[entry.writer, entry.life] = entry.number
+            for one in unfinished:
+                if one is not None:
+                    before = (one.first if isinstance(one, Missed) else one.number) - 1
+                    places[one.writer, one.life] = min(before, places.get((one.writer, one.life), 0))
         return ",".join(f"{writer}:{life:x}:{number}" for (writer, life), number in places.items() if number)
 
     # -- preparing records -----------------------------------------------------------------------------------------
 
     def _more(self) -> list[Iterator[Entry]]:
-        """Return a list with one iterator over the next records, or an empty list if there are none. Called when the
-        program has read all records that were prepared before."""
+        """Return a list with one iterator over the next records, or an empty list if there are none."""
+        if length_hint(self._prepared):  # they were prepared for another thread or task, which has not taken all
+            return [self._prepared]
         if self._count is not None and not self._find_last(self._count):
             return []
-        if self._place == self._history.next and self._order is None and self.on_moved is None:
+        if self._place == self._history.next and self._order is None and self._handout is None:
             return []  # quickly, because this runs after each record
         with self._guard:
             self._before = {}
@@ -262,15 +282,17 @@ class Reading:
             for entry in self._chunk if self._order is not None else ():
                 self._note_given((entry.writer, entry.life), entry.number)
             self._prepared = iter(self._chunk)
-        if self.on_moved is not None:
-            self.on_moved()
+            if self._handout is not None:
+                self._handout.records = self._prepared
+        if self._handout is not None:
+            self._handout.on_moved()
         return [self._prepared] if self._chunk else []
 
     @property
     def _is_complete(self) -> bool:
         """Whether this reader can begin, because no older records are expected. Also true after the end of the log,
         except for a named reader: it begins in the next run, which can fetch the missing records."""
-        return self._replica.is_complete or self._is_alone or (self.feed.is_closed and self.on_moved is None)
+        return self._replica.is_complete or self._is_alone or (self.feed.is_closed and self._handout is None)
 
     def _next_chunk(self) -> list[Entry]:
         chunk: list[Entry] = []

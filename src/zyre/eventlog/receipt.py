@@ -56,12 +56,20 @@ class Receipt:
         """Wait until this many members have the record, up to ``timeout`` seconds or without a limit. Returns False
         after a timeout. Raises NodeStopped."""
         self._ask(copies)
-        return self._log.wait_until(lambda: self.copies >= copies, timeout)
+        return self._log.wait_until(lambda: self.copies >= copies, timeout, partial(self._why_too_few, copies))
 
     async def wait_async(self, copies: int = 2, timeout: float | None = None) -> bool:
         """Like ``wait``, for a task of asyncio or trio."""
         self._ask(copies)
-        return await self._log.wait_until_async(lambda: self.copies >= copies, timeout)
+        return await self._log.wait_until_async(
+            lambda: self.copies >= copies, timeout, partial(self._why_too_few, copies)
+        )
+
+    def _why_too_few(self, copies: int) -> str:
+        return (
+            f"record {self.number} has {self.copies} of {copies} copies, and {len(self._log.members)} other members "
+            "have opened the log. Start another one, or give wait() a timeout"
+        )
 
     def _ask(self, copies: int) -> None:
         """Send the record now, and ask the members to confirm it at once. While this receipt exists, they are also
@@ -77,11 +85,14 @@ class Receipt:
     def wait_stored(self, timeout: float | None = None) -> bool:
         """Wait until the record is on this node's disk. Returns False after ``timeout`` seconds. Raises StoreError if
         the disk cannot be written, UsageError for a node without a store."""
-        return self._log.wait_until(partial(self._is_stored, self._hurry()), timeout)
+        return self._log.wait_until(partial(self._is_stored, self._hurry()), timeout, self._why_not_stored)
 
     async def wait_stored_async(self, timeout: float | None = None) -> bool:
         """Like ``wait_stored``, for a task of asyncio or trio."""
-        return await self._log.wait_until_async(partial(self._is_stored, self._hurry()), timeout)
+        return await self._log.wait_until_async(partial(self._is_stored, self._hurry()), timeout, self._why_not_stored)
+
+    def _why_not_stored(self) -> str:
+        return f"the disk has not written record {self.number} yet"
 
     def _hurry(self) -> int:
         """Write the record to disk now, and return the number of this attempt."""

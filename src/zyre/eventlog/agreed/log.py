@@ -68,6 +68,14 @@ class AgreedReceipt(Receipt):
         only this node."""
         return self._log.size // 2 + 1 if self.agreed else 1
 
+    def _why_not_stored(self) -> str:
+        return f"record {self.number} is not agreed: {self._log.status}"
+
+    def _why_too_few(self, copies: int) -> str:
+        if self.agreed:
+            return f"only the {self.copies} copies of a majority are counted, not {copies}. Use wait_agreed()"
+        return self._why_not_stored()
+
     def _hurry(self) -> int:
         """Send the record now."""
         self._log.probe(self.number)
@@ -172,7 +180,10 @@ class AgreedLog(EventLog):
             is_known = self._replica.has_vote or self._replica.replace(name, self._bell.host.unadjusted_time())
         if not is_known:
             raise UsageError(f"no missing voter is called {name!r}; missing: {', '.join(self.missing) or 'none'}")
-        return self.wait_until(lambda: self._replica.has_vote, timeout)
+        return self.wait_until(lambda: self._replica.has_vote, timeout, lambda: self.status)
+
+    def _why_incomplete(self) -> str:
+        return self.status
 
     def __repr__(self) -> str:
         return f"<AgreedLog {self.group}: {self._replica.history.records:,} records, {self.status}>"
