@@ -262,6 +262,10 @@ class Outgoing(Tracked):
             self._take_end(receiver, message)
             return ()
         is_paused = message.do == "paused"
+        if is_paused and message.status == "waiting":
+            if receiver.status == "waiting":  # otherwise the offer was accepted while this message was on its way
+                receiver.why = message.why
+            return ()
         receiver.have, receiver.status, receiver.why = message.have, "paused" if is_paused else "running", message.why
         if is_paused:
             return ()

@@ -24,6 +24,7 @@ from zyre.files.link.compression import Compressor
 from zyre.files.outgoing import Outgoing
 from zyre.files.own_node import OwnNode
 from zyre.files.source import BLOCK, Source
+from zyre.files.undecided import UndecidedOffers
 from zyre.files.values import RECEIVES_NO_FILES, Begun, Offer
 from zyre.files.wire import ENDED, Message, decode
 from zyre.identity import PeerId
@@ -101,6 +102,7 @@ class Files:
         """The interface of this service to its node. Shared folders use it, too."""
         self.folders: dict[str, Callable[[PeerId, Message], tuple[bytes, ...]]] = {}
         """Functions that answer requests for the contents of shared folders, by the names of the folders' groups."""
+        self._undecided = UndecidedOffers(self.own_node)
         self._compressor = Compressor()
         self._data_server = DataServer(self.own_node, self._answer)
         self._answers = {
@@ -113,6 +115,7 @@ class Files:
     def _end(self) -> None:
         """End all transfers, because the node was stopped, so that programs do not wait for them any more."""
         self._is_over = True
+        self._undecided.end()
         if self._inbox is not None:
             self._inbox.end()
         for outgoing in list(self._outgoing.values()):
@@ -166,7 +169,8 @@ class Files:
         """Receive files into a folder. Nothing is written before an offer is accepted, and nothing is overwritten.
 
         ``accept`` is ``"always"``, ``"members"`` for all peers of a secured node, or a function that gets an Offer and
-        returns whether to accept it. Without it, offers wait in ``offers`` for ``accept_offer`` or ``refuse``.
+        returns whether to accept it. Without it, offers wait in ``offers`` for ``accept_offer`` or ``refuse``; if the
+        program does not look there, it gets a warning, and so does the sender.
 
         Offers of more than ``most_bytes`` are refused. While less than ``keep_free`` bytes would stay free on the disk,
         transfers wait (default: 1 %, at least 100 MiB). A second call replaces the folder. Raises InvalidConfig.
@@ -200,20 +204,29 @@ class Files:
             former.end()
         if self._is_over:
             self._inbox.end()
+        if accept is not None:
+            for offer in self._undecided.take_all():
+                self.own_node.spawn(partial(self._decide, offer))
         return self._inbox
 
     @property
     def offers(self) -> tuple[Offer, ...]:
         """Offers that wait for ``accept_offer`` or ``refuse``."""
+        self._undecided.note_look()
         return tuple(self._offers.values())
 
     def accept_offer(self, offer: Offer, folder: str | os.PathLike[str] | None = None) -> Incoming:
-        """Receive the files of an offer, into the folder of ``receive`` or another one."""
+        """Receive the files of an offer, into the folder of ``receive`` or another one. If the offer was accepted
+        already, return its transfer."""
         inbox = self._inbox if folder is None else Inbox(self.own_node, Path(user_path(folder)).absolute(), None)
         if inbox is None:
             raise UsageError("say where to: accept_offer(offer, folder), or call receive(folder) first")
+        self._undecided.remove(offer.transfer)
         with self._guard:
-            self._offers.pop(offer.transfer, None)
+            if self._offers.pop(offer.transfer, None) is None:
+                for one in reversed(self._incoming):
+                    if one.offer == offer and one.folder == inbox.folder:
+                        return one
             former = [one for one in self._incoming if one.may_write_the_files_of(offer) and not one.ended]
             over = [one for one in self._incoming if one.ended]
             for one in over[:-_MOST_SERVED]:
@@ -228,6 +241,7 @@ class Files:
     def refuse(self, offer: Offer, why: str = "refused by the receiver") -> None:
         """Refuse an offer, and tell the sender the reason."""
         self._offers.pop(offer.transfer, None)
+        self._undecided.remove(offer.transfer)
         try:
             self.own_node.request(offer.peer, Message("end", offer.transfer, status="refused", why=why), 5.0)
         except (CallError, NodeStopped):  # the sender is gone
@@ -272,6 +286,7 @@ class Files:
             offer = self._offers.get(message.transfer)
             if offer is not None and offer.peer == peer:
                 del self._offers[message.transfer]
+                self._undecided.remove(message.transfer)
                 self._cancelled.append(message.transfer)
             for incoming in self._incoming:
                 if incoming.offer.transfer == message.transfer and incoming.offer.peer == peer:
@@ -323,6 +338,12 @@ class Files:
             self.refuse(offer, f"receives at most {inbox.most_bytes:,} bytes at a time")
             return
         if inbox is None or inbox.accept is None:
+            self._undecided.add(offer)
+            # Another thread may have decided, or called ``receive`` again, before the offer was added.
+            if offer.transfer not in self._offers:
+                self._undecided.remove(offer.transfer)
+            elif self._inbox is not inbox and self._undecided.remove(offer.transfer):
+                self._decide(offer)
             return
         try:
             wanted = inbox.accept in ("always", "members") or (callable(inbox.accept) and inbox.accept(offer))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 import threading
 import time
 from collections import deque
@@ -13,7 +14,7 @@ from typing import Final, Generic, NamedTuple, TypeVar
 from zyre.identity import PeerId
 from zyre.support.deadline import deadline_of, wait_in_pieces
 from zyre.support.plain_text import safe
-from zyre.waiting.waits import checkpoint, new_async_parker
+from zyre.waiting.waits import SILENCE, checkpoint, new_async_parker
 
 __all__ = ["RECEIVES_NO_FILES", "Begun", "Ended", "Offer", "Progress", "Tracked", "summary"]
 
@@ -30,6 +31,10 @@ _UPDATE: Final = 0.1
 _SPAN: Final = 3.0
 #: Number of files that are named in the reason why a transfer has failed.
 _SHOWN: Final = 3
+#: Seconds between two checks whether a transfer is held up, while a thread waits for its end.
+_STALL_CHECK: Final = 1.0
+
+_log = logging.getLogger("zyre")
 
 
 class Ended(Exception):
@@ -176,12 +181,16 @@ class Tracked:
     """A transfer with progress that can be followed in a thread or in a task.
 
     ``for progress in transfer`` yields at most ten updates a second, and the last one when the transfer has ended.
+    If a transfer that is followed in this way, or waited for, is held up for ten seconds, a warning gives the reason.
     """
 
     def __init__(self, total: int) -> None:
         self._total = total
         self._changed = threading.Condition()
         self._marks: list[tuple[float, int]] = [(time.monotonic(), 0)]
+        self._stalled_at: float | None = None
+        self._explained = ""
+        """The reason in the last warning."""
 
     def _state(self) -> tuple[int, str, str, bool]:
         """Return the number of transferred bytes, the state (see ``Progress.state``), the reason for it, and whether
@@ -198,11 +207,12 @@ class Tracked:
         """The present state of the transfer: transferred bytes, speed and so on."""
         done, state, why, _ = self._state()
         done = min(done, self._total)  # a piece counts twice if a video player has asked for it at the same time
-        now = time.monotonic()
-        self._marks.append((now, done))
-        while len(self._marks) > 2 and self._marks[1][0] < now - _SPAN:
-            del self._marks[0]
-        since, before = self._marks[0]
+        with self._changed:
+            now = time.monotonic()
+            self._marks.append((now, done))
+            while len(self._marks) > 2 and self._marks[1][0] < now - _SPAN:
+                del self._marks[0]
+            since, before = self._marks[0]
         rate = max(0.0, (done - before) / (now - since)) if now > since else 0.0
         return Progress(done, self._total, rate, state, why)
 
@@ -212,8 +222,30 @@ class Tracked:
 
     def wait(self, timeout: float | None = None) -> bool:
         """Wait for the end, up to ``timeout`` seconds. Returns whether the transfer has ended."""
+        deadline = deadline_of(time.monotonic, timeout) or float("inf")
+        while True:
+            left = deadline - time.monotonic()
+            with self._changed:
+                if wait_in_pieces(partial(self._changed.wait_for, lambda: self.ended), min(left, _STALL_CHECK)):
+                    return True
+            self._explain_stall()
+            if left <= _STALL_CHECK:
+                return False
+
+    def _explain_stall(self) -> None:
+        """Log a warning if the transfer has been waiting or paused for some time, and again if the reason changes."""
+        _, state, why, _ = self._state()
+        now = time.monotonic()
         with self._changed:
-            return wait_in_pieces(partial(self._changed.wait_for, lambda: self._state()[3]), timeout)
+            if state not in ("waiting", "paused") or not why:
+                self._stalled_at = None
+                return
+            if self._stalled_at is None:
+                self._stalled_at = now
+            if now < self._stalled_at + SILENCE or why == self._explained:
+                return
+            self._stalled_at, self._explained = now, why
+        _log.warning("a transfer of files is still %s: %s", state, why)
 
     async def wait_async(self, timeout: float | None = None) -> bool:
         """Like ``wait``, for a task of asyncio or trio."""
@@ -221,6 +253,7 @@ class Tracked:
         deadline = deadline_of(time.monotonic, timeout) or float("inf")
         while not self.ended and (left := deadline - time.monotonic()) > 0:
             await new_async_parker().park(min(left, _UPDATE))
+            self._explain_stall()
         return self.ended
 
     def __iter__(self) -> Iterator[Progress]:
@@ -232,6 +265,7 @@ class Tracked:
         while not self.ended:
             yield self.progress
             await new_async_parker().park(_UPDATE)
+            self._explain_stall()
         yield self.progress
 
     def _notify(self) -> None:

@@ -25,7 +25,8 @@ a message is the number of an entry. Large files are divided into pieces of 960 
 ``open``   receiver     asks for a data connection; see data_connection.py. In a secured cluster, ``content`` has the
                         acceptance of the offer in hexadecimal digits. On a slow link, ``length`` has the seconds
                         for which the port should stay open
-``paused`` receiver     tells that the transfer waits, and the reason ``why``
+``paused`` receiver     tells that the transfer waits, and the reason ``why``; with the ``status`` "waiting", the offer
+                        is not accepted yet
 ``end``    either       tells that the transfer has ended with ``status``, and the reason ``why``
 =========  ===========  ====================================================================================
 

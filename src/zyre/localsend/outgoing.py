@@ -61,7 +61,7 @@ class Outgoing(Tracked):
         if not self.files:
             raise InvalidConfig("there are no files to send: the protocol has no empty folders")
         self._own, self._context, self._source, self._pin = own, context, source, pin
-        self._status, self._why = "waiting", ""
+        self._status, self._why = "waiting", f"{device.name} has not accepted the files yet"
         self._have = 0
         self.session = ""
         """The id of this transfer, from the receiver; empty before its answer."""
@@ -113,7 +113,7 @@ class Outgoing(Tracked):
 
     def _transfer(self) -> None:
         tokens, left_out = self._offer(), self._source.left_out
-        self._status = "running"
+        self._status, self._why = "running", ""
         if not tokens:
             self._why = f"{self.device.name} has all files already"
         elif len(tokens) < len(self.files):

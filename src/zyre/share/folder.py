@@ -41,6 +41,7 @@ from zyre.support.closing import Closing
 from zyre.support.deadline import take_from
 from zyre.support.disk.textfiles import user_path
 from zyre.support.folders.marks import CONTROL, label
+from zyre.support.signals import ShieldedLock
 from zyre.valid_names import check_group
 
 if TYPE_CHECKING:
@@ -137,6 +138,8 @@ class SharedFolder(Closing):
         """Peers that may have changes for this folder."""
         self._closed = threading.Event()
         self._release_guard = threading.Lock()
+        self._closing_guard = ShieldedLock()
+        self._released = threading.Event()
         self._is_released = False
         self._watcher = Watcher(self.path, self._look.set)
         self._player: PlayServer | None = None
@@ -249,8 +252,12 @@ class SharedFolder(Closing):
     def close(self) -> None:
         """Stop sharing. The files stay as they are."""
         self._on_end()
-        if self._shares.folders.get(self.name) is self:  # on a second call, another folder may have this name
-            del self._shares.folders[self.name]
+        with self._closing_guard:
+            # On a second call, another folder may have this name.
+            is_first = self._shares.folders.get(self.name) is self
+            if is_first:
+                del self._shares.folders[self.name]
+        if is_first:
             self._files.folders.pop(self._members.group, None)
             self._members.close()
         self._watcher.close()
@@ -267,8 +274,14 @@ class SharedFolder(Closing):
             self._fetcher.close()
             self._keeper.close()
             self._claim.release()
+            self._released.set()
             if self._player is not None:
                 self._player.close()
+
+    def _await_release(self, timeout: float) -> None:
+        """Wait until the threads of this folder have noticed the node's stop, and have called ``_release``."""
+        if threading.current_thread() not in self._threads:  # a log handler may have stopped the node
+            self._released.wait(timeout)
 
     # -- called by other threads ----------------------------------------------------------------------------------
 

@@ -44,7 +44,10 @@ class Claim:
             self._lock_control(folder / CONTROL, is_only_lock=temporary is None)
         except (BlockingIOError, PermissionError):  # PermissionError if another user creates the file at this moment
             self.release()
-            raise InvalidConfig(f"the folder {folder} is shared already: end the other program first") from None
+            raise InvalidConfig(
+                f"the folder {folder} is shared already: end the other program first, or close() its SharedFolder in "
+                "this one"
+            ) from None
         abandon_in_child(self)
 
     def _try(self) -> None:

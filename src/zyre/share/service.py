@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -32,6 +33,13 @@ class Shares(ServiceMachine):
         self._compressor = Compressor()
         node.service(SERVICE)(self._serve)
         Runner(runtime_of(node).host, self)
+        runtime_of(node).last_messages.after_stop.append(self._await_release)
+
+    def _await_release(self, timeout: float) -> None:
+        """Wait until the folders of a stopped node are unlocked, so that they can be shared again at once."""
+        deadline = time.monotonic() + timeout
+        for folder in list(self.folders.values()):
+            folder._await_release(max(0.0, deadline - time.monotonic()))
 
     def receive(self, peer: PeerId, frames: Frames, now: float) -> None:
         try:
