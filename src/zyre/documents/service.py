@@ -6,6 +6,7 @@ The protocol runs in a thread of its own, which waits while the program has a tr
 
 from __future__ import annotations
 
+import logging
 import os
 import threading
 import time
@@ -33,6 +34,7 @@ from zyre.services.runner import Runner
 from zyre.services.runtime import ServiceNode, runtime_of
 from zyre.services.storage.content_file import ContentFile
 from zyre.support.signals import ShieldedLock
+from zyre.support.system.stuck_functions import STUCK_AFTER, place_of_thread
 from zyre.valid_names import check_text
 from zyre.wire.services import DOCUMENT
 
@@ -57,6 +59,8 @@ _EXIT_TIMEOUT: Final = 5.0
 #: Largest number of jobs that go before a due timer. A node that gets edits without a break must still pass them on.
 _MOST_OVERDUE: Final = 2000
 
+_log = logging.getLogger("zyre")
+
 
 class _Relay(ServiceMachine):
     """Passes the events and messages of the node to the thread that runs the protocol of documents."""
@@ -64,10 +68,21 @@ class _Relay(ServiceMachine):
     service = DOCUMENT
     sends_bursts = True
 
-    def __init__(self, machine: DocumentMachine, plan: Callable[[Job], None]) -> None:
+    def __init__(self, machine: DocumentMachine, plan: Callable[[Job], None], check: Callable[[float], float]) -> None:
+        """``check`` is called some time after a message, to see whether that thread is stuck. It returns the time for
+        its next call."""
         super().__init__()
-        self._machine, self._plan = machine, plan
+        self._machine, self._plan, self._check = machine, plan, check
+        self._check_at = NEVER
         self.transit = machine.transit
+
+    @property
+    def next_timeout(self) -> float:
+        return self._check_at
+
+    def handle_timeout(self, now: float) -> None:
+        if self._check_at <= now:
+            self._check_at = self._check(now)
 
     def peer_entered(self, peer: PeerId, name: str, groups: Collection[str], now: float) -> None:
         self._plan(partial(self._machine.peer_entered, peer, name, groups, now))
@@ -92,6 +107,8 @@ class _Relay(ServiceMachine):
 
     def receive(self, peer: PeerId, frames: Frames, now: float) -> None:
         self._plan(partial(self._machine.receive, peer, frames, now))
+        if self._check_at == NEVER:
+            self._check_at = now + STUCK_AFTER
 
 
 class Documents:
@@ -107,7 +124,13 @@ class Documents:
         self._machine.attach(node, "node.document")
         self._jobs: Feed[Job] = Feed(host)
         self._machine.circles.listeners.append(self._on_circle)
-        self._runner = Runner(host, _Relay(self._machine, self._jobs.put), self._after)
+        self._thread = 0
+        self._running: Job | None = None
+        """The job that the protocol's thread runs now."""
+        self._checked: Job | None = None
+        """The value of ``_running`` at the last check."""
+        self._is_reported = False
+        self._runner = Runner(host, _Relay(self._machine, self._jobs.put, self._check_progress), self._after)
         self._process = os.getpid()
         self._is_over = threading.Event()
         at_exit(self._end_at_exit)
@@ -289,7 +312,27 @@ class Documents:
             for file in tuple(self._files.values()):
                 file.close()
 
+    def _check_progress(self, now: float) -> float:
+        """Warn if the protocol's thread is stuck in a function of the program. Returns the time of the next check."""
+        job, former, self._checked = self._running, self._checked, self._running
+        if job is None:
+            return NEVER
+        if job is not former:
+            self._is_reported = False
+            return now + STUCK_AFTER
+        # If the thread waits for the transaction of another one, it warns by itself.
+        is_editing = any(one._editor == self._thread and one._txn is not None for one in [*self._documents.values()])
+        if is_editing and not self._is_reported:
+            self._is_reported = True
+            _log.warning(
+                "no document of this node is exchanged, because a function that observes one does not return. It "
+                "stands in %s. Let it pass slow work to another thread",
+                place_of_thread(self._thread),
+            )
+        return NEVER
+
     def _work(self) -> None:
+        self._thread = threading.get_ident()
         try:
             self._process_jobs()
         finally:
@@ -325,7 +368,9 @@ class Documents:
     def _run(self, first: Iterable[Job]) -> None:
         """Run the jobs at hand, and then a due timer."""
         for job in chain(first, islice(self._jobs_at_hand(), _MOST_OVERDUE)):
+            self._running = job
             job()
+            self._running = None
             self._send()
         if self._machine.next_timeout <= (now := self._host.unadjusted_time()):
             self._machine.handle_timeout(now)

@@ -6,9 +6,10 @@ RuntimeError. In a SharedDoc, a thread waits until the transaction of the other 
 
 from __future__ import annotations
 
+import logging
 import threading
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from functools import partial
 from inspect import iscoroutinefunction
 from types import TracebackType
@@ -20,11 +21,15 @@ from zyre.errors import ObjectClosed, StoreError, UsageError
 from zyre.services.meeting.first_copy import SharedData
 from zyre.services.storage.content_file import ContentFile
 from zyre.support.signals import ends_program
+from zyre.support.system.stuck_functions import place_of_thread
+from zyre.waiting.waits import SILENCE
 
 __all__ = ["SharedDoc", "holds_transaction"]
 
 #: The encoded state of a document without edits.
 _EMPTY: Final = b"\0"
+
+_log = logging.getLogger("zyre")
 
 
 class _Transactions(threading.local):
@@ -45,13 +50,21 @@ class _Turn:
     """A transaction for a ``with`` block. It first waits until no other thread has a transaction. Then it calls
     ``begin``, which returns the transaction of pycrdt."""
 
-    def __init__(self, lock: threading.RLock, begin: Callable[[], pycrdt.Transaction], timeout: float | None) -> None:
-        self._lock, self._begin = lock, begin
-        self._timeout = -1.0 if timeout is None else timeout
+    def __init__(self, document: SharedDoc, begin: Callable[[], pycrdt.Transaction], timeout: float | None) -> None:
+        self._document, self._lock, self._begin = document, document._turn, begin
+        self._timeout = timeout
 
     def _take(self) -> pycrdt.Transaction:
-        if not self._lock.acquire(timeout=self._timeout):
-            raise TimeoutError("another thread still edits the document")
+        if not self._lock.acquire(timeout=SILENCE if self._timeout is None else self._timeout):
+            if self._timeout is not None:
+                raise TimeoutError("another thread still edits the document")
+            _log.warning(
+                "still waiting for the document %r: another thread has had a transaction for %g s, and stands in %s. "
+                "Do slow work outside of transactions, and of functions that observe a document",
+                *(self._document._name, SILENCE, place_of_thread(self._document._editor)),
+            )
+            self._lock.acquire()
+        self._document._editor = threading.get_ident()
         _transactions.count += 1
         try:
             self._transaction = self._begin()
@@ -95,8 +108,20 @@ class _Turn:
     ) -> bool | None:
         try:
             return await self._transaction.__aexit__(kind, error, traceback)
+        except BaseException:
+            self._clean_up()
+            raise
         finally:
             self._release()
+
+    def _clean_up(self) -> None:
+        """If an exception or a cancellation leaves ``async with``, pycrdt 0.14 keeps its task group, and the lock of
+        ``new_transaction``. The next task would wait for that lock forever."""
+        if self._document._txn is None:
+            self._document._task_group = None
+        if isinstance(self._transaction, pycrdt.NewTransaction):
+            with suppress(RuntimeError):  # this task does not hold it
+                self._document._txn_async_lock.release()
 
 
 class SharedDoc(pycrdt.Doc[Any], SharedData):
@@ -104,6 +129,8 @@ class SharedDoc(pycrdt.Doc[Any], SharedData):
 
     def __init__(self, client_id: int, name: str, remove: Callable[[SharedDoc], object] | None) -> None:
         self._turn = threading.RLock()
+        self._editor = 0
+        """The thread that has begun the last transaction."""
         self._shared: dict[str, Any] = {}
         """The texts, arrays and maps that the program has used. They are kept because pycrdt creates a new object for
         each access, and stops calling the functions that observe an object when the object is deleted."""
@@ -250,12 +277,12 @@ class SharedDoc(pycrdt.Doc[Any], SharedData):
     def transaction(self, origin: Any = None) -> pycrdt.Transaction:
         """Return the open transaction of this thread, or a new one if there is none."""
         begin = partial(super().transaction, origin)
-        return cast("pycrdt.Transaction", _Turn(self._turn, partial(self._begin, begin), None))
+        return cast("pycrdt.Transaction", _Turn(self, partial(self._begin, begin), None))
 
     def new_transaction(self, origin: Any = None, timeout: float | None = None) -> pycrdt.NewTransaction:
         """Return a new transaction. This thread must not have one already."""
         begin = partial(super().new_transaction, origin)
-        return cast("pycrdt.NewTransaction", _Turn(self._turn, partial(self._begin, begin), timeout))
+        return cast("pycrdt.NewTransaction", _Turn(self, partial(self._begin, begin), timeout))
 
     def _begin(self, begin: Callable[[], pycrdt.Transaction]) -> pycrdt.Transaction:
         if self._txn is None:

@@ -1,0 +1,91 @@
+"""A transaction of a document behaves like a lock: any end of its block frees it, and a long wait for it is told."""
+
+import threading
+from contextlib import suppress
+
+import pytest
+
+import zyre
+from tests.support.loops import LOOPS
+from tests.support.nodes import in_threads, meeting, repeat, until
+from tests.support.patience import PATIENCE
+
+pytest.importorskip("pycrdt", reason="needs the extra documents")
+
+
+@pytest.fixture
+def notes():
+    with zyre.Node("alone", interface="lo", port=0) as node:
+        yield node.document("notes")
+
+
+def test_threads_lose_no_edit(notes):
+    def write(_):
+        for _ in range(100):
+            notes["text"] += "x"
+
+    in_threads(*repeat(4, write))
+    assert len(notes["text"]) == 400
+
+
+@pytest.mark.parametrize("error", [ValueError, SystemExit])
+def test_an_exception_ends_a_transaction_and_its_edits_stay(notes, error):
+    with suppress(error), notes.new_transaction():
+        notes["text"] += "a"
+        raise error
+    assert in_threads(lambda: str(notes["text"])) == ["a"]
+
+
+@pytest.mark.parametrize("loop", LOOPS)
+@pytest.mark.parametrize("end", ["exception", "cancellation"])
+async def test_tasks_take_turns_after_any_end_of_a_transaction(notes, loop, end):
+    async def fail():
+        async with notes.new_transaction():
+            notes["text"] += "a"
+            if end == "exception":
+                raise ValueError
+            await loop.pause(PATIENCE)
+
+    async def edit(letter):
+        async with notes.new_transaction():
+            notes["text"] += letter
+            await loop.pause()
+            notes["text"] += letter
+
+    if end == "exception":
+        with pytest.raises((ValueError, ExceptionGroup)):
+            await fail()
+    else:
+        await loop.cancelled_when(fail, lambda: len(notes["text"]))
+    await loop.together(lambda: edit("b"), lambda: edit("c"))
+    assert str(notes["text"]) in ("abbcc", "accbb")
+
+
+def test_a_transaction_that_hangs_is_named(notes, monkeypatch, caplog):
+    monkeypatch.setattr("zyre.documents.shared_doc.SILENCE", 0.1)
+    is_open = threading.Event()
+
+    def slow_edit():
+        with notes.new_transaction():
+            is_open.set()
+            until(lambda: "still waiting for the document 'notes'" in caplog.text)
+
+    assert in_threads(slow_edit, lambda: is_open.wait(PATIENCE) and str(notes["text"]))[1] == ""
+    assert "stands in" in caplog.text
+
+
+def test_an_observer_that_hangs_is_named(monkeypatch, caplog):
+    monkeypatch.setattr("zyre.documents.service.STUCK_AFTER", 0.1)
+    may_return = threading.Event()
+
+    def slow_observer(event):
+        may_return.wait(PATIENCE)
+
+    with meeting("a", "b") as (a, b):
+        ours, theirs = a.document("notes"), b.document("notes")
+        theirs["text"].observe(slow_observer)
+        ours["text"] += "a"
+        until(lambda: "slow_observer (test_document.py" in caplog.text)
+        may_return.set()
+        ours["text"] += "b"
+        until(lambda: str(theirs["text"]) == "ab")
