@@ -32,7 +32,7 @@ from zyre.services.runtime import ServiceNode, runtime_of, service_of
 from zyre.services.tree.uses import uses_of
 from zyre.support.deadline import deadline_of, seconds_until
 from zyre.valid_names import check_group, check_text
-from zyre.waiting.waits import checkpoint, new_async_parker, take_in_task, take_in_thread
+from zyre.waiting.waits import SILENCE, checkpoint, explain_wait, new_async_parker, take_in_task, take_in_thread
 
 if TYPE_CHECKING:
     from zyre.clock.system_time import SystemTime
@@ -104,7 +104,7 @@ class Clock:
         self._system: SystemTime | None = None
         """The clock of the operating system, if this node follows it."""
         self._next_measurement = NEVER
-        self._has_warned = False
+        self._has_warned = self._has_told_drop = False
         if is_real and runtime_of(node).config.clock == "system":
             from zyre.clock.system_time import SystemTime  # imported here, because ctypes loads slowly
 
@@ -147,6 +147,12 @@ class Clock:
         machine.wake_at = min(self._local() + self._release(), self._next_measurement)
         while machine.jumps:
             self._put(Jumped(machine.me, self._host.machine.name, machine.jumps.pop(0)))
+        if machine.schedule.dropped and not self._has_told_drop:
+            self._has_told_drop = True
+            _log.warning(
+                "a message with at= was dropped, because too many wait for their moments or a peer's queue is full. "
+                "node.clock.dropped counts further ones; send fewer, or closer to their moments"
+            )
         for place in self._places[:]:
             place.look()
 
@@ -308,6 +314,10 @@ class Clock:
         except RecvTimeout:
             raise self._broken(key, self._machine.barriers.alone(size)) from None
         with self._barrier(key, size) as (place, wait):
+            if timeout is None:
+                with suppress(RecvTimeout):
+                    return take_in_thread(place.get_nowait, place, self._host, SILENCE)
+                self._explain(key, wait)
             try:
                 return take_in_thread(place.get_nowait, place, self._host, seconds_until(self._host.now, deadline))
             except RecvTimeout:
@@ -331,6 +341,10 @@ class Clock:
         except RecvTimeout:
             raise self._broken(key, self._machine.barriers.alone(size)) from None
         with self._barrier(key, size, guest) as (place, wait):
+            if timeout is None and guest is None:
+                with suppress(RecvTimeout):
+                    return await take_in_task(place.get_nowait, place, self._host.now, SILENCE)
+                self._explain(key, wait)
             try:
                 return await take_in_task(
                     place.get_nowait, place, self._host.now, seconds_until(self._host.now, deadline)
@@ -368,6 +382,10 @@ class Clock:
                 machine.barriers.leave(key, wait, self.now(), guest)
         if wait.start == NEVER:
             raise self._broken(key, wait)
+
+    def _explain(self, key: tuple[str, str], wait: Wait) -> None:
+        if len(wait.arrivals) < wait.size:
+            explain_wait(self._broken(key, wait))
 
     def _broken(self, key: tuple[str, str], wait: Wait) -> BarrierBroken:
         members = self._host.roster.in_group(key[0])
