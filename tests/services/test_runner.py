@@ -2,6 +2,7 @@
 
 import threading
 from contextlib import suppress
+from functools import partial
 
 import pytest
 
@@ -101,7 +102,8 @@ def test_a_message_wakes_the_waiting_thread_instead_of_that_of_the_service(lan, 
     alice, bob, machine, woken = lan.node("alice"), lan.node("bob"), Greeter(), []
     wait = MessageWait(Runner(alice._host, machine), lambda waker: True, lambda waker: None)
     lan.run_for(3)
-    assert wait.park(lambda: woken.append(True))
+    wake = partial(woken.append, True)
+    assert wait.park(wake)
     bob.join("A")
     lan.run_for(1)
     assert (woken, machine.groups) == ([True], {bob.uuid: set()})
@@ -111,7 +113,7 @@ def test_a_message_wakes_the_waiting_thread_instead_of_that_of_the_service(lan, 
             if is_interrupted:
                 raise KeyboardInterrupt
         finally:
-            wait.unpark(woken.clear)
+            wait.unpark(wake)
     lan.run_for(1)
     assert machine.groups == {bob.uuid: {"A"} if is_interrupted else set()}
 

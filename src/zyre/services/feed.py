@@ -88,14 +88,16 @@ class Feed(Generic[T]):
         except IndexError:
             self._news = False
         is_over = self._over  # read this before the queue, because ``close`` sets it after the last item was added
+        has_items = False
         if self._more is not None:
             with self._refilling:
                 if not self._items and (items := tuple(self._more())):
+                    has_items = True
                     self.put(*items)
         try:
             return self._items.popleft()
         except IndexError:
-            if is_over and not self._news:  # with news, another reader has taken the new items, and more may follow
+            if is_over and not has_items:  # otherwise another reader has taken the new items, and more may follow
                 raise self._why() from None
         return _NOTHING
 
