@@ -6,7 +6,6 @@ that finds something.
 
 from __future__ import annotations
 
-import gc
 import sys
 from itertools import compress
 from operator import itemgetter, not_
@@ -42,10 +41,16 @@ def split_by_use(copies: list[Copy]) -> tuple[list[Copy], list[Copy]]:
 
 def _has_kept_part(level: list[Any]) -> bool:
     """Whether the program refers to a list or dict within these objects. A cycle counts as such a reference."""
-    while level := [part for part in gc.get_referents(*level) if type(part) in CONTAINERS]:
+    while level := _containers_in(level):
         if max(_reference_counts(level)) > _ONE_OWNER:
             return True
     return False
+
+
+def _containers_in(objects: list[Any]) -> list[Any]:
+    return [
+        part for one in objects for part in (one.values() if type(one) is dict else one) if type(part) in CONTAINERS
+    ]
 
 
 def _reference_counts(objects: list[Any]) -> list[int]:
