@@ -145,6 +145,29 @@ def test_the_loss_of_the_first_shouts_for_a_member_is_told(world, place, has_ear
         assert (shouts, sum(getattr(event, "missed", 0) for event in events)) == (["last"], 3)
 
 
+@pytest.mark.parametrize("place", PLACES[:3])
+def test_the_loss_of_the_first_shouts_is_told_if_only_the_sender_saw_the_member_go(world, place):
+    alice, bob = world.add_sites("ab", [place])
+    world.connect("mqtt", "ab")
+    world.meet()
+    world.lan.run_for(10)
+    hub, bridge = world.clients[1]
+    connect_again = hub.cut(bridge)
+    for _ in range(3):
+        alice.shout("G", "lost")
+    world.lan.run_for(1)
+    hub.publish(f"zyre/bridge/{bridge.node.uuid}", b"offline", retain=True)  # the broker sends the bridge's last will
+    world.lan.run_for(2)
+    assert [event.reason for event in events_of(alice) if isinstance(event, zyre.Exit)] == ["unreachable"]
+    connect_again()
+    world.lan.run_for(10)
+    alice.shout("G", "last")
+    world.lan.run_for(3)
+    events = events_of(bob)
+    shouts = [event.text for event in events if isinstance(event, zyre.Shout)]
+    assert (shouts, sum(getattr(event, "missed", 0) for event in events)) == (["last"], 3)
+
+
 def test_shouts_from_before_a_member_are_no_loss(world):
     alice, _ = world.add_sites("ab", ["apart"])
     world.connect("trunk", "ab")

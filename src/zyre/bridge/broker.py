@@ -278,7 +278,7 @@ class BrokerBridge(ABC):
             self._describe(self._own_node.peers(), now)
             return
         self._own_node.represent([Way(self, {}, ()), Way(self._peers, {}, ())], now)
-        self._peers.own = {}
+        self._peers.own, self._peers.lost = {}, set()
         if (
             now < self._check_at
             or self.problem
@@ -318,7 +318,9 @@ class BrokerBridge(ABC):
                 by_claim.setdefault(self._claim_to(record), {})[uuid] = record.far_peer()
         # The broker stands twice in the route, like a broken connection. So each working route of trunks is better.
         ends = str(self.node.uuid), str(self._uuid), str(self._uuid)
-        ways += [Way(self._peers, peers, ends, claim, admits=self._admits) for claim, peers in by_claim.items()]
+        lost, self._peers.lost = self._peers.lost, set()
+        for claim, peers in by_claim.items():
+            ways.append(Way(self._peers, peers, ends, claim, admits=self._admits, lost=lost))
         self._own_node.represent(ways, now, self._former)
 
     def _claim_to(self, record: PeerRecord) -> int | None:

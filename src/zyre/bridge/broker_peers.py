@@ -25,6 +25,9 @@ class BrokerPeers:
         """The descriptions from bridges of other clusters."""
         self.near: dict[PeerId, PeerRecord] = {}
         """The descriptions from other bridges of this cluster. This bridge inherits them when it becomes active."""
+        self.lost: set[PeerId] = set()
+        """Peers that are forgotten because their bridge is cut off. The bridge empties this set when it has removed
+        their guests."""
         self._is_here = is_here
         self._wanted_at: dict[PeerId, float] = {}
 
@@ -47,6 +50,12 @@ class BrokerPeers:
     def forget(self, uuid: PeerId) -> None:
         self.far.pop(uuid, None)
         self.near.pop(uuid, None)
+
+    def lose(self, uuid: PeerId) -> None:
+        """Forget a peer that may still run, because its bridge has vanished without a goodbye."""
+        if uuid in self.far:
+            self.lost.add(uuid)
+        self.forget(uuid)
 
     def of(self, bridge: str) -> list[PeerId]:
         """The peers that another bridge has described."""

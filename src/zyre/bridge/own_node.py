@@ -9,7 +9,7 @@ from __future__ import annotations
 import secrets
 import threading
 from collections import Counter, deque
-from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Container, Hashable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from typing import Any, Final, NamedTuple
@@ -88,6 +88,8 @@ class Way(NamedTuple):
     have left."""
     admits: Callable[[str], object] = bool
     """Whether a group crosses on this connection."""
+    lost: Container[PeerId] = ()
+    """Like ``are_lost``, for single peers. Behind a broker, each site has a connection of its own."""
 
 
 class _Reached(NamedTuple):
@@ -329,7 +331,7 @@ class OwnNode:
                     self._forget(guest[0])
             for way in ways:
                 for peer in sorted(self.behind(way.owner) - best.keys()):
-                    driver.remove_guest(peer, way.are_lost)
+                    driver.remove_guest(peer, way.are_lost or peer in way.lost)
                     self._forget(peer)
             while self._copies and now > self._copies[0][0] + _KEPT_COPIES:
                 self._copies.popleft()

@@ -325,7 +325,7 @@ class MqttBridge(BrokerBridge):
 
     def _forget_unseen(self, unseen: set[PeerId]) -> None:
         for uuid in unseen if unseen is self._unseen else ():
-            self._peers.forget(uuid)
+            self._peers.lose(uuid)
 
     def _on_connect_fail(self, client: paho.Client, data: Any) -> None:
         # The MQTT library calls this method while it handles the exception, but does not pass the exception as an
@@ -403,6 +403,7 @@ class MqttBridge(BrokerBridge):
             self._heard.pop(bridge, None)
             for uuid in self._peers.of(bridge):
                 self._say(self._topics.peer(uuid), "", is_kept=True)
+                self._peers.lose(uuid)
                 self._on_description(uuid, b"")
             self._say(self._topics.bridge(bridge), "", is_kept=True)
 

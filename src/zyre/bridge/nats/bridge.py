@@ -110,6 +110,8 @@ class NatsBridge(BrokerBridge):
         super()._check(now)
         for bridge in [bridge for bridge, heard in self._heard.items() if now - heard > SILENCE]:
             del self._heard[bridge]
+            for uuid in self._peers.of(bridge):
+                self._peers.lose(uuid)
             self._take_list(bridge, ())
 
     # -- from the groups to the server -----------------------------------------------------------------------------

@@ -19,6 +19,8 @@ __all__ = ["Answer", "Firsts", "Question", "decode", "encode", "is_about_firsts"
 
 #: Seconds by which a sender may know a receiver for longer than that receiver knows any other site.
 _SLACK: Final = 3
+#: Maximum number of peers with a lost connection for which marks are kept: as many as all other sites may have.
+_MAX_CUT_OFF: Final = 2048
 _MARK: Final = MARK + bytes([FIRSTS])
 
 
@@ -61,6 +63,9 @@ class Firsts:
         self._own, self._numbers = own, numbers
         self._marks: dict[PeerId, dict[str, tuple[int, Mark]]] = {}
         """For each peer and group, the second in which the peer has joined. The group "" stands for whispers."""
+        self._cut_off: dict[PeerId, dict[str, tuple[int, Mark]]] = {}
+        """The marks that peers had before their connection was lost. Such a peer may not even notice the interruption,
+        and expects to be told of all messages since it has joined."""
         self._second = 0
 
     def age(self) -> None:
@@ -75,13 +80,25 @@ class Firsts:
                 group: before.get(group) or (self._second, self._numbers.mark(group or peer))
                 for group in ("", *sorted(groups))
             }
+        for group in self._cut_off.get(peer, {}).keys() - self._marks.get(peer, {}).keys():
+            del self._cut_off[peer][group]  # the peer has left this group
+
+    def on_exit(self, peer: PeerId, *, may_return: bool) -> None:
+        """Note that a peer is gone. ``may_return`` is true if only its connection was lost."""
+        marks = self._marks.pop(peer, {})
+        earlier = self._cut_off.pop(peer, {})
+        if marks and may_return:
+            self._cut_off[peer] = {group: earlier.get(group, mark) for group, mark in marks.items()}
+            if len(self._cut_off) > _MAX_CUT_OFF:
+                del self._cut_off[next(iter(self._cut_off))]
 
     def answer(self, sender: PeerId, receiver: PeerId, question: Question) -> Answer:
         """Answer for this node, or for one of its guests."""
         number, seconds, group = question
-        second, mark = self._marks.get(receiver, {}).get(group, (0, None))
-        # An older mark is that of an earlier process with the receiver's identity, which may have got the messages.
-        if mark is None or self._second - second > seconds + _SLACK:
-            return Answer(number, 0, group)
         stream = group if group and sender == self._own else (sender, group or receiver)
-        return Answer(number, mark.missed_before(stream, number), group)
+        for marks in (self._cut_off, self._marks):
+            second, mark = marks.get(receiver, {}).get(group, (0, None))
+            # An older mark is that of an earlier process with the receiver's identity, which may have got the messages.
+            if mark is not None and self._second - second <= seconds + _SLACK:
+                return Answer(number, mark.missed_before(stream, number), group)
+        return Answer(number, 0, group)

@@ -181,7 +181,7 @@ class GuestTable(Component):
 
     def remove(self, guest: PeerId, reason: ExitReason) -> None:
         self.order.on_route(guest, has_left=True)
-        self.firsts.on_groups(guest, None)
+        self.firsts.on_exit(guest, may_return=reason in ("unreachable", "expired"))
         record = self.by_id.pop(guest)
         self._remove_from_indexes(record)
         self._bridges.clear()
