@@ -905,13 +905,13 @@ def test_a_program_is_told_that_its_messages_had_no_receiver(lan, caplog):
     """Many first programs start a node, shout, and end. Nothing happened anywhere, without a word."""
     lan.node("pupil", groups=["CHAT"])
     early, patient = lan.node("early"), lan.node("patient")
-    assert early.shout("CHAT", "hello") == patient.shout("CHAT", "hello") == 0
+    assert early.shout("CHTA", "hello") == patient.shout("CHTA", "hello") == 0
     lan.settle()
     assert patient.shout("CHAT", "hello") == 1
     patient.stop()
     assert not caplog.text
     early.stop()
-    assert "node.group('CHAT').wait_for(1, timeout=10) waits for one" in caplog.text
+    assert "node.group('CHTA').wait_for(1, timeout=10) waits for one" in caplog.text
 
 
 def test_a_copied_identity_is_reported_to_programs_that_read_no_events(tmp_path, caplog):

@@ -117,6 +117,7 @@ def test_a_late_joiner_gets_the_last_shout_if_it_is_kept(lan, extensions, keep_l
     camera = lan.node("camera")
     for number in range(2):
         camera.group("map", live=True, keep_last=keep_last).shout(frame(number, 5_000_000))
+    lan.run_for(1)  # a reader that starts in the same instant counts as present
     reader = lan.node("reader", groups=["map"], extensions=extensions)
     for _ in range(2):
         lan.run_for(2)

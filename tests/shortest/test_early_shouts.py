@@ -1,4 +1,4 @@
-"""However a new node sends to a group in which it knows no member, it says so when it stops."""
+"""However a new node sends to a group without members, it says so when it stops."""
 
 import asyncio
 import inspect
@@ -6,6 +6,7 @@ import inspect
 import pytest
 
 import zyre
+import zyre.services.meeting.search  # before a test changes DISCOVERY, which would become the length of its wait
 
 WARNING = "sent messages to the group 'CREW', but no other node was in it"
 WAYS = {
@@ -23,9 +24,10 @@ WAYS = {
 @pytest.mark.parametrize("way", WAYS)
 @pytest.mark.parametrize("is_repeated", [False, True])
 def test_a_warning_comes_unless_a_later_message_has_receivers(lan, caplog, way, is_repeated):
-    lan.node("member", groups=["CREW"])
     node = lan.node("short")
     WAYS[way](node)
+    lan.run_for(3)
+    lan.node("member", groups=["CREW"])
     lan.run_for(3)
     if is_repeated:
         WAYS[way](node)

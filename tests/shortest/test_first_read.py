@@ -6,6 +6,7 @@ from contextlib import suppress
 import pytest
 
 import zyre
+import zyre.services.meeting.search  # before a test changes DISCOVERY, which would become the length of its wait
 from tests.shortest.kinds import kind  # noqa: F401, a fixture
 from tests.support.nodes import drain, until
 

@@ -10,7 +10,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext, suppress
 from enum import Enum, auto
-from typing import TYPE_CHECKING, Any, Protocol, TypeVar
+from typing import TYPE_CHECKING, Any, Protocol, TypeGuard, TypeVar
 
 from zyre.errors import ForkedNodeError, InternalError, InvalidPeer, NodeNotStarted, NodeStopped, ZyreError
 from zyre.identity import PeerId
@@ -48,6 +48,7 @@ __all__ = [
     "ThreadKilled",
     "Waker",
     "identify",
+    "is_name",
     "meet",
     "require_started",
     "stop_times",
@@ -326,13 +327,23 @@ def identify(host: Host, peer: object, method: str = "whisper", *, waits: bool =
     if peer == host.machine.name and not host.roster.named(peer):
         raise InvalidPeer(peer, "is the name of this node, and a node has no messages for itself")
     if waits:
-        meet(host, lambda: host.roster.named(peer))
+        meet(host, lambda: host.roster.named(peer), peer)
     return host.roster.identify(peer)
 
 
-def meet(host: Host, found: Callable[[], object]) -> None:
-    """Let a new node wait until ``found`` returns a true value, except in an event loop or a handler."""
-    while host.is_new and not found() and not is_in_haste():
+def is_name(peer: object) -> TypeGuard[str]:
+    """Whether a program has given a peer by its name, and not by its identity."""
+    try:
+        PeerId.parse(peer)
+    except InvalidPeer:
+        return isinstance(peer, str)
+    return False
+
+
+def meet(host: Host, found: Callable[[], object], name: str = "") -> None:
+    """Let a new node wait until ``found`` returns a true value, except in an event loop or a handler. It also waits for
+    the other peers that are present, because a second one may have the same ``name``."""
+    while not is_in_haste() and (host.expects_peers(name) or (host.is_new and not found())):
         host.new_parker().park(CHECK)
 
 
@@ -361,6 +372,8 @@ class Host(ABC):
     """The last peers that services have given up although they may still run, each with its ``unadjusted_time``."""
     before_exit: Callable[[float], object]
     """Called if the program ends without stopping the node, with the seconds that it may take."""
+    expects_peers: Callable[[str], bool]
+    """Tells whether a new node may still meet a present peer with this name; see ``FirstPeers``."""
     stop_with_services: Callable[[float, float], object]
     """Stops the node like ``Node.stop``. It has the arguments of ``stop``."""
 
@@ -380,6 +393,14 @@ class Host(ABC):
     def is_hidden(self) -> bool:
         """Whether the node has no way to find peers, and no fixed address at which they could find it."""
         return False
+
+    @property
+    def admits_all(self) -> bool:
+        """Whether the node accepts all nodes of its cluster, and has no list of its own."""
+        return True
+
+    def allow_namesakes(self) -> None:  # noqa: B027  (simulated nodes do not warn)
+        """Do not warn if a peer has the name of this node, because the program has not chosen that name."""
 
     @property
     def is_new(self) -> bool:

@@ -27,6 +27,7 @@ from zyre.engine.gevent_check import require_unpatched
 from zyre.engine.transport.descriptor_budget import explained
 from zyre.engine.turns import Turns
 from zyre.process.forks import on_fork, watch_forks
+from zyre.support.haste import handling
 from zyre.support.signals import interruptible
 from zyre.support.system.socket_options import tune
 
@@ -242,6 +243,7 @@ class Engine:
     # -- the background thread ---------------------------------------------------------------------------------------
 
     def _run(self) -> None:
+        handling.is_active = True  # a log handler or a finalizer that sends here must not wait for this very thread
         while self._turn():
             pass
 

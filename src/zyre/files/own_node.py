@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from zyre.calls import requests
 from zyre.config import peer_ports
-from zyre.core.host import Life, meet
+from zyre.core.host import Life, is_name, meet
 from zyre.core.messaging.send_queue import MessagesLost
 from zyre.core.peers.recent_peers import RecentPeers
 from zyre.engine.direct.handshakes import Parties
@@ -101,9 +101,12 @@ class OwnNode:
         return self.thread_priority.has_messages
 
     def meet(self, target: object) -> None:
-        """Let a new node find the peer with this name, or all members of this group, if it knows neither yet."""
-        if isinstance(target, str) and not self.peers.in_group(target):
-            meet(runtime_of(self._node).host, lambda: self.peers.named(target) or self.peers.get(target))
+        """Let a new node find all peers with this name, or all members of this group."""
+        host = runtime_of(self._node).host
+        if is_name(target):
+            meet(host, lambda: self.peers.named(target) or self.peers.in_group(target), target)
+        elif isinstance(target, str) and not self.peers.get(target):
+            meet(host, lambda: self.peers.get(target))
 
     def find(self, target: object) -> Peer:
         """Return a connected peer. Raises InvalidPeer. If this node has refused other nodes, or was refused, the error

@@ -213,7 +213,7 @@ class Guests:
         try:
             target = PeerId.parse(peer)
         except InvalidPeer:
-            meet(self._host, lambda: not isinstance(peer, str) or self.peers_of(guest).named(peer))
+            meet(self._host, lambda: not isinstance(peer, str) or self.peers_of(guest).named(peer), str(peer))
             target = self.peers_of(guest).identify(peer)
         return self._call(guest, lambda driver: driver.whisper_from(guest.uuid, target, content), False)
 

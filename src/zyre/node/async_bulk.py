@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from itertools import chain
 from typing import Any
 
-from zyre.identity import PeerId
+from zyre.identity import NOBODY, PeerId
 from zyre.node.bulk import BatchSend, batches, encoder_for
 from zyre.node.sending import Sends
 from zyre.valid_names import check_group
@@ -35,6 +35,8 @@ class AsyncBulk(Sends, ABC):
         Each message is a frame as in ``whisper``, or a tuple of frames. Returns how many messages were accepted for
         sending. While the peer's queue is full, only this task waits. Raises the exceptions of ``whisper``.
         """
+        if self._is_early and (early := self._early(peer)) is not None:
+            await early.wait_in_task(peer)
         target = await identify_in_task(self._host, peer)
         encode = encoder_for(self._host, target)
         if (chosen := self._mode(mode)) != "best_effort":
@@ -57,6 +59,8 @@ class AsyncBulk(Sends, ABC):
         exceptions of ``shout``.
         """
         check_group(group)
+        if self._is_early and (early := self._early(NOBODY)) is not None:
+            await early.wait_in_task(NOBODY, group, mode)
         encode = encoder_for(self._host, None, group)
         if (chosen := self._mode(mode, group)) != "best_effort":
             each = chain.from_iterable(batches(messages, encode=encode))

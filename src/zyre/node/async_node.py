@@ -176,6 +176,8 @@ class AsyncNode(BaseNode, AsyncBulk, AsyncCaller):
         self._turns += 1
         if self._turns % TURN == 0:
             await checkpoint()
+        if self._is_early and (early := self._early(peer)) is not None:
+            await early.wait_in_task(peer)
         if type(peer) is PeerId:
             target = peer
         else:
@@ -247,7 +249,8 @@ class AsyncNode(BaseNode, AsyncBulk, AsyncCaller):
     ) -> Receipts:
         """Send a message to all members of a group except this node, which need not be a member.
 
-        The arguments are those of ``whisper``. While the queue of a member is full, only this task waits.
+        The arguments are those of ``whisper``. While the queue of a member is full, only this task waits. So does the
+        first shout of a new node, until the node has met the members that are present.
 
         Returns the number of peers for which the message was accepted. If the message was reliable or durable, the
         result also has their ``receipts``. Members that do not support the ``mode`` count as refused; PlainPeer is
@@ -257,11 +260,15 @@ class AsyncNode(BaseNode, AsyncBulk, AsyncCaller):
         if self._turns % TURN == 0:
             await checkpoint()
         name = check_group(group)
+        if self._is_early and (early := self._early(NOBODY)) is not None:
+            if early.is_live(name, mode):
+                return early.keep_shout(early.prepare(NOBODY, name, frames, codec, mode, ttl, at))
+            await early.wait_in_task(NOBODY, name, mode)
         content = self._encode(frames, codec, NOBODY, name, mode)
         if at is not None:
-            members = [peer.uuid for peer in self._host.begin_shout(name)]
-            return Receipts(self._send_at(members, name, content, at, (mode, ttl)))
-        if ttl is not None or self._mode(mode, name) != "best_effort":
+            return self._shout_now(name, content, mode, ttl, at)  # never waits with ``at``
+        is_plain = mode is None and self._best_effort and not self._group_modes  # saves the call of ``_mode``
+        if ttl is not None or not (is_plain or self._mode(mode, name) == "best_effort"):
             return await self._send_assured_to_all(name, content, self._mode(mode, name), ttl)
         sent, blocked = self._sending.shout_nowait(name, content)
         for peer in blocked:

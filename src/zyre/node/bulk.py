@@ -9,7 +9,7 @@ from typing import Any, Final
 
 from zyre.calls.readable import readable
 from zyre.core.host import Host, identify
-from zyre.identity import PeerId
+from zyre.identity import NOBODY, PeerId
 from zyre.node.sending import Sends
 from zyre.payload import encode_frames
 from zyre.valid_names import check_group
@@ -104,6 +104,9 @@ class Bulk(Sends):
         sending. There are no receipts; ``node.fates(peer)`` counts what became of reliable and durable messages. Raises
         the exceptions of ``whisper``.
         """
+        if self._is_early and (early := self._early(peer)) is not None and not early.wait_if_allowed(peer):
+            each = chain.from_iterable(batches(messages))
+            return sum(bool(early.whisper(early.prepare(peer, "", content, None, mode, None))) for content in each)
         target = identify(self._host, peer, waits=True)
         encode = encoder_for(self._host, target)
         if (chosen := self._mode(mode)) != "best_effort":
@@ -124,6 +127,13 @@ class Bulk(Sends):
         sending, counted once for each member. Raises the exceptions of ``shout``.
         """
         check_group(group)
+        if (
+            self._is_early
+            and (early := self._early(NOBODY)) is not None
+            and not early.wait_if_allowed(NOBODY, group, mode)
+        ):
+            each = chain.from_iterable(batches(messages))
+            return sum(early.shout(early.prepare(NOBODY, group, content, None, mode, None)) for content in each)
         encode = encoder_for(self._host, None, group)
         if (chosen := self._mode(mode, group)) != "best_effort":
             each = chain.from_iterable(batches(messages, encode=encode))

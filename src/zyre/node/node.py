@@ -202,6 +202,8 @@ class Node(BaseNode, Bulk, Caller):
                 if not batch.room:
                     batch.on_closed_meanwhile(batch)
                 return TAKEN
+        if self._is_early and (early := self._early(peer)) is not None:
+            return early.whisper(early.prepare(peer, "", frames, codec, mode, ttl, at))
         target = peer.uuid if type(peer) is Peer else peer
         if type(target) is not PeerId:
             target = self._host.driver.recognise(peer) or identify(self._host, peer, waits=True)
@@ -258,6 +260,9 @@ class Node(BaseNode, Bulk, Caller):
         The arguments are those of ``whisper``. Returns the number of peers for which the message was accepted. If the
         message was reliable or durable, the result also has their ``receipts``.
 
+        The first shout of a new node waits until the node has met the members that are present, usually for less than a
+        second. In a function that was registered with ``on``, the message is kept instead, as by ``shout_nowait``.
+
         Raises InvalidName, and the exceptions of ``whisper``. Members that do not support the ``mode`` count as
         refused; PlainPeer is raised only if no member supports it.
         """
@@ -265,20 +270,20 @@ class Node(BaseNode, Bulk, Caller):
         send_batch = self._sending.group_batches.get(group) if type(group) is str else None
         if send_batch is None:
             group = check_group(group)
+        if self._is_early and (early := self._early(NOBODY)) is not None:
+            return early.shout(early.prepare(NOBODY, group, frames, codec, mode, ttl, at))
         if codec is None and len(frames) == 1 and type(frames[0]) is bytes:
             content: tuple[bytes, ...] = frames
         else:
             content = self._encode(frames, codec, NOBODY, group, mode)
-        if at is not None:
-            members = [peer.uuid for peer in self._host.begin_shout(group)]
-            return Receipts(self._send_at(members, group, content, at, (mode, ttl)))
-        if ttl is None and self._mode(mode, group) == "best_effort":
+        is_plain = mode is None and self._best_effort and not self._group_modes  # saves the call of ``_mode``
+        if at is None and ttl is None and (is_plain or self._mode(mode, group) == "best_effort"):
             if send_batch is not None and send_batch.take(content):
                 return taken_by(send_batch.members)
             sent = self._sending.shout(group, content)
             self._node_runtime.last_messages.count_receivers(group, sent)
             return taken_by(sent)
-        return self._assured_to_all(self._sending.post, group, content, self._mode(mode, group), ttl)
+        return self._shout_now(group, content, mode, ttl, at)
 
     def group(self, name: str, *, include_self: bool = False, live: bool = False, keep_last: bool = False) -> Group:
         """Return a group as an object. It shows the members and their changes, and can wait for them. The node need not
@@ -298,8 +303,9 @@ class Node(BaseNode, Bulk, Caller):
     def wait_for(self, peer: object, timeout: float | None = None) -> Peer:
         """Wait until a peer is present, and return it: ``robot = node.wait_for("robot-7", timeout=10)``.
 
-        ``peer`` is its name or uuid. The events of the node are not read. Raises PeerTimeout, NodeNotStarted,
-        NodeStopped, and InvalidPeer if several peers have this name.
+        ``peer`` is its name or uuid. The events of the node are not read. If the peer comes and goes during the
+        call, it is returned, too. Raises PeerTimeout, NodeNotStarted, NodeStopped, and InvalidPeer if several peers
+        have this name.
         """
         from zyre.node.peer_watch import wait_in_thread
 

@@ -6,13 +6,15 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any, Final
 
-from zyre.core.host import Host, Life, why_ended, why_not
+from zyre.core.host import CHECK, Host, Life, is_name, why_ended, why_not
 from zyre.errors import PeerTimeout, RecvTimeout, WouldBlock
 from zyre.events import Enter
 from zyre.groups.waiting import Attention
 from zyre.identity import PeerId
 from zyre.roster import Peer
-from zyre.waiting.waits import SILENCE, explain_wait, take_in_task, take_in_thread
+from zyre.support.deadline import deadline_of, seconds_until
+from zyre.support.haste import is_in_haste
+from zyre.waiting.waits import SILENCE, explain_wait, new_async_parker, take_in_task, take_in_thread
 
 __all__ = ["wait_in_task", "wait_in_thread"]
 
@@ -29,32 +31,55 @@ class _PeerWatch(Attention):
         if host.life is not Life.RUNNING:
             raise why_not(host.life, "wait_for")
         self._peer = peer
+        self._name = peer if is_name(peer) else None
+        self._uuid = PeerId.parse(peer) if self._name is None else None
         self._has_news = False
+        self._seen: Peer | None = None
+        """The peer as it has entered. It may be gone before the waiting thread gets to look for it."""
         host.subscribe(self, lambda machine: None)
 
     def begin(self, answer: None) -> None:
         """Do nothing. Each subscriber must have this method."""
 
     def hear(self, events: list[Any]) -> None:
-        """Called with the node's lock held, so look for the peer only later."""
-        if any(isinstance(event, Enter) for event in events):
-            self._has_news = True
-            self._wake()
+        """Called with the node's lock held."""
+        for event in events:
+            if isinstance(event, Enter) and (event.name == self._name or event.peer == self._uuid):
+                self._seen = self._host.driver.roster.get(event.peer) or _departed(event)
+                self._has_news = True
+                self._wake()
 
     def _is_there(self) -> bool:
         return self._has_news
 
     def get_nowait(self) -> Peer:
-        """Return the peer. Raises WouldBlock if it is not present, InvalidPeer if several peers have its name, and
-        NodeStopped."""
+        """Return the peer. Raises WouldBlock if it has not appeared yet, InvalidPeer if several peers have its name,
+        and NodeStopped."""
         with self._mutex:
             self._has_news = False
             over = self._over
         if over is not None:
             raise why_ended(over, "wait_for")
-        if (found := self._host.roster.get(self._peer)) is None:
+        if (found := self._host.roster.get(self._peer) or self._seen) is None:
             raise WouldBlock
+        self._seen = found
         return found
+
+    def may_have_namesake(self) -> bool:
+        """Whether the node is new, and may still meet a second peer with this name."""
+        return self._name is not None and self._host.expects_peers(self._name)
+
+    def timeout(self, seconds: float | None) -> PeerTimeout:
+        """The exception for a peer that has not appeared within ``seconds``."""
+        wanted = self._peer if isinstance(self._peer, str) else str(self._uuid)
+        names = sorted({other.name for other in self._host.roster})
+        return PeerTimeout(wanted, seconds or 0.0, tuple(names[:_NAMES]))
+
+
+def _departed(event: Enter) -> Peer:
+    """Describe a peer that the node has removed in the same step in which it has entered."""
+    found_by = "hello" if event.peer.via is None else "gateway"
+    return Peer(event.peer, event.name, event.address, event.headers, event.groups, found_by)
 
 
 @contextmanager
@@ -64,30 +89,36 @@ def _watching(host: Host, peer: object, timeout: float | None) -> Iterator[_Peer
     try:
         yield watch
     except RecvTimeout:
-        wanted = peer if isinstance(peer, str) else str(PeerId.parse(peer))
-        names = sorted({other.name for other in host.roster})
-        raise PeerTimeout(wanted, timeout or 0.0, tuple(names[:_NAMES])) from None
+        raise watch.timeout(timeout) from None
     finally:
         host.unsubscribe(watch)
 
 
 def wait_in_thread(host: Host, peer: object, timeout: float | None) -> Peer:
     """Implements ``Node.wait_for``."""
-    if timeout is None:
-        try:
-            return wait_in_thread(host, peer, SILENCE)
-        except PeerTimeout as cause:
-            explain_wait(cause)
+    deadline = deadline_of(host.now, timeout)
     with _watching(host, peer, timeout) as watch:
-        return take_in_thread(watch.get_nowait, watch, host, timeout)
+        if timeout is None:
+            try:
+                take_in_thread(watch.get_nowait, watch, host, SILENCE)
+            except RecvTimeout:
+                explain_wait(watch.timeout(SILENCE))
+        take_in_thread(watch.get_nowait, watch, host, timeout)
+        while seconds_until(host.now, deadline) != 0 and not is_in_haste() and watch.may_have_namesake():
+            host.new_parker().park(CHECK)
+        return watch.get_nowait()
 
 
 async def wait_in_task(host: Host, peer: object, timeout: float | None) -> Peer:
     """Implements ``AsyncNode.wait_for``."""
-    if timeout is None:
-        try:
-            return await wait_in_task(host, peer, SILENCE)
-        except PeerTimeout as cause:
-            explain_wait(cause)
+    deadline = deadline_of(host.now, timeout)
     with _watching(host, peer, timeout) as watch:
-        return await take_in_task(watch.get_nowait, watch, host.now, timeout)
+        if timeout is None:
+            try:
+                await take_in_task(watch.get_nowait, watch, host.now, SILENCE)
+            except RecvTimeout:
+                explain_wait(watch.timeout(SILENCE))
+        await take_in_task(watch.get_nowait, watch, host.now, timeout)
+        while seconds_until(host.now, deadline) != 0 and watch.may_have_namesake():
+            await new_async_parker().park(CHECK)
+        return watch.get_nowait()

@@ -1,33 +1,38 @@
-"""The code for sending that ``Node`` and ``AsyncNode`` share: modes, receipts, and methods that never wait."""
+"""The code for sending that ``Node`` and ``AsyncNode`` share: modes, receipts, first messages, and methods that
+never wait."""
 
 from __future__ import annotations
 
 import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any, TypeAlias
 
 from zyre.calls.readable import readable
 from zyre.config import NodeConfig, require_mode, require_ttl
-from zyre.core.host import Host, Sender, identify
+from zyre.core.host import Host, Life, Sender, identify, is_name
 from zyre.core.messaging.outcome import Outcome
-from zyre.errors import InvalidConfig, InvalidFrame, PlainPeer, StoreError, WouldBlock
+from zyre.errors import InvalidConfig, InvalidFrame, NodeStopped, PlainPeer, StoreError, UsageError, WouldBlock
 from zyre.fates import Fate
 from zyre.identity import NOBODY, PeerId
 from zyre.payload import Codec, encode_frames, encode_objects
+from zyre.support.haste import is_in_haste
+from zyre.support.light.tuples import NamedTuple
 from zyre.valid_names import check_group
-from zyre.waiting.receipts import REFUSED, TAKEN, Receipt, Receipts, taken_by
+from zyre.waiting.receipts import REFUSED, TAKEN, KeptReceipts, Receipt, Receipts, taken_by
 
 if TYPE_CHECKING:
     from zyre.core.driver import Sink
+    from zyre.services.meeting.first_messages import FirstMessages
     from zyre.services.runtime import Runtime
 
-__all__ = ["Sends"]
+__all__ = ["EarlySends", "Sends"]
 
 _Post: TypeAlias = "Callable[[PeerId, str, tuple[bytes, ...], Sink], Outcome]"
 
 _MOST_FRAMES = 65535
+_TOO_MANY_KEPT = "too many messages wait until this new node has met its peers; whisper() and shout() wait for that"
 _NO_STORE = (
     "mode='durable' needs a store, which keeps messages and the node's identity on disk: create the node with store=, "
     "as in Node('billing', store='billing.db')"
@@ -40,8 +45,34 @@ class Sends:
     _host: Host
     _node_runtime: Runtime
     _sending: Sender
+    _send_at: Callable[..., int]
     _best_effort = True
     """Whether messages to one peer are best-effort by default. These can be sent in a faster way."""
+    _is_early = True
+    """False once the node no longer holds back messages. Each message reads this, which is faster than a call."""
+
+    def _early(self, peer: object) -> EarlySends | None:
+        """Return the object that sends for a new node, or None if the message can be sent in the usual way. ``peer``
+        is the receiver of a whisper, or NOBODY for a group."""
+        last_messages = self._node_runtime.last_messages
+        if peer is not NOBODY and not is_name(peer) and not last_messages.has_queued and self._host.is_new:
+            return None  # the program knows this peer, so there is nothing to wait for
+        first = last_messages.first_messages()
+        if first is None:
+            self._is_early = self._host.life is Life.NEW
+            return None
+        return EarlySends(self, first)
+
+    def _shout_now(
+        self, group: str, content: tuple[bytes, ...], mode: str | None, ttl: float | None, at: float | None
+    ) -> Receipts:
+        """Send an encoded message to the members that the node knows. Waits while their queues are full."""
+        if at is not None:
+            members = [peer.uuid for peer in self._host.begin_shout(group)]
+            return Receipts(self._send_at(members, group, content, at, (mode, ttl)))
+        if ttl is not None or self._mode(mode, group) != "best_effort":
+            return self._assured_to_all(self._sending.post, group, content, self._mode(mode, group), ttl)
+        return taken_by(self._sending.shout(group, content))
 
     def _choose_modes(self, config: NodeConfig) -> None:
         self._modes = config
@@ -159,14 +190,17 @@ class Sends:
         ttl: float | None = None,
     ) -> Receipt:
         """Send a message to one peer, as ``whisper`` does, but never wait. Raises WouldBlock if the peer's queue is
-        full.
+        full. A new node keeps a message to a name until it has met its peers, and sends it then.
         """
+        if self._is_early and (early := self._early(peer)) is not None:
+            return early.keep_whisper(early.prepare(peer, "", frames, codec, mode, ttl))
         target = identify(self._host, peer)
         content = self._encode(frames, codec, target, "", mode)
         if ttl is not None or self._mode(mode) != "best_effort":
             return self._assured(self._sending.post_nowait, target, "", content, self._mode(mode), ttl)
         outcome = self._sending.whisper_nowait(target, content)
         if outcome is Outcome.BLOCKED:
+            self._is_early = False  # a kept shout could not report this full queue
             raise _full(target)
         return TAKEN if outcome is Outcome.SENT else REFUSED
 
@@ -182,8 +216,13 @@ class Sends:
 
         If the queues of some members are full, these members do not get the message, and WouldBlock is raised. Its
         attribute ``peers`` has these members. All other members get the message.
+
+        A new node keeps the message until it has met the members, and sends it then. The result counts only the members
+        that it knows so far.
         """
         group = check_group(group)
+        if self._is_early and (early := self._early(NOBODY)) is not None:
+            return early.keep_shout(early.prepare(NOBODY, group, frames, codec, mode, ttl))
         content = self._encode(frames, codec, NOBODY, group, mode)
         if ttl is None and self._mode(mode, group) == "best_effort":
             self._node_runtime.last_messages.before_sending(group, may_be_kept=True)
@@ -205,6 +244,179 @@ class Sends:
             except WouldBlock:
                 blocked.append(peer)
         return Receipts.of(sent), tuple(blocked)
+
+
+class _Message(NamedTuple):
+    """A message to ``group`` or, without one, to ``peer``. ``content`` is a copy of the program's ``frames``."""
+
+    peer: object
+    group: str
+    frames: tuple[Any, ...]
+    content: tuple[bytes, ...]
+    mode: str | None
+    ttl: float | None
+    at: float | None
+
+    @property
+    def size(self) -> int:
+        return sum(map(len, self.content))
+
+
+class EarlySends:
+    """The sends of a node that has not met its peers yet. ``FirstMessages`` decides when they leave."""
+
+    def __init__(self, node: Sends, first: FirstMessages) -> None:
+        self._node, self._host, self._first = node, node._host, first
+
+    def prepare(
+        self,
+        peer: object,
+        group: str,
+        frames: tuple[Any, ...],
+        codec: str | Codec | None,
+        mode: str | None,
+        ttl: float | None,
+        at: float | None = None,
+    ) -> _Message:
+        """Check and encode a message now, so that the caller gets the errors, and may change its objects afterwards."""
+        if not is_name(peer):
+            peer = PeerId.parse(peer)
+        content = encode_frames(frames) if codec is None else encode_objects(codec, frames)
+        if at is None:
+            require_ttl(self._node._mode(mode, group), ttl)
+        elif mode is not None or ttl is not None:
+            raise UsageError("a message with at= is sent once: leave out mode= and ttl=")
+        return _Message(peer, group, frames, content, mode, ttl, at)
+
+    # -- calls that send by themselves after the wait ----------------------------------------------------------------
+
+    def wait(self, peer: object, group: str = "", mode: str | None = None) -> None:
+        """Wait in this thread until a message to ``group`` or, without one, to ``peer`` may leave."""
+        with self._first.turn(group, _name_of(peer)):
+            self._note_receivers(group, mode)
+
+    def wait_if_allowed(self, peer: object, group: str = "", mode: str | None = None) -> bool:
+        """Like ``wait``, but return False at once in an event loop or a handler."""
+        if is_in_haste():
+            return False
+        self.wait(peer, group, mode)
+        return True
+
+    async def wait_in_task(self, peer: object, group: str = "", mode: str | None = None) -> None:
+        """Like ``wait``, for a task of asyncio or trio."""
+        await self._first.wait_in_task(group, _name_of(peer))
+        self._note_receivers(group, mode)
+
+    def keep_request(self, group: str, size: int, send: Callable[[], object]) -> None:
+        """Call ``send``, which sends a request to a group, when the node has met the members. Raises WouldBlock."""
+        if not self._first.has_room():
+            raise WouldBlock(_TOO_MANY_KEPT)
+
+        def note_and_send() -> None:
+            self._note_receivers(group, None)
+            send()
+
+        self._first.keep(note_and_send, size, group)
+
+    def _note_receivers(self, group: str, mode: str | None) -> None:
+        if group:
+            may_be_kept = self._node._mode(mode, group) == "best_effort"
+            self._node._node_runtime.last_messages.before_sending(group, may_be_kept=may_be_kept, was_new=True)
+
+    # -- shouts ------------------------------------------------------------------------------------------------------
+
+    def shout(self, message: _Message) -> Receipts:
+        """Implements ``Node.shout``."""
+        if self.is_live(message.group, message.mode) or (is_in_haste() and self._first.has_room()):
+            return self.keep_shout(message)
+        try:
+            with self._first.turn(message.group):
+                return self._shout(message)
+        except NodeStopped:  # during the wait
+            return taken_by(0)
+
+    def keep_shout(self, message: _Message) -> Receipts:
+        """Implements ``shout_nowait``. Raises WouldBlock."""
+        members = self._host.roster.in_group(message.group)
+        is_live = self.is_live(message.group, message.mode)
+        while not self._first.has_room() and is_live and self._first.drop_oldest(message.group):
+            pass
+        if not self._first.has_room():
+            if members and not is_live:
+                raise WouldBlock(_TOO_MANY_KEPT, tuple(peer.uuid for peer in members))
+            self._first.warn_of_loss(_TOO_MANY_KEPT)  # a node that is alone has no full queues, so it raises nothing
+            return taken_by(0)
+        readable(self._host, message.frames, message.content, None, message.group)
+        if not self._has_receipt(message):
+            self._first.keep(partial(self._shout, message), message.size, message.group)
+            return taken_by(len(members))
+        mode = self._node._mode(message.mode, message.group)
+        able = [peer.uuid for peer in members.nodes if mode in peer.extensions]
+        receipts = KeptReceipts.expecting(self._host, able)
+        self._first.keep(partial(self._shout_for, receipts, message), message.size, message.group)
+        return receipts
+
+    def _shout(self, message: _Message) -> Receipts:
+        self._note_receivers(message.group, message.mode)
+        content = readable(self._host, message.frames, message.content, None, message.group)
+        return self._node._shout_now(message.group, content, message.mode, message.ttl, message.at)
+
+    def _shout_for(self, receipts: KeptReceipts, message: _Message) -> None:
+        sent: Mapping[PeerId, Receipt] = {}
+        try:
+            sent = self._shout(message).receipts
+        finally:
+            receipts.follow(sent)
+
+    def is_live(self, group: str, mode: str | None) -> bool:
+        """Whether the program was promised that a shout never waits."""
+        return group in self._host.machine.outgoing.live and self._node._mode(mode, group) == "best_effort"
+
+    def _has_receipt(self, message: _Message) -> bool:
+        return message.at is None and self._node._mode(message.mode, message.group) != "best_effort"
+
+    # -- whispers ----------------------------------------------------------------------------------------------------
+
+    def whisper(self, message: _Message) -> Receipt:
+        """Implements ``Node.whisper``."""
+        if is_in_haste() and self._first.has_room():
+            return self.keep_whisper(message)
+        try:
+            with self._first.turn(name=_name_of(message.peer)):
+                return self._whisper(message)
+        except NodeStopped:  # during the wait
+            return REFUSED
+
+    def keep_whisper(self, message: _Message) -> Receipt:
+        """Implements ``whisper_nowait``. Raises WouldBlock, and InvalidPeer if several peers have the name."""
+        known = self._host.roster.get(message.peer)
+        if not self._first.has_room():
+            raise WouldBlock(_TOO_MANY_KEPT, () if known is None else (known.uuid,))
+        receipt = Receipt(self._host)
+        self._first.keep(partial(self._whisper_for, receipt, message), message.size, name=_name_of(message.peer))
+        if self._has_receipt(message):
+            return receipt
+        return TAKEN if known is not None or is_name(message.peer) else REFUSED
+
+    def _whisper(self, message: _Message) -> Receipt:
+        node, target = self._node, identify(self._host, message.peer, waits=True)
+        content = readable(self._host, message.frames, message.content, target)
+        if message.at is not None:
+            return TAKEN if node._send_at((target,), "", content, message.at, ()) else REFUSED
+        if self._has_receipt(message):
+            return node._assured(node._sending.post, target, "", content, node._mode(message.mode), message.ttl)
+        return TAKEN if node._sending.whisper(target, content) else REFUSED
+
+    def _whisper_for(self, receipt: Receipt, message: _Message) -> None:
+        sent = REFUSED
+        try:
+            sent = self._whisper(message)
+        finally:
+            receipt.follow(sent)
+
+
+def _name_of(peer: object) -> str:
+    return peer if is_name(peer) else ""
 
 
 def _full(*peers: PeerId) -> WouldBlock:

@@ -7,12 +7,15 @@ import logging
 import math
 import sys
 from collections.abc import Callable
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from zyre.core.host import Host, Life
 from zyre.errors import NodeStopped
 from zyre.process.users import DelayedUndo
 from zyre.roster import Roster
+
+if TYPE_CHECKING:
+    from zyre.services.meeting.first_messages import FirstMessages
 
 __all__ = ["LastMessages"]
 
@@ -48,6 +51,28 @@ class LastMessages:
         """The same for ``before_sending``, which looks only at a new node. None once no warning can be due."""
         self.kept_groups: set[str] = set()
         """The groups in which a message without receivers waits for members that join later."""
+        # Imported with the first node, because ``import zyre`` does not load the core, and a shout must not import.
+        from zyre.services.meeting.first_messages import FirstMessages
+
+        self._first = FirstMessages(host)
+        self._is_first_used = False
+        host.expects_peers = self._expects_peers
+
+    def first_messages(self) -> FirstMessages | None:
+        """The object that holds back the messages of a new node. None if they can be sent directly."""
+        if self._host.is_new:
+            self._is_first_used = True
+        is_needed = self._is_first_used and not self._host.life.over and not self._first.is_over
+        return self._first if is_needed else None
+
+    @property
+    def has_queued(self) -> bool:
+        """Whether ``first_messages`` holds messages, which no later one may overtake."""
+        return self._first.has_queued
+
+    def _expects_peers(self, name: str) -> bool:
+        first = self.first_messages()
+        return first is not None and first.peers.expects_more(name=name)
 
     def add(self, function: Callable[[float], object]) -> None:
         """Call a function before the node stops, or when the program ends without ``stop``."""
@@ -64,14 +89,15 @@ class LastMessages:
         elif self._unheard is not None and group not in self.kept_groups:
             self._unheard = group
 
-    def before_sending(self, group: str, *, may_be_kept: bool = False) -> None:
-        """Remember if a new node sends to a group before it has met a member, in another way than by a plain shout."""
+    def before_sending(self, group: str, *, may_be_kept: bool = False, was_new: bool = False) -> None:
+        """Remember if a new node sends to a group without members, in another way than by a plain shout. With
+        ``was_new``, the node may be older by now, because the message has waited for members."""
         if self._too_early is None or (may_be_kept and group in self.kept_groups):
             return
         if self._host.roster.in_group(group):
             self._too_early = None
         elif not self._too_early and self._host.life is Life.RUNNING:
-            self._too_early = group if self._host.is_new else None
+            self._too_early = group if was_new or self._host.is_new else None
 
     def seen(self, peers: Roster) -> Roster:
         """Return the peers to the caller of a public method. Only the program's own calls are remembered."""
@@ -92,8 +118,8 @@ class LastMessages:
         """Warn if the program has found no peers or receivers, probably because it looked right after the start."""
         if group := self._unheard or self._too_early:
             _log.warning(
-                "%r sent messages to the group %r, but no other node was in it. A new node finds others within about a "
-                "second: node.group(%r).wait_for(1, timeout=10) waits for one",
+                "%r sent messages to the group %r, but no other node was in it. A shout reaches only the members that "
+                "are present: node.group(%r).wait_for(1, timeout=10) waits for one",
                 *(self._host.machine.name, group, group),
             )
         elif self._found_no_peers and self._host.is_new:
@@ -122,6 +148,7 @@ class LastMessages:
         began = self._host.now()
         if self._host.life is not Life.RUNNING:
             return timeout
+        self._first.finish(timeout / 2)
         self._warn()
         self.reason = self.reason or sys.exc_info()[1]
         for function in self._functions:

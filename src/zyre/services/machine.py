@@ -4,19 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Collection
 from functools import lru_cache
-from typing import ClassVar, Final
+from typing import ClassVar
 
 from zyre.core.timers import NEVER
 from zyre.identity import PeerId
+from zyre.services.meeting.search import ANSWER_TIME
 from zyre.services.meeting.transit import Transit
 
 __all__ = ["ANSWER_TIME", "Frames", "ServiceMachine", "changed_groups"]
 
 Frames = tuple[bytes | memoryview, ...]
-
-ANSWER_TIME: Final = 0.5
-"""Timeout in seconds for a peer's answer to the first message of a service. A peer without an answer probably does not
-use the service."""
 
 
 @lru_cache(maxsize=64)

@@ -57,8 +57,9 @@ class SimHost(Host):
 
     __slots__ = (
         "_alarm_missed", "_error", "_files", "_on_events", "_scheduler", "before_exit", "box", "doubted_at", "driver",
-        "endpoint", "event_queue", "event_reader", "fallen_silent", "life", "machine", "name", "profile", "ready",
-        "resumed_at", "sending", "stalled", "started_at", "stopped_at", "stop_with_services", "store", "transport",
+        "endpoint", "event_queue", "event_reader", "expects_peers", "fallen_silent", "life", "machine", "name",
+        "profile", "ready", "resumed_at", "sending", "stalled", "started_at", "stopped_at", "stop_with_services",
+        "store", "transport",
     )  # fmt: skip
 
     life: Life

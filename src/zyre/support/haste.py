@@ -1,4 +1,4 @@
-"""Tells whether the calling thread must not wait, because it runs an event loop or a handler of events."""
+"""Tells whether the calling thread must not wait, because it runs an event loop, a handler of events or the engine."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ class _Handling(threading.local):
     is_active = False
 
 
-#: Has ``is_active`` while this thread calls a program's functions for events.
+#: Has ``is_active`` while this thread calls a program's functions for events, and always in the engine's thread.
 handling: Final = _Handling()
 
 

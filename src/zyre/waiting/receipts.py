@@ -4,8 +4,8 @@ receiver has it.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Generator, Mapping
-from functools import cache
+from collections.abc import Callable, Collection, Generator, Mapping
+from functools import cache, partial
 from types import MappingProxyType
 from typing import Any, Final, cast
 
@@ -14,7 +14,7 @@ from zyre.fates import Fate
 from zyre.identity import PeerId
 from zyre.support.deadline import deadline_of, seconds_until
 
-__all__ = ["REFUSED", "TAKEN", "Receipt", "Receipts", "taken_by"]
+__all__ = ["REFUSED", "TAKEN", "KeptReceipts", "Receipt", "Receipts", "taken_by"]
 
 
 _NONE: Final[Mapping[PeerId, Receipt]] = MappingProxyType({})
@@ -64,6 +64,15 @@ class Receipt:
         """Internal: the node calls this when the message is on disk."""
         self.stored = True
         self._wake()
+
+    def follow(self, sent: Receipt) -> None:
+        """Internal: the message was kept by a new node, and has now been sent with another receipt."""
+        if sent.fate is None:
+            sent._wakers.append(partial(self.follow, sent))
+        if sent.stored and not self.stored:
+            self.store()
+        if sent.fate is not None:
+            self.settle(sent.fate)
 
     def _wake(self) -> None:
         wakers, self._wakers = self._wakers, []
@@ -164,6 +173,7 @@ class Receipts(int):
         After ``timeout`` seconds in total, the value is None for members without a result. By default, there is no
         limit.
         """
+        timeout = self._wait_until_sent(timeout)
         fates: dict[PeerId, Fate | None] = {}
         deadline: float | None = None
         for peer, receipt in self.receipts.items():
@@ -174,9 +184,39 @@ class Receipts(int):
                 fates[peer] = receipt.wait(timeout)
         return fates
 
+    def _wait_until_sent(self, timeout: float | None) -> float | None:
+        """Wait until ``receipts`` has all members. Returns the rest of the timeout."""
+        return timeout
+
     def __reduce__(self) -> tuple[type[int], tuple[int]]:
         """Pickle the number only, without the receipts."""
         return int, (int(self),)
+
+
+class KeptReceipts(Receipts):
+    """The result of a reliable or durable shout that a new node keeps until it has met the members. The number counts
+    the members that it knows so far. ``receipts`` and ``wait`` also get those that it meets later."""
+
+    _host: Host
+    _departure: Receipt
+
+    @classmethod
+    def expecting(cls, host: Host, members: Collection[PeerId]) -> KeptReceipts:
+        self = cls(len(members), {peer: Receipt(host) for peer in members})
+        self._host, self._departure = host, Receipt(host)
+        return self
+
+    def follow(self, sent: Mapping[PeerId, Receipt]) -> None:
+        """Internal: the message has been sent, with these receipts."""
+        for peer, receipt in self.receipts.items():
+            receipt.follow(sent.get(peer, REFUSED))
+        self.receipts = {**sent, **self.receipts}
+        self._departure.settle(Fate.UNKNOWN)
+
+    def _wait_until_sent(self, timeout: float | None) -> float | None:
+        deadline = deadline_of(self._host.now, timeout)
+        self._departure.wait(timeout)
+        return seconds_until(self._host.now, deadline)
 
 
 @cache

@@ -8,11 +8,11 @@ from collections.abc import Callable
 from functools import cache
 from typing import Any, Final, Protocol, TypeVar
 
-from zyre.core.host import CHECK, Host, Parker, Place, identify
+from zyre.core.host import CHECK, Host, Parker, Place, identify, is_name
 from zyre.core.messaging.outcome import Outcome
 from zyre.engine.receiving.loop_reader import READING, AsyncParker, LoopReader
 from zyre.engine.threads import spawn
-from zyre.errors import InvalidPeer, RecvTimeout, UsageError, WouldBlock
+from zyre.errors import RecvTimeout, UsageError, WouldBlock
 from zyre.identity import PeerId
 from zyre.support.deadline import deadline_of
 from zyre.support.event_loop import checkpoint, running_trio
@@ -170,13 +170,9 @@ async def call_in_thread(function: Callable[[], T]) -> T:
 
 async def identify_in_task(host: Host, peer: object, method: str = "whisper") -> PeerId:
     """Like ``identify`` with ``waits``, but only the calling task waits."""
-    while True:
-        try:
-            return identify(host, peer, method)
-        except InvalidPeer:
-            if not (isinstance(peer, str) and host.is_new):
-                raise
+    while is_name(peer) and (host.expects_peers(peer) or (host.is_new and not host.roster.named(peer))):
         await new_async_parker().park(CHECK)
+    return identify(host, peer, method)
 
 
 async def send_when_free(host: Host, peer: PeerId, send: Callable[[], Outcome]) -> Outcome:

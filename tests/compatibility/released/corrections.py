@@ -20,6 +20,7 @@ class Correction(NamedTuple):
         return self.example or self.test.partition("::")[0]
 
 
+_FIRST_SHOUT = "the first shout of a node missed a member that had started in the same instant, or before"
 _LARGE_GROUP = "it expects the error for a group above Limits.mesh, in which these calls work now"
 
 CORRECTIONS = [
@@ -169,6 +170,48 @@ CORRECTIONS = [
         "tests/web/stores/test_unsent_writes.py::test_snapshots_of_a_large_map_stay_as_they_were_and_inherit_no_key",
         "the `data` of a large map was no plain object, which broke pages of 0dfd30be",
         {"!all[3].constructor": "all[3].constructor === Object"},
+    ),
+    *(
+        Correction(
+            commit,
+            "tests/test_node.py::test_a_program_is_told_that_its_messages_had_no_receiver",
+            _FIRST_SHOUT,
+            {
+                'early.shout("CHAT", "hello") == patient.shout("CHAT", "hello") == 0': (
+                    'early.shout("CHTA", "hello") == patient.shout("CHTA", "hello") == 0'
+                ),
+                "node.group('CHAT').wait_for(1, timeout=10) waits": "node.group('CHTA').wait_for(1, timeout=10) waits",
+            },
+        )
+        for commit in ("8a5a45de", "480f5721")
+    ),
+    *(
+        Correction(
+            commit,
+            "tests/calls/test_requests.py::TestGroups::test_no_quorum",
+            "a node that had just started gave up on a quorum without waiting for further members",
+            {"began, got = lan.now, list[Reply]()": "lan.run_for(1)\n        began, got = lan.now, list[Reply]()"},
+        )
+        for commit in ("8a5a45de", "480f5721")
+    ),
+    Correction(
+        "480f5721",
+        "tests/shortest/test_early_shouts.py::test_a_warning_comes_unless_a_later_message_has_receivers",
+        _FIRST_SHOUT,
+        {
+            '    lan.node("member", groups=["CREW"])\n': "",
+            "    if is_repeated:": '    lan.node("member", groups=["CREW"])\n    lan.run_for(3)\n    if is_repeated:',
+        },
+    ),
+    Correction(
+        "480f5721",
+        "tests/newest/test_live.py::test_a_late_joiner_gets_the_last_shout_if_it_is_kept",
+        _FIRST_SHOUT,
+        {
+            '    reader = lan.node("reader", groups=["map"], extensions=extensions)': (
+                '    lan.run_for(1)\n    reader = lan.node("reader", groups=["map"], extensions=extensions)'
+            )
+        },
     ),
 ]
 

@@ -6,13 +6,22 @@ import re
 
 import zyre
 from zyre.cli.common.errors_and_exit_codes import NoResult
+from zyre.core.host import meet
+from zyre.services.runtime import runtime_of
 
-__all__ = ["find_peer"]
+__all__ = ["find_only_peer", "find_peer"]
 
 #: Shortest abbreviation of a uuid, in digits. With fewer digits, a name such as "ada" or "cafe" could be taken for a
 #: uuid.
 _LEAST_DIGITS = 6
 _PREFIX = re.compile(rf"[0-9A-F-]{{{_LEAST_DIGITS},}}\Z")
+
+
+def find_only_peer(node: zyre.Node, wanted: str) -> zyre.Peer | None:
+    """Like ``find_peer``, but a new node first meets its other peers, because one of them may have the same name."""
+    if node.peers.named(wanted):
+        meet(runtime_of(node).host, lambda: True, wanted)
+    return find_peer(node.peers, wanted)
 
 
 def find_peer(here: zyre.Roster, wanted: str) -> zyre.Peer | None:

@@ -8,7 +8,7 @@ import click
 
 import zyre
 from zyre.cli.common.errors_and_exit_codes import NoResult
-from zyre.cli.common.find_peer import find_peer
+from zyre.cli.common.find_peer import find_only_peer
 from zyre.cli.common.options import NodeSettings, node_options, timeout_option
 from zyre.cli.common.output import make_output
 from zyre.cli.common.privacy import tell_privacy
@@ -82,4 +82,4 @@ def _reason(status: str, why: str) -> str:
 
 def _find(node: zyre.Node, target: str) -> object:
     """Return the peer ``target``, or ``target`` itself if it is a group with members. None if neither is found yet."""
-    return find_peer(node.peers, target) or (target if node.peers.in_group(target) else None)
+    return find_only_peer(node, target) or (target if node.peers.in_group(target) else None)

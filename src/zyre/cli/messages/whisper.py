@@ -8,7 +8,7 @@ import click
 
 from zyre.cli.common.confirmations import links_of, wait_for_confirmations
 from zyre.cli.common.errors_and_exit_codes import NoResult
-from zyre.cli.common.find_peer import find_peer
+from zyre.cli.common.find_peer import find_only_peer
 from zyre.cli.common.options import NodeSettings, node_options, timeout_option
 from zyre.cli.common.output import make_output
 from zyre.cli.common.refused_nodes import refusals_explained
@@ -32,7 +32,7 @@ def whisper(settings: NodeSettings, peer: str, texts: tuple[str, ...], timeout: 
     """
     output = make_output(as_json)
     with settings.node("whisper", config=sending_config(timeout)) as node, refusals_explained(node):
-        target = wait_for(node, lambda: find_peer(node.peers, peer), timeout)
+        target = wait_for(node, lambda: find_only_peer(node, peer), timeout)
         if target is None:
             here = ", ".join(sorted(other.name for other in node.peers))
             others = f"available: {here}" if here else "no other node is connected"

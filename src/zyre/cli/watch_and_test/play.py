@@ -16,6 +16,7 @@ import click
 
 import zyre
 from zyre.cli.common.errors_and_exit_codes import NoResult
+from zyre.cli.common.find_peer import find_only_peer
 from zyre.cli.common.options import DrivePath, NodeSettings, node_options, seconds_option, timeout_option
 from zyre.cli.common.output import Output, counted, make_output
 from zyre.cli.common.refused_nodes import refusals_explained
@@ -111,16 +112,12 @@ def play(
 
 def _meet(node: zyre.Node, first: Due, to: str | None, timeout: float) -> zyre.Peer | None:
     """Wait for the receivers of the messages. Returns the peer ``to``, which gets the whispers."""
-
-    def find() -> zyre.Peer | None:
-        return next((peer for peer in node.peers if to in (peer.name, str(peer.uuid))), None)
-
-    if to is not None and wait_for(node, find, timeout) is None:
+    if to is not None and wait_for(node, lambda: find_only_peer(node, to), timeout) is None:
         raise NoResult(f"there is no node {to!r}; waited {timeout:g} s, and sent nothing")
     if first.group and wait_for(node, lambda: node.peers_in(first.group) or None, timeout) is None:
         raise NoResult(f"{first.group!r} has no members; waited {timeout:g} s, and sent nothing")
     let_others_answer(node, timeout=timeout)
-    return None if to is None else find()
+    return None if to is None else find_only_peer(node, to)
 
 
 def _send(

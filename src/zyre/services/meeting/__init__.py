@@ -1,1 +1,1 @@
-"""The moments at which a service waits for other members: its first read, an overdue answer, and its end."""
+"""The moments at which a node waits for others: its first message and first read, an overdue answer, and its end."""

@@ -11,14 +11,12 @@ from zyre.errors import NodeStopped
 from zyre.services.closing import Closable
 from zyre.services.machine import ANSWER_TIME
 from zyre.services.meeting.answers import Answers
-from zyre.services.meeting.search import HELD_UP, Search, check_pause
+from zyre.services.meeting.search import HELD_UP, MET, Search, check_pause
 from zyre.support.haste import handling, is_in_haste
 from zyre.waiting.waits import new_async_parker
 
 __all__ = ["FirstCopy", "SharedData"]
 
-#: Like ``DISCOVERY``, for a node that has got content. Its source may have just started, too, and lack older content.
-_MET: Final = 0.2
 #: Seconds after the opening until which content may be on its way. The largest state takes that long on slow Wi-Fi.
 _LONGEST: Final = 30.0
 
@@ -101,7 +99,8 @@ class FirstCopy:
         if answers.is_fetching:
             return self._is_in_time(_LONGEST, now)
         if answers.has_content:
-            is_early = now < self._host.started_at + _MET
+            # The source of the content may have just started, too, and lack older content.
+            is_early = now < self._host.started_at + MET
             return is_early or (bool(answers.silent) and now < self._opened_at + ANSWER_TIME)
         may_come = self._search.awaits(answers.silent, now) or self._search.may_meet(DISCOVERY, now)
         return may_come and self._is_in_time(HELD_UP, now)
