@@ -39,7 +39,7 @@ RULES = {
         ("support.plain_text", "support.markup", "cli.common.terminal", "support.installation"),
     ),
     "use a logger that support.log_shield guards": Rule(
-        r"getLogger\((?!\"(zyre|zyre\.gossip|distributed)\"\))|logging\.(debug|info|warning|error|exception)\(",
+        r"getLogger\((?!\"(zyre|zyre\.gossip|zyre\.names|distributed)\"\))|logging\.(debug|info|warning|error|exception)\(",
         "logging.getLogger(__name__)",
         ("logs.handler", "logs.levels", "process.loggers"),  # they configure other loggers
     ),

@@ -13,6 +13,7 @@ from zyre.config import DISCOVERY_PORT
 from zyre.errors import RecvTimeout
 from zyre.events import Refused
 from zyre.node.async_node import AsyncNode
+from zyre.services.runtime import runtime_of
 from zyre.support.system.command_lines import quote
 
 __all__ = ["KEY_SERVICE", "Access", "Finder"]
@@ -47,7 +48,10 @@ class Access:
         }
         name = f"client@{socket.gethostname()}"
         node = AsyncNode(name, **arguments)
-        return node if node.public_key else AsyncNode(name, scope="host", **arguments)
+        if not node.public_key:
+            node = AsyncNode(name, scope="host", **arguments)
+        runtime_of(node).host.allow_namesakes()
+        return node
 
     def derived_authority(self) -> Authority | None:
         """The authority for certificates that is derived from the cluster's secret. None if the cluster has no

@@ -35,7 +35,7 @@ from zyre.engine.circuits.node_circuits import NodeCircuits
 from zyre.engine.direct.links import DirectLinks, other_end_of
 from zyre.engine.discovery.beacon_reader import BeaconReception
 from zyre.engine.discovery.beacon_sockets import Datagram
-from zyre.engine.earlier_nodes import warn_of_namesake
+from zyre.engine.earlier_nodes import warn_of_namesake, warn_of_peer_with_name
 from zyre.engine.exit_and_fork import has_run_several, register, unregister
 from zyre.engine.gossip.endpoint_publisher import NodeGossip
 from zyre.engine.network.dns_lookup import AddressChoice
@@ -144,6 +144,7 @@ class NodeHost(Host):
         self._backpressure = self._new_backpressure()
         self.doubted_at, self.fallen_silent = {}, []
         self.event_queue = self._backpressure.event_queue
+        self.event_queue.own_name, self.event_queue.on_namesake = profile.name, warn_of_peer_with_name
         self._full_links = FullLinks(self._lock, self._relieve, self._engine, lambda: self.event_reader.give_back())
         self._prober = Prober(self._tell, self._engine)
         self.transport = self._new_transport(profile, interface, protection)
@@ -290,6 +291,13 @@ class NodeHost(Host):
     def is_hidden(self) -> bool:
         seeks = self.machine.port or self.seed_addresses or self._requested or self.gossip.running
         return not (seeks or self._known_peers is not None or self.config.endpoint or self.config.peer_port)
+
+    @property
+    def admits_all(self) -> bool:
+        return getattr(self.protection, "access", None) is None
+
+    def allow_namesakes(self) -> None:
+        self.event_queue.own_name = None
 
     @property
     def identity_path(self) -> str:

@@ -20,7 +20,7 @@ from zyre.support.signals import ends_program
 
 __all__ = ["NAMES", "escape_record", "safe_traceback", "shield_loggers", "watchers"]
 
-NAMES: Final = ("zyre", "zyre.gossip")
+NAMES: Final = ("zyre", "zyre.gossip", "zyre.names")
 
 #: Functions that get each record of these loggers, after the program's filters and handlers. A handler could do that,
 #: too, but would silence the warnings that Python prints for a program without handlers.

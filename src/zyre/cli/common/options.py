@@ -18,6 +18,7 @@ from zyre.cli.common.errors_and_exit_codes import SystemFailure
 from zyre.cli.common.output import make_output
 from zyre.cli.common.terminal import warn
 from zyre.config import DISCOVERY_PORT
+from zyre.services.runtime import runtime_of
 from zyre.support.disk.textfiles import user_path
 from zyre.support.environment import TRIGGER_HEADER, from_environment
 from zyre.support.sizes import read_size
@@ -203,6 +204,8 @@ class NodeSettings:
             access=self.access,
             membership=self.membership,
         )
+        if not self.name:  # a command may well run twice on one computer
+            runtime_of(node).host.allow_namesakes()
         for endpoint in self.endpoints:
             node.connect(endpoint)
         if node.public_key and not (self.certificate or self.access or self.membership):

@@ -202,7 +202,9 @@ def _require_first(computer: PrivateComputer, verb: str) -> Member:
 
 def _meet(computer: PrivateComputer, interface: str | None, port: int) -> set[str]:
     """Return the names of the computers with a running node. They exchange the list of removed ones with this one."""
-    with zyre.Node("private", membership=computer.directory, interface=interface, port=port) as node:
+    node = zyre.Node("private", membership=computer.directory, interface=interface, port=port)
+    runtime_of(node).host.allow_namesakes()  # the command may run on several computers at once
+    with node:
         let_others_answer(node, settle=_LOOK)
         protection = runtime_of(node).protection
         assert isinstance(protection, MemberProtection)

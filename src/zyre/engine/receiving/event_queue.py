@@ -133,6 +133,10 @@ class EventQueue:
         on_relief: called in the reader's thread when ``pressed`` becomes false.
     """
 
+    own_name: str | None = None
+    """The name of the node, until ``on_namesake`` has been called for a peer with the same name."""
+    on_namesake: Callable[[Enter], object]
+
     def __init__(
         self,
         limits: Limits,
@@ -212,7 +216,7 @@ class EventQueue:
             return
         messages = nbytes = 0
         for event in items:  # the code of ``measure``, repeated here because a call would slow down each message
-            if type(event) in _ARRIVALS:
+            if type(event) in _ARRIVALS and event.name != self.own_name:
                 continue
             if type(event) is Whisper or type(event) is Shout or isinstance(event, KEPT):
                 messages += 1
@@ -239,7 +243,7 @@ class EventQueue:
                 recorder.add(items, messages, nbytes)
 
     def _note(self, items: Iterable[Any]) -> None:
-        """Keep the list of senders up to date, and tell of their gaps."""
+        """Keep the list of senders up to date, and tell of their gaps, and of a peer with the node's name."""
         for item in items:
             if isinstance(item, (ReceivedBundle, Whisper, Shout)):
                 self._senders.add(item.peer)
@@ -247,6 +251,9 @@ class EventQueue:
                 self._senders.discard(item.peer)
             elif type(item) is Gap and item.peer in self._senders:
                 self.on_gap(item)
+            elif type(item) is Enter and item.name == self.own_name:
+                self.own_name = None
+                self.on_namesake(item)
 
     def _put_newest(self, newest: Slots, items: list[Any]) -> None:
         self._note(items)
