@@ -372,6 +372,7 @@ class TestGroups:
     def test_no_quorum(self, lan, quorum, wait):
         """NoQuorum is raised at the end, or as soon as the quorum cannot be reached."""
         alice, _ = self.crew(lan)
+        lan.run_for(1)  # a new node would first wait for further members
         began, got = lan.now, list[Reply]()
         answers = alice.ask("CREW", "load", quorum=quorum, timeout=1.9)
         with pytest.raises(zyre.NoQuorum) as caught:

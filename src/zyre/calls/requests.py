@@ -191,10 +191,13 @@ class BaseAnswers:
         """Whether the program has closed the request before its end."""
         self._inquiry = calls.open(service, group, quorum)
         try:
-            calls.ask_group(self._inquiry, group, timeout, content)
+            self._send(timeout, content)
         except BaseException:
             self.close()
             raise
+
+    def _send(self, timeout: float, content: tuple[bytes, ...]) -> None:
+        self._calls.ask_group(self._inquiry, self._group, timeout, content)
 
     @property
     def replies(self) -> tuple[Reply, ...]:

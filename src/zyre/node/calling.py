@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Generic, Literal, TypeVar, overload
 from zyre.calls.readable import readable
 from zyre.core.host import Host, Life, identify, why_not
 from zyre.errors import InvalidPeer, InvalidType, RequestTimeout, UsageError, require_function
-from zyre.identity import PeerId
+from zyre.identity import NOBODY, PeerId
 from zyre.payload import Codec, encode_content
 from zyre.services.runtime import Runtime
 from zyre.statistics import Statistics
@@ -24,6 +24,7 @@ if TYPE_CHECKING:
     from zyre.calls.async_services import Runner
     from zyre.calls.requests import Answers
     from zyre.calls.values import Reply
+    from zyre.node.sending import EarlySends
 
 __all__ = ["AsyncCaller", "Caller", "Offering"]
 
@@ -186,6 +187,12 @@ class _Requesting(Offering, Generic[Replying]):
         """
         return self._request(retry, peer, service, frames, group, one, timeout, codec)
 
+    _is_early: bool
+
+    if TYPE_CHECKING:  # ``Sends`` has this method
+
+        def _early(self, peer: object) -> EarlySends | None: ...
+
     def _request(self, retry: bool, *arguments: Any) -> Replying:
         """Check the other arguments with ``_prepare``, and send the request."""
         raise NotImplementedError
@@ -193,6 +200,13 @@ class _Requesting(Offering, Generic[Replying]):
     def _names_own_service(self, service: object) -> bool:
         """Whether a request to this node's name is meant for this node, and not for a peer with the same name."""
         return self._node_runtime.calls.offers(service) and not self._host.roster.named(self._host.machine.name)
+
+    def _early_for(self, peer: object, group: str | None) -> EarlySends | None:
+        """Like ``_early``, for a request to ``group`` or, without one, to ``peer``. Raises InvalidName."""
+        if group is None:
+            return self._early(peer)
+        check_group(group)
+        return self._early(NOBODY)
 
     def _prepare(
         self, peer: Any, service: Any, frames: tuple[Any, ...], group: str | None, one: bool,
@@ -216,7 +230,14 @@ class _Requesting(Offering, Generic[Replying]):
 class Caller(_Requesting["Reply"]):
     """The methods of Node that send requests. The calling thread waits for the replies."""
 
+    def _meet_receivers(self, peer: object, group: str | None) -> None:
+        """Let a new node meet the receivers of a request. A handler waits, too, because it will wait for the reply."""
+        if (early := self._early_for(peer, group)) is not None:
+            early.wait(NOBODY if group else peer, group or "")
+
     def _request(self, retry: bool, *arguments: Any) -> Reply:
+        if self._is_early:
+            self._meet_receivers(arguments[0], arguments[3])
         target, group, service, content, seconds = self._prepare(*arguments)
         from zyre.calls.requests import ask_peer, in_thread, run
 
@@ -246,6 +267,8 @@ class Caller(_Requesting["Reply"]):
 
         self._require_running("ask")
         content = readable(self._host, frames, encode_content(frames, codec), None, check_group(group))
+        if self._is_early:
+            self._meet_receivers(NOBODY, group)
         self._node_runtime.last_messages.before_sending(group)
         return Answers(
             self._node_runtime.calls,
@@ -290,6 +313,8 @@ class AsyncCaller(_Requesting[Coroutine[Any, Any, "Reply"]]):
         from zyre.waiting.waits import checkpoint, identify_in_task, new_async_parker
 
         self._follow_loop()
+        if self._is_early and (early := self._early_for(arguments[0], arguments[3])) is not None:
+            await early.wait_in_task(NOBODY if arguments[3] else arguments[0], arguments[3] or "")
         try:
             question = self._prepare(*arguments)
         except InvalidPeer:  # a new node may still meet a peer with this name
@@ -322,8 +347,13 @@ class AsyncCaller(_Requesting[Coroutine[Any, Any, "Reply"]]):
 
         self._require_running("ask")
         content = readable(self._host, frames, encode_content(frames, codec), None, check_group(group))
-        self._node_runtime.last_messages.before_sending(group)
         seconds = self._request_timeout(timeout)
+        if self._is_early and (early := self._early(NOBODY)) is not None:
+            from zyre.calls.kept_answers import KeptAnswers
+
+            calls, keep = self._node_runtime.calls, early.keep_request
+            return KeptAnswers(calls, group, check_service(service), content, quorum, seconds, keep=keep)
+        self._node_runtime.last_messages.before_sending(group)
         return AsyncAnswers(
             self._node_runtime.calls, check_group(group), check_service(service), content, quorum, seconds
         )

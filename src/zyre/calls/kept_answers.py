@@ -1,0 +1,50 @@
+"""The replies to a request that a new ``AsyncNode`` keeps until it has met the members of the group."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import partial
+from typing import TYPE_CHECKING
+
+from zyre.calls.async_requests import AsyncAnswers
+from zyre.fates import Fate
+from zyre.waiting.receipts import Receipt
+
+if TYPE_CHECKING:
+    from zyre.calls.dispatcher import Calls
+    from zyre.calls.values import Reply
+
+__all__ = ["KeptAnswers"]
+
+
+class KeptAnswers(AsyncAnswers):
+    """``AsyncNode.ask`` cannot wait, so ``keep`` sends the request later. The timeout begins then."""
+
+    def __init__(
+        self,
+        calls: Calls,
+        group: str,
+        service: str,
+        content: tuple[bytes, ...],
+        quorum: int | None,
+        timeout: float,
+        *,
+        keep: Callable[[str, int, Callable[[], object]], None],
+    ) -> None:
+        self._keep, self._departure = keep, Receipt(calls.host)
+        super().__init__(calls, group, service, content, quorum, timeout)
+
+    def _send(self, timeout: float, content: tuple[bytes, ...]) -> None:
+        self._keep(self._group, sum(map(len, content)), partial(self._send_now, timeout, content))
+
+    def _send_now(self, timeout: float, content: tuple[bytes, ...]) -> None:
+        try:
+            if not self._ended:
+                self._deadline = self._calls.host.now() + timeout
+                super()._send(timeout, content)
+        finally:
+            self._departure.settle(Fate.UNKNOWN)
+
+    async def __anext__(self) -> Reply:
+        await self._departure
+        return await super().__anext__()
