@@ -67,7 +67,13 @@ def _park_thread(wants: Wants, timeout: float | None, descriptors: Sequence[int]
         stack.callback(waiter.close)
         if not enlisted(stack, waiter, wants):
             watched = [fd for source, interest in wants if interest for fd in source._descriptors()]
-            waiter.park((*watched, *descriptors), piece_of(timeout))
+            try:
+                waiter.park((*watched, *descriptors), piece_of(timeout))
+            except OSError:
+                # If another thread has just closed a socket, ``select`` refuses its descriptor, which ``poll`` would
+                # report as ready. The caller's next attempt raises SocketClosed.
+                if not any(isinstance(source, Handle) and source._closed for source, _ in wants):
+                    raise
 
 
 def _park_greenlet(hub: Any, wants: Wants, timeout: float | None, descriptors: Sequence[int]) -> None:

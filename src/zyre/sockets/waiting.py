@@ -19,7 +19,7 @@ from math import ceil
 from time import monotonic
 from typing import Final, Protocol, TypeAlias
 
-from zyre.support.deadline import deadline_of
+from zyre.support.deadline import deadline_of, grace_after_pause
 from zyre.support.wakeup import Signal
 
 __all__ = ["TURN", "Deadline", "Source", "ThreadWaiter", "Waiter", "Wants", "enlisted", "poll_now"]
@@ -104,7 +104,11 @@ class Deadline:
 
     def passed(self) -> bool:
         """Whether the timeout has expired."""
-        return self._when is not None and monotonic() >= self._when
+        if self._when is None or (now := monotonic()) < self._when:
+            return False
+        if grace := grace_after_pause(now - self._when, self.timeout):
+            self._when = now + grace
+        return not grace
 
 
 def enlisted(stack: ExitStack, waiter: Waiter, wants: Wants) -> bool:

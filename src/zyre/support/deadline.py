@@ -16,7 +16,15 @@ from zyre.errors import InvalidConfig, InvalidType
 if TYPE_CHECKING:
     import queue
 
-__all__ = ["deadline_of", "piece_of", "require_seconds", "seconds_until", "take_from", "wait_in_pieces"]
+__all__ = [
+    "deadline_of",
+    "grace_after_pause",
+    "piece_of",
+    "require_seconds",
+    "seconds_until",
+    "take_from",
+    "wait_in_pieces",
+]
 
 _Item = TypeVar("_Item")
 _Timeout = TypeVar("_Timeout", bound=float | None)
@@ -24,6 +32,17 @@ _Timeout = TypeVar("_Timeout", bound=float | None)
 #: Longest single wait of the main thread, in seconds. On Windows, Ctrl-C does not end a wait for a lock or a socket:
 #: Python raises KeyboardInterrupt only after it.
 _MAIN_PIECE: Final = 0.2 if sys.platform == "win32" else threading.TIMEOUT_MAX
+#: A wait that ends this many seconds after its deadline was probably held up by a pause of the process.
+_PAUSE: Final = 0.25
+
+
+def grace_after_pause(late: float, timeout: float | None) -> float:
+    """Return the seconds for which to go on waiting for a message, if a wait ends ``late`` seconds after its deadline.
+
+    After a pause, such as by Ctrl-Z or a debugger, a message that arrived in time may still be in the system's buffer,
+    because libzmq's thread has stood still, too.
+    """
+    return min(timeout, _PAUSE) if timeout and late > _PAUSE else 0.0
 
 
 def deadline_of(now: Callable[[], float], timeout: float | None) -> float | None:

@@ -36,7 +36,7 @@ from zyre.engine.direct.links import DirectLinks
 from zyre.engine.receiving.event_queue import EventQueue
 from zyre.engine.receiving.loop_reader import AsyncParker, LoopReader, is_loop_running, watch_in_running_loop
 from zyre.events import Event
-from zyre.support.deadline import deadline_of
+from zyre.support.deadline import deadline_of, grace_after_pause
 from zyre.support.signals import first_piece, interruptible, last_piece, next_piece
 from zyre.support.wakeup import Signal
 
@@ -392,21 +392,26 @@ class InboxReader:
             return event
         self._before_wait()
         deadline = deadline_of(time.monotonic, timeout)
-        while True:
-            # the conditions of ``_can_lead``, without a call for each message
-            if (
-                not self._open
-                or self._event_queue.has_descriptor
-                or not self.POSSIBLE
-                or self.is_crowded
-                or not self.reading.acquire(False)
-            ):
-                return self._event_queue.get(None if deadline is None else deadline - time.monotonic())
-            if self._poll is None and not self._can_poll():
-                return self._event_queue.get(None if deadline is None else deadline - time.monotonic())
-            event = self._get_as_leader(deadline) or self._event_queue.poll()
-            if event is not None:
-                return event
+        try:
+            while True:
+                # the conditions of ``_can_lead``, without a call for each message
+                if (
+                    not self._open
+                    or self._event_queue.has_descriptor
+                    or not self.POSSIBLE
+                    or self.is_crowded
+                    or not self.reading.acquire(False)
+                ):
+                    return self._event_queue.get(None if deadline is None else deadline - time.monotonic())
+                if self._poll is None and not self._can_poll():
+                    return self._event_queue.get(None if deadline is None else deadline - time.monotonic())
+                event = self._get_as_leader(deadline) or self._event_queue.poll()
+                if event is not None:
+                    return event
+        except Empty:
+            if deadline is None or not (grace := grace_after_pause(time.monotonic() - deadline, timeout)):
+                raise
+        return self.get(grace)
 
     def _get_as_leader(self, deadline: float | None) -> Event | None:
         """Read the socket until there is an event, and return the event. Returns None if an event must be delivered
