@@ -7,9 +7,12 @@ once, for threads and for async tasks; only the waiting differs.
 
 from __future__ import annotations
 
+import itertools
+import threading
 import time
 from collections import deque
 from collections.abc import Callable, Iterable, Sequence
+from contextlib import suppress
 from typing import Any, Generic, Protocol, TypeVar
 
 from zyre.core.host import Host, Waker
@@ -17,6 +20,7 @@ from zyre.core.timers import NEVER
 from zyre.engine.threads import ThreadParker
 from zyre.errors import NodeStopped, RecvTimeout
 from zyre.events import Event
+from zyre.support.deadline import grace_after_pause
 from zyre.waiting.handlers import call_handlers
 from zyre.waiting.waits import Timekeeper
 
@@ -157,14 +161,17 @@ class Limited(Generic[T]):
 
     def poll(self) -> T:
         now = self.time.now()
-        if self._end is None:
-            self._end = now + self._seconds
-        if not self._renewed and not now < self._end:
+        if (end := self._end) is None:  # read only once, because another thread may renew the limit
+            end = self._end = now + self._seconds
+        if not self._renewed and not now < end:
             raise Ended
         try:
             item = self._source.poll()
         except NotYet:
-            if now < self._end:
+            if now < end:
+                raise
+            if grace := grace_after_pause(now - end, self._seconds):
+                self._end = now + grace
                 raise
             if self._error:
                 self._end = None
@@ -181,7 +188,9 @@ class Limited(Generic[T]):
         self._source.unpark(waker)
 
     def next_at(self) -> float:
-        return min(self._source.next_at(), NEVER if self._end is None else self._end)
+        # If another reader has just renewed the limit, the next ``poll`` begins it.
+        end = self._end
+        return min(self._source.next_at(), self.time.now() if end is None else end)
 
 
 class Merged(Generic[T]):
@@ -193,36 +202,34 @@ class Merged(Generic[T]):
         self.time: Timekeeper = self._sources[0].time if self._sources else RealTime()
 
     def poll(self) -> T:
-        for _ in range(len(self._sources)):
-            source = self._sources[0]
+        for source in tuple(self._sources):  # a copy, because another thread may read this stream, too
+            self._sources.rotate(-1)  # first, so that a source that keeps raising errors does not hold up the others
             try:
-                item = source.poll()
+                return source.poll()
             except NotYet:
-                self._sources.rotate(-1)
+                pass
             except Ended:
-                self._sources.popleft()
-            else:
-                self._sources.rotate(-1)
-                return item
+                with suppress(ValueError):
+                    self._sources.remove(source)
         raise NotYet if self._sources else Ended
 
     def park(self, waker: Waker) -> bool:
         once = _Once(waker)
         parked: list[Source[T]] = []
-        for source in self._sources:
+        for source in tuple(self._sources):
             if not source.park(once):
                 for other in parked:
                     other.unpark(once)
                 return False
             parked.append(source)
-        return True
+        return bool(parked)
 
     def unpark(self, waker: Waker) -> None:
-        for source in self._sources:
+        for source in tuple(self._sources):
             source.unpark(_Once(waker))
 
     def next_at(self) -> float:
-        return min((source.next_at() for source in self._sources), default=NEVER)
+        return min((source.next_at() for source in tuple(self._sources)), default=NEVER)
 
 
 class _Once:
@@ -269,13 +276,15 @@ class Each(Step):
 
 class Take(Step):
     def __init__(self, count: int) -> None:
-        self._left = count
+        self._count = count
+        self._taken = itertools.count(1)  # atomic, because several threads may read one stream
         self.done = count <= 0
 
     def feed(self, item: Any) -> Sequence[Any]:
-        self._left -= 1
-        self.done = self._left <= 0
-        return (item,)
+        number = next(self._taken)
+        if number >= self._count:
+            self.done = True
+        return (item,) if number - 1 < self._count else ()
 
 
 class TakeWhile(Step):
@@ -293,49 +302,85 @@ class Scan(Step):
     def __init__(self, function: Callable[[Any, Any], Any], state: Any) -> None:
         self._function = function
         self._state = state
+        self._turn = threading.RLock()
 
     def feed(self, item: Any) -> Sequence[Any]:
-        self._state = self._function(self._state, item)
-        return (self._state,)
+        with self._turn:  # or two threads would continue from the same result, and one item would not count
+            self._state = self._function(self._state, item)
+            return (self._state,)
 
 
 class Stepped(Generic[T]):
-    """Passes the items of a source through several steps."""
+    """Passes the items of a source through several steps. If a step raises an exception, only its item is lost.
+
+    Several threads or tasks may read. No lock is held, so a step that hangs in one thread does not stop the others.
+    """
 
     def __init__(self, source: Source[Any], steps: Sequence[Step]) -> None:
         self.time = source.time
         self._source = source
         self._steps = steps
-        self._ready: deque[T] = deque()
+        self._endings = [step for step in steps if isinstance(step, (Take, TakeWhile))]
+        self._pending: list[tuple[Any, int]] = []
+        """A stack of the further results of a step, each with the index of the next step."""
+        self._waiting: dict[Waker, _Once] = {}
+        """The waiting readers, if a step can end the stream. The source would not wake them for that."""
 
     def poll(self) -> T:
-        looked = 0
-        while not self._ready:
-            if any(step.done for step in self._steps):
+        for _ in range(_PATIENCE):
+            if (pending := self._pop_pending() if self._pending else None) is not None:
+                results = self._feed(*pending)
+            elif self._endings and self._has_ended():
                 raise Ended
-            if looked == _PATIENCE:
-                raise NotYet
-            looked += 1
-            self._feed(self._source.poll(), self._steps)
-        return self._ready.popleft()
+            else:
+                results = self._feed(self._source.poll(), 0)
+            if self._waiting and self._has_ended():
+                for wake in tuple(self._waiting.values()):
+                    wake()
+            for result in results:
+                return result
+        raise NotYet
 
-    def _feed(self, item: Any, steps: Sequence[Step]) -> None:
-        """Pass an item through the steps. If a step returns several results, the first one goes through all later steps
-        before the second one. So when a step ends the stream, the remaining results are not processed."""
-        if not steps:
-            self._ready.append(item)
-            return
-        first, *rest = steps
-        if first.done:
-            return
-        for output in first.feed(item):
-            self._feed(output, rest)
+    def _has_ended(self) -> bool:
+        return any(step.done for step in self._endings)
+
+    def _pop_pending(self) -> tuple[Any, int] | None:
+        try:
+            return self._pending.pop()
+        except IndexError:  # another thread has taken it
+            return None
+
+    def _feed(self, item: Any, first: int) -> Sequence[T]:
+        """Pass an item through the steps, from the index ``first`` on. Returns one result or none.
+
+        If a step returns several results, the first one goes through all later steps before the second one. So when a
+        step ends the stream, the remaining results are not processed.
+        """
+        for following, step in enumerate(self._steps[first:], first + 1):
+            try:
+                results = () if step.done else step.feed(item)
+            except (StopIteration, StopAsyncIteration) as error:  # it would end the reader's loop in silence
+                raise RuntimeError(f"a function of a stream raised {type(error).__name__}") from error
+            if not results:
+                return ()
+            item = results[0]
+            if len(results) > 1:
+                self._pending += [(result, following) for result in reversed(results[1:])]
+        return (item,)
 
     def park(self, waker: Waker) -> bool:
-        return not self._ready and self._source.park(waker)
+        if self._pending:
+            return False
+        if not self._endings:
+            return self._source.park(waker)
+        once = self._waiting[waker] = _Once(waker)
+        if not self._has_ended() and self._source.park(once):
+            return True
+        del self._waiting[waker]
+        return False
 
     def unpark(self, waker: Waker) -> None:
-        self._source.unpark(waker)
+        self._source.unpark(self._waiting.pop(waker, waker))
 
     def next_at(self) -> float:
         return self._source.next_at()

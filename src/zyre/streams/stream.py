@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import threading
 from collections.abc import AsyncIterator, Callable, Iterable, Iterator
 from typing import Any, Generic, Protocol, TypeVar, overload
 
@@ -64,6 +65,7 @@ class _Pipeline(Generic[T]):
         self._selected = selected
         """The messages in this stream; None after a step with a result that the node cannot foresee."""
         self._begun: Stepped[T] | None = None
+        self._beginning = threading.RLock()
 
     def _make(self, time: Timekeeper | None = None) -> Stepped[T]:
         """Create the source and the steps of this stream. They are new for each stream, because they contain counters
@@ -74,7 +76,8 @@ class _Pipeline(Generic[T]):
     def _begin(self) -> Stepped[T]:
         """The source of this stream, created when the first item is requested."""
         if self._begun is None:
-            self._begun = self._make()
+            with self._beginning:
+                self._begun = self._begun or self._make()
         return self._begun
 
     @classmethod
