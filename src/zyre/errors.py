@@ -248,7 +248,10 @@ class NodeNotStarted(UsageError):
 
     def __str__(self) -> str:
         call = self.verb if self.verb.startswith("zyre.") else f"node.{self.verb}"
-        return f"{call}() needs a running node: call node.start() first, or write 'with Node(...) as node:'"
+        return (
+            f"{call}() needs a running node: call node.start() first, or write 'with Node(...) as node:'. An AsyncNode "
+            "needs 'await node.start()' or 'async with'"
+        )
 
 
 class ForkedNodeError(UsageError):
@@ -268,14 +271,22 @@ class ForkedNodeError(UsageError):
 
 
 class NodeStopped(Closed):
-    """The method ``verb`` was called after the program had stopped the node."""
+    """The method ``verb`` was called after the node had stopped."""
+
+    #: Whether it is known that the program has called ``stop``. A node also stops in other ways.
+    _follows_stop_call = False
 
     def __init__(self, verb: str) -> None:
         super().__init__(verb)
         self.verb = verb
 
     def __str__(self) -> str:
-        return f"node.{self.verb}() was called after node.stop(); a node runs only once: create a new Node"
+        if self._follows_stop_call:
+            return f"node.{self.verb}() was called after node.stop(); a node runs only once: create a new Node"
+        return (
+            f"node.{self.verb}() was called after the node had stopped, as it does at the end of its 'with' block or "
+            "of the program; a node runs only once: use it within the block, or create a new Node"
+        )
 
 
 class ObjectClosed(NodeStopped):

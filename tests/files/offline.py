@@ -37,6 +37,9 @@ class OfflineNode:
     def peers(self):
         return Roster({uuid: node.peer for uuid, node in self.site.items() if node is not self})
 
+    def _stand_in(self):
+        return self
+
     def service(self, name):
         return lambda function: setattr(self, "serve", function)
 

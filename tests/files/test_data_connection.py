@@ -69,7 +69,7 @@ def test_a_transfer_survives_the_loss_of_its_data_connections(a, b, tmp_path, re
     answer = Files._answer
 
     def cut_some(self, peer, message):
-        if self is a.files and len(cut) < 5 and self._data_server._channels:
+        if self == a.files and len(cut) < 5 and self._data_server._channels:
             cut.append(message.do)
             for channel in tuple(self._data_server._channels):
                 channel.interrupt()

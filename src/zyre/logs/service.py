@@ -196,6 +196,7 @@ class View(Closing):
 
     def __init__(self, service: LogService, view: LogView, feed: Feed[list[Entry]]) -> None:
         self._service, self._view, self._feed = service, view, feed
+        self._kept_node = service._node()
 
     def read(self, timeout: float | None = None) -> list[Entry]:
         """Return the next lines, at least one. Raises RecvTimeout, and NodeStopped after the last line."""
@@ -270,4 +271,4 @@ def watch(
 
 def logs_of(node: ServiceNode) -> LogService:
     """The service of a node, which is started by the first call. Raises NodeStopped."""
-    return service_of(node, "logs", LogService)
+    return service_of(node, "logs", lambda _: LogService(node))  # it needs the node itself, and refers to it weakly

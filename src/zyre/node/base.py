@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+import logging
 import math
 import os
 import re
+import sys
 import weakref
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from numbers import Real
-from typing import TYPE_CHECKING, Final, Literal, Self, TypeVar, cast
+from types import FrameType
+from typing import TYPE_CHECKING, Final, Literal, NoReturn, Self, TypeVar, cast
 
 from zyre.config import DISCOVERY_PORT, NodeConfig
 from zyre.core.host import Closed, Host, Life, identify, require_own_process, why_ended
@@ -48,9 +51,17 @@ __all__ = ["BaseNode"]
 
 T = TypeVar("T")
 
+_log = logging.getLogger("zyre")
 
 #: Matches a duration that was passed as text. Text with more digits may be a uuid.
 _NUMBER: Final = re.compile(r"[0-9]{1,6}(\.[0-9]*)?")
+#: ``inspect.CO_COROUTINE``. That module takes time to load.
+_COROUTINE: Final = 0x80
+#: ``private=True`` sounds like the command ``zyre private``, but keeps no peer out.
+_PRIVATE_BUT_OPEN: Final = (
+    "%r is open to every computer in this network: private=True only hides its log lines and recordings. To keep "
+    "others out, run 'zyre private' or give secret=. If it shall be open, add secret=False"
+)
 
 
 def _duration(seconds: object) -> float:
@@ -72,10 +83,51 @@ def _with_new_identity(profile: NodeProfile, name: str | None) -> NodeProfile:
     return profile._replace(identity=life.identity, incarnation=life.incarnation, name=name, groups=(), headers={})
 
 
+def _awaits_result(caller: FrameType) -> bool:
+    """Whether a coroutine is going to await the result of the call that it is making."""
+    if not caller.f_code.co_flags & _COROUTINE:
+        return False
+    import dis  # event loops have loaded it
+
+    following = (one.opname for one in dis.get_instructions(caller.f_code) if one.offset > caller.f_lasti)
+    return next(following, None) == "GET_AWAITABLE"
+
+
+def _refuse_async(statement: str) -> NoReturn:
+    raise InvalidType(f"'{statement}' needs a zyre.AsyncNode, but this is a zyre.Node, which is for threads")
+
+
+def _refuse_blocking(statement: str) -> NoReturn:
+    raise InvalidType(f"a zyre.AsyncNode needs 'async {statement}'; for a plain '{statement}', use a zyre.Node")
+
+
 class BaseNode(Offering, Registering, Sends, Services):
     """The methods that ``Node`` and ``AsyncNode`` share. Only ``diagnose`` waits."""
 
     _blueprint: Blueprint | None = None
+    #: Whether the node's ``with`` block is ending. That calls ``stop``, but the program has not.
+    _is_block_ending = False
+
+    if not TYPE_CHECKING:  # type checkers shall go on reporting these mistakes
+        # Each subclass overrides its own half. Python's errors for the other half would not name the right class.
+
+        def __enter__(self):
+            _refuse_blocking("with")
+
+        def __exit__(self, *_):
+            _refuse_blocking("with")
+
+        def __iter__(self):
+            _refuse_blocking("for")
+
+        def __aenter__(self):
+            _refuse_async("async with")
+
+        def __aexit__(self, *_):
+            _refuse_async("async with")
+
+        def __aiter__(self):
+            _refuse_async("async for")
 
     def __init__(
         self,
@@ -150,6 +202,7 @@ class BaseNode(Offering, Registering, Sends, Services):
 
     def _attach(self, host: Host, config: NodeConfig, protection: Protection | None = None) -> None:
         self._host = host
+        host.owner = weakref.ref(self)
         self._node_runtime = Runtime(host, config, protection, is_async=self._has_loop)
         self._sending = host.sending
         self._peer_batches = self._sending.peer_batches if config.mode == "best_effort" else {}
@@ -165,6 +218,27 @@ class BaseNode(Offering, Registering, Sends, Services):
             from zyre.engine.receiving.recent_warnings import private_hosts  # ``import zyre`` does not load the engine
 
             private_hosts.add(self._host)
+            if privacy is Privacy.OPEN_BY_DEFAULT:
+                _log.warning(_PRIVATE_BUT_OPEN, self.name)
+
+    def _stand_in(self) -> BaseNode:
+        """Return a second object for this node, with the members of ``ServiceNode``. It does not keep this one
+        alive."""
+        stand_in = BaseNode.__new__(BaseNode)
+        stand_in._host, stand_in._node_runtime = self._host, self._node_runtime
+        return stand_in
+
+    def _begin_stop(self) -> None:
+        """Note that ``stop`` was called."""
+        self._finalizer.detach()
+        if not self._is_block_ending and not self._host.life.over:
+            self._host.sending.has_stop_call = True
+
+    def _watch_handlers(self) -> None:
+        if self._host.life is Life.RUNNING and self._node_runtime.privacy is not Privacy.SIMULATED:
+            from zyre.node.stuck_handlers import watch_handlers
+
+            watch_handlers()
 
     def _note(self, step: Callable[[BaseNode], object]) -> None:
         if (blueprint := self._blueprint) is not None:
@@ -172,6 +246,8 @@ class BaseNode(Offering, Registering, Sends, Services):
 
     def _start(self) -> None:
         """Start the node. If a copy of it has started in another process, first give it a new identity."""
+        if not self._has_loop and _awaits_result(sys._getframe(1).f_back or sys._getframe()):
+            _refuse_async("await node.start()")
         blueprint, self._blueprint = self._blueprint, None
         # Objects of services cannot move to another host. Such a node keeps its identity, and the clash is reported.
         if (
@@ -190,6 +266,8 @@ class BaseNode(Offering, Registering, Sends, Services):
                 self.join(group)
             self.headers.update(headers)
         self._host.start()
+        if self._handlers.registered:
+            self._watch_handlers()
 
     @classmethod
     def on_host(cls, host: Host, config: NodeConfig) -> Self:
@@ -493,7 +571,7 @@ class BaseNode(Offering, Registering, Sends, Services):
             if event is None and reads:
                 event = self._host.read_now()
         except Closed as closed:
-            raise why_ended(closed, method) from closed.defect
+            raise why_ended(closed, method, self._sending.has_stop_call) from closed.defect
         if event is None and self._host.life is Life.NEW:
             raise NodeNotStarted(method)
         return event

@@ -29,10 +29,11 @@ class Headers(MutableMapping[str, str]):
     NodeStopped after the stop.
     """
 
-    __slots__ = ("_host", "_limits")
+    __slots__ = ("_host", "_kept_node", "_limits")
 
     def __init__(self, host: Host, limits: Limits) -> None:
         self._host = host
+        self._kept_node = host.owner()
         self._limits = limits
 
     @property

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable, Collection
+from functools import partial
 from typing import TYPE_CHECKING, Literal, TypeVar, cast, overload
 
+from zyre.core.host import require_own_process
 from zyre.engine.security.secured_marks import using_store
 from zyre.errors import UsageError
 from zyre.identity import PeerId
@@ -52,7 +54,7 @@ def _remote_diagnosis(node: ServiceNode) -> RemoteDiagnosis:
     return diagnosis_of(node)
 
 
-def _files(node: BaseNode) -> NodeFiles:
+def _files(node: ServiceNode) -> NodeFiles:
     from zyre.share.node_files import NodeFiles
 
     return service_of(node, "files", NodeFiles)
@@ -62,6 +64,7 @@ class Services:
     """The services of a node, such as file transfer, shared state and a common clock."""
 
     _node_runtime: Runtime
+    _clock_handle: Callable[[], Clock] | None = None
 
     def _prepare_on_demand(self) -> None:
         """Prepare the services that start when a peer first sends them a message, even if this node's program never
@@ -91,16 +94,19 @@ class Services:
     @replaceable
     def files(self) -> NodeFiles:
         """Sends files and folders to peers and groups, receives files, and shares folders; see ``zyre.files``."""
-        return _files(cast("BaseNode", self))
+        from zyre.share.node_files import FilesHandle
+
+        return FilesHandle.of(_files(cast("BaseNode", self)), self._node_runtime.host)
 
     @replaceable
     def guests(self) -> Guests:
         """The guests that this node represents: peers without a node of their own, such as web browsers; see
         ``zyre.guests``.
         """
+        from zyre.guests.handles import GuestsHandle
         from zyre.guests.service import Guests
 
-        return self._service("guests", Guests)
+        return GuestsHandle.of(self._service("guests", Guests), self._node_runtime.host)
 
     def state(self, group: str, *, store: str | os.PathLike[str] | None = None) -> State:
         """Join a group, and return the state that its members share. It works like a dict; see ``zyre.state``.
@@ -125,9 +131,13 @@ class Services:
     @replaceable
     def clock(self) -> Clock:
         """A clock that shows the same time on all nodes; see ``zyre.clock``."""
-        from zyre.clock.service import clock_of
+        host = require_own_process(self._node_runtime.host, "clock")
+        if self._clock_handle is None:  # import only once, because programs call ``node.clock.now()`` very often
+            from zyre.clock.service import clock_of
+            from zyre.services.handles import Handle
 
-        return clock_of(cast("BaseNode", self))
+            self._clock_handle = partial(Handle.of, clock_of(cast("BaseNode", self)), host)
+        return self._clock_handle()
 
     def timeline(self, name: str) -> Timeline:
         """Return a timeline, with which several nodes play a film or music in step; see ``zyre.timeline``.
@@ -141,7 +151,7 @@ class Services:
         """
         from zyre.timeline.service import Timeline, Timelines
 
-        return Timeline(self._service("timeline", Timelines), check_text("timeline", name))
+        return Timeline(self._service("timeline", Timelines), check_text("timeline", name), self)
 
     def _send_at(
         self, peers: Collection[PeerId], group: str, content: tuple[bytes, ...], at: float, settings: tuple[object, ...]
@@ -199,10 +209,12 @@ class Services:
         first. The first call for a group sets these limits. The log stays open until the node stops, or until
         ``log.close()``. Raises InvalidName, InvalidConfig, StoreError, NodeStopped.
         """
+        from zyre.eventlog.handles import LogHandle
         from zyre.eventlog.limits_file import Limits
         from zyre.eventlog.service import EventLogs
 
-        return self._service("eventlog", EventLogs).open(group, Limits(keep, keep_bytes, keep_seconds), order, size)
+        log = self._service("eventlog", EventLogs).open(group, Limits(keep, keep_bytes, keep_seconds), order, size)
+        return LogHandle.of(log, self._node_runtime.host)
 
     def document(self, name: str, initial: str = "", *, store: str | os.PathLike[str] | None = None) -> SharedDoc:
         """Return a text document that several nodes can edit at the same time, as a ``pycrdt.Doc``.
@@ -222,7 +234,9 @@ class Services:
         with using_store(store, self._node_runtime.privacy):
             document = documents.open(name, initial, store)
         documents.wait_for(name, document)  # here, because each edit reads the text, and a transaction cannot wait
-        return document
+        from zyre.documents.handle import DocumentHandle  # last, because ``Documents`` names a missing extra
+
+        return DocumentHandle.of(document, self._node_runtime.host)
 
     def jobs(self, group: str) -> Jobs:
         """Join a group, and return its jobs. Each job goes to one free worker of the group; see ``zyre.jobs``.

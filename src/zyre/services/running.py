@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
-from typing import Any, Final, Generic, TypeVar
+from typing import Final, Generic, TypeVar
 
 from zyre.core.host import require_started
 from zyre.errors import NodeStopped, UsageError
@@ -31,7 +31,7 @@ class _Services:
         self.host = require_started(runtime_of(node).host, "start")
         self.guard = ShieldedLock()
         """Held while a service begins or ends, so that no thread leaves a group while another one needs it."""
-        self.running: list[Running[Any]] = []
+        self.running: list[_Started] = []
         self.machine = CustomServices(node.uuid, self.host.unadjusted_time)
         self.limit = self.machine.limit = GroupLimit(node, "zyre.services.start")
         self.runner = Runner(self.host, self.machine, self._after)
@@ -54,7 +54,19 @@ class _Services:
     def _after(self, now: float) -> None:
         """Wake the threads that wait for a change."""
         for running in self.running:
-            running._tell(self.runner.over)
+            running.tell(self.runner.over)
+
+
+class _Started:
+    """The part of ``Running`` that the node holds. It does not refer to the node, or that would never stop."""
+
+    def __init__(self, exchange: Exchange, bell: Bell) -> None:
+        self._exchange, self._bell = exchange, bell
+
+    def tell(self, is_over: bool) -> None:
+        if self._exchange.has_changed or is_over:
+            self._exchange.has_changed = False
+            self._bell.ring()
 
 
 class ServiceStopped(NodeStopped):
@@ -75,6 +87,8 @@ class Running(Generic[S]):
     def __init__(self, services: _Services, service: S, exchange: Exchange) -> None:
         self._services, self._service, self._exchange = services, service, exchange
         self._bell = Bell(services.host)
+        self._started = _Started(exchange, self._bell)
+        self._kept_node = services.host.owner()
         self._is_over = False
 
     @contextmanager
@@ -107,7 +121,7 @@ class Running(Generic[S]):
                     return
                 self._is_over = True
                 machine.stop(self._exchange)
-                services.running.remove(self)
+                services.running.remove(self._started)
                 self._bell.ring()
                 is_needed = bool(machine.protocols(group))
             if not is_needed:
@@ -123,11 +137,6 @@ class Running(Generic[S]):
             raise NodeStopped("use")
         if self._is_over:
             raise ServiceStopped(self._exchange.name)
-
-    def _tell(self, is_over: bool) -> None:
-        if self._exchange.has_changed or is_over:
-            self._exchange.has_changed = False
-            self._bell.ring()
 
 
 def start(node: ServiceNode, service: S, group: str) -> Running[S]:
@@ -147,6 +156,6 @@ def start(node: ServiceNode, service: S, group: str) -> Running[S]:
     with services.guard, services.runner.use() as machine:
         exchange = machine.start(service, group, services.host.unadjusted_time())
         running = Running(services, service, exchange)
-        services.running.append(running)
+        services.running.append(running._started)
         services.host.join(group, _USER)
     return running

@@ -30,7 +30,6 @@ if TYPE_CHECKING:
 __all__ = ["Runtime", "ServiceNode", "runtime_of", "service_of"]
 
 T = TypeVar("T")
-N = TypeVar("N", bound="ServiceNode")
 F = TypeVar("F", bound=Callable[..., object])
 
 
@@ -116,6 +115,7 @@ class ServiceNode(Protocol):
     def service(
         self, name: str, *, codec: str | Codec | None = None, at_once: int | None = None
     ) -> Callable[[F], F]: ...
+    def _stand_in(self) -> ServiceNode: ...
 
 
 def runtime_of(node: ServiceNode) -> Runtime:
@@ -123,8 +123,11 @@ def runtime_of(node: ServiceNode) -> Runtime:
     return node._node_runtime
 
 
-def service_of(node: N, key: object, make: Callable[[N], T]) -> T:
-    """Return the service that a node keeps under ``key``. The first call creates it with ``make``."""
+def service_of(node: ServiceNode, key: object, make: Callable[[ServiceNode], T]) -> T:
+    """Return the service that a node keeps under ``key``. The first call creates it with ``make``.
+
+    ``make`` gets a stand-in for the node. The service may store it, and the node still stops when its program drops it.
+    """
     runtime = node._node_runtime
     require_own_process(runtime.host, key if isinstance(key, str) else "service")
     service = runtime.services.get(key)
@@ -132,5 +135,5 @@ def service_of(node: N, key: object, make: Callable[[N], T]) -> T:
         with runtime._services_guard, runtime.host.opening_turn():
             service = runtime.services.get(key)
             if service is None:
-                service = runtime.services[key] = make(node)
+                service = runtime.services[key] = make(node._stand_in())
     return cast("T", service)

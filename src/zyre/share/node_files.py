@@ -3,20 +3,25 @@
 from __future__ import annotations
 
 import os
+from functools import partial, wraps
+from typing import Any, cast
 
-from zyre.files.service import FileNode, Files
+from zyre.files.outgoing import Outgoing
+from zyre.files.service import FileNode, Files, Inbox
+from zyre.services.handles import Handle
+from zyre.services.runtime import ServiceNode, runtime_of
 from zyre.share.folder import SharedFolder
 
-__all__ = ["NodeFiles"]
+__all__ = ["FilesHandle", "NodeFiles"]
 
 
 class NodeFiles(Files):
     """Sends files to peers and groups, receives theirs, and shares folders. Its methods may be called from any
     thread."""
 
-    def __init__(self, node: FileNode) -> None:
+    def __init__(self, node: ServiceNode) -> None:
         super().__init__(node)
-        self._node = node
+        self._host = runtime_of(node).host
 
     def share(
         self, folder: str | os.PathLike[str], name: str, *, direction: str = "both", keep_deleted: bool = False
@@ -30,4 +35,26 @@ class NodeFiles(Files):
 
         The arguments are those of SharedFolder. Raises InvalidConfig, UsageError.
         """
-        return SharedFolder(self._node, folder, name, direction=direction, keep_deleted=keep_deleted)
+        node = cast("FileNode", self._host.owner())
+        return SharedFolder(node, folder, name, direction=direction, keep_deleted=keep_deleted)
+
+
+def _keep_until_end(node: object, transfer: Outgoing) -> None:
+    """Refer to a node until a transfer has ended."""
+    transfer.wait()
+
+
+class FilesHandle(Handle, NodeFiles):
+    """Transfers and the inbox work in the background, so they keep the node alive even if the program drops them."""
+
+    @wraps(NodeFiles.send)
+    def send(self, *arguments: Any, **options: Any) -> Outgoing:  # type: ignore[override]
+        transfer: Outgoing = self._original.send(*arguments, **options)
+        self.own_node.spawn(partial(_keep_until_end, self._kept_node, transfer))
+        return transfer
+
+    @wraps(NodeFiles.receive)
+    def receive(self, *arguments: Any, **options: Any) -> Inbox:  # type: ignore[override]
+        inbox: Inbox = self._original.receive(*arguments, **options)
+        self._receiving_node = self._kept_node  # in the shared ``__dict__``, which the service holds
+        return inbox

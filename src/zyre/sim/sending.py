@@ -31,13 +31,14 @@ class SimSending:
 
     __slots__ = (
         "_scheduler", "_driver", "_require_running", "_wakers", "given", "group_batches", "is_closing", "patience",
-        "on_blocked", "peer_batches",
+        "has_stop_call", "on_blocked", "peer_batches",
     )  # fmt: skip
 
     def __init__(
         self, driver: Driver, scheduler: TaskScheduler, patience: float, require_running: Callable[[str], None]
     ) -> None:
         self.patience = patience
+        self.has_stop_call = False
         self.peer_batches: Mapping[PeerId, SendBatch] = MappingProxyType({})
         self.group_batches: Mapping[str, GroupSendBatch] = MappingProxyType({})
         self.given = 0

@@ -110,9 +110,10 @@ class Timeline:
     needed.
     """
 
-    def __init__(self, timelines: Timelines, name: str) -> None:
+    def __init__(self, timelines: Timelines, name: str, kept_node: object = None) -> None:
         self.name = name
         self._timelines = timelines
+        self._kept_node = kept_node
 
     def __enter__(self) -> Self:
         """Wait until this node has the timelines of its present peers. The end of the block closes nothing."""

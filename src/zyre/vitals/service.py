@@ -162,6 +162,7 @@ class Watch(Closing):
 
     def __init__(self, node: ServiceNode) -> None:
         require_started(runtime_of(node).host, "zyre.vitals.Watch")
+        self._kept_node = node
         self._service = vitals_of(node)
         self._viewer = self._service.begin_viewing()
 

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import logging
+import sys
 import threading
 import types
-from collections.abc import Callable, Iterable
+from collections.abc import Awaitable, Callable, Iterable
 from enum import Enum
-from types import TracebackType
+from types import CodeType, FrameType, FunctionType, TracebackType
 from typing import Final, Literal, TypeVar
 
 from zyre.errors import InvalidConfig, InvalidPeer, UsageError, require_function
@@ -18,11 +19,29 @@ from zyre.support.light.dataclasses import field_names
 from zyre.support.light.tuples import NamedTuple
 from zyre.valid_names import check_group
 
-__all__ = ["HANDLED", "Handlers", "Registering", "Registrar", "call_handlers", "matcher", "require_kinds"]
+__all__ = [
+    "HANDLED",
+    "Handlers",
+    "Registering",
+    "Registrar",
+    "await_handlers",
+    "call_handlers",
+    "matcher",
+    "name_of",
+    "require_kinds",
+    "running",
+]
 
 Handler = TypeVar("Handler", bound=Callable[..., object])
 
 _log = logging.getLogger("zyre")
+
+#: ``inspect.CO_OPTIMIZED``, which the code of each function has. That module takes time to load.
+_IN_FUNCTION: Final = 0x1
+
+#: The registered functions that run now, for the warning about a stuck one. The key is the identifier of a thread, or
+#: the result of a coroutine function while it is awaited. Each call has a new tuple, of the function and its event.
+running: Final[dict[object, tuple[Callable[..., object], Event]]] = {}
 
 
 class _Result(Enum):
@@ -73,24 +92,127 @@ def matcher(peer: object) -> Callable[[Event], bool]:
     return lambda event: event.peer == identity
 
 
+def name_of(handler: Callable[..., object]) -> str:
+    return f"{name}()" if (name := getattr(handler, "__qualname__", None)) else repr(handler)
+
+
+def _is_filter(handler: Callable[..., object]) -> bool:
+    """Whether a function uses HANDLED. If it fails, the functions after it must not get an event that it might have
+    kept from them."""
+    return "HANDLED" in getattr(getattr(handler, "__code__", None), "co_names", ())
+
+
+def _note_failure(first: Exception | None, error: Exception, handler: Callable[..., object], event: Event) -> Exception:
+    """Return the exception for the reader of an event. That is the first one, so further ones are logged."""
+    if isinstance(error, (StopIteration, StopAsyncIteration)):  # it would end the reader's loop in silence
+        cause, error = error, RuntimeError(f"{name_of(handler)} raised {type(error).__name__}")
+        error.__cause__ = cause
+    if first is None:
+        return error
+    _log.error("%s has failed for a %s event, too", name_of(handler), type(event).__name__, exc_info=error)
+    return first
+
+
+def _call(handler: Callable[..., object], event: Event) -> object:
+    thread = threading.get_ident()
+    running[thread] = handler, event
+    try:
+        return handler(event)
+    finally:
+        running.pop(thread, None)
+
+
 def call_handlers(handlers: Iterable[Callable[..., object]], event: Event) -> None:
-    """Call each function with the event, until one returns HANDLED. Raises UsageError for a coroutine function, which
-    cannot be awaited here.
+    """Call each function with the event, until one returns HANDLED. If one raises an exception, the others are still
+    called, and then the exception is raised. Raises UsageError for a coroutine function, which cannot be awaited here.
     """
+    failure: Exception | None = None
+    thread = threading.get_ident()
     for handler in handlers:
         was_active, handling.is_active = handling.is_active, True
+        running[thread] = handler, event  # the code of ``_call``, because a call would slow down each event
         try:
             result = handler(event)
+        except Exception as error:
+            failure = _note_failure(failure, error, handler, event)
+            result = HANDLED if _is_filter(handler) else None
         finally:
             handling.is_active = was_active
+            running.pop(thread, None)
         if result is HANDLED:
-            return
+            break
         if isinstance(result, types.CoroutineType):
             result.close()
             raise UsageError(
                 f"{handler!r} is a coroutine function, which recv_nowait, streams and zyre.Node cannot await: "
                 "register a plain function, or read an AsyncNode by 'async for', recv() or run()"
-            )
+            ) from failure
+    if failure is not None:
+        try:
+            raise failure
+        finally:
+            failure = None  # its traceback refers to this frame, and the cycle would keep the node alive
+
+
+async def await_handlers(
+    handlers: list[Callable[..., object]],
+    event: Event,
+    on_cancel: Callable[[Event, list[Callable[..., object]]], object],
+) -> None:
+    """Like ``call_handlers``, but await the results of coroutine functions. If the task is cancelled during that,
+    ``on_cancel`` gets the event and the functions that were not called yet."""
+    failure: Exception | None = None
+    for done, handler in enumerate(handlers, 1):
+        try:
+            result = _call(handler, event)
+            if isinstance(result, Awaitable):
+                awaited = result
+                running[awaited] = handler, event
+                try:
+                    result = await awaited
+                except Exception:
+                    raise
+                except BaseException:
+                    if failure is not None:
+                        _log.error("a function of node.on() has failed", exc_info=failure)
+                    on_cancel(event, handlers[done:])
+                    raise
+                finally:
+                    running.pop(awaited, None)
+        except Exception as error:
+            failure = _note_failure(failure, error, handler, event)
+            result = HANDLED if _is_filter(handler) else None
+        if result is HANDLED:
+            break
+    if failure is not None:
+        try:
+            raise failure
+        finally:
+            failure = None  # as in ``call_handlers``
+
+
+class _Statement(NamedTuple):
+    """A statement outside of all functions that has registered a function, for example in a notebook's cell."""
+
+    module: object
+    code: CodeType
+    offset: int
+    line: int
+    peer: object
+    """The argument ``peer`` of ``node.on``."""
+
+
+def _statement_of(caller: FrameType, peer: object) -> _Statement | None:
+    if caller.f_code.co_flags & _IN_FUNCTION:
+        return None
+    module, peer = caller.f_globals.get("__name__"), getattr(peer, "uuid", peer)
+    return _Statement(module, caller.f_code, caller.f_lasti, caller.f_lineno, peer)
+
+
+def _global_name(handler: Callable[..., object]) -> str | None:
+    """The name of a function that was defined outside of classes and functions, unless it is ``_`` or a lambda."""
+    name = handler.__qualname__ if isinstance(handler, FunctionType) else ""
+    return name if name.isidentifier() and name != "_" else None
 
 
 class _Registration(NamedTuple):
@@ -98,13 +220,22 @@ class _Registration(NamedTuple):
     kinds: tuple[type, ...]
     group: str | None
     is_about: Callable[[Event], bool] | None
+    statement: _Statement | None
 
-    def concerns(self, event: Event) -> bool:
-        return (
-            isinstance(event, self.kinds)
-            and (self.group is None or getattr(event, "group", None) == self.group)
-            and (self.is_about is None or self.is_about(event))
-        )
+    def replaces(self, earlier: _Registration) -> bool:
+        """Whether a cell has run again, perhaps after an edit, and has repeated an earlier registration."""
+        new, old = self.statement, earlier.statement
+        # A script is compiled once, so all its statements have the same code object, also in a loop.
+        if new is None or old is None or new.code is old.code:
+            return False
+        if (self.kinds, self.group, new.peer, new.module) != (earlier.kinds, earlier.group, old.peer, old.module):
+            return False
+        if new.code == old.code:  # unchanged
+            return new.offset == old.offset
+        # IPython compiles each statement by itself. Those of one cell have the same file name, and different lines.
+        is_same_run = new.code.co_filename == old.code.co_filename and new.line != old.line
+        name = _global_name(self.handler)
+        return not is_same_run and name is not None and name == _global_name(earlier.handler)
 
 
 class Handlers:
@@ -129,13 +260,20 @@ class Handlers:
         is_about: Callable[[Event], bool] | None,
         *,
         first: bool = False,
+        statement: _Statement | None = None,
     ) -> Callable[[], None]:
         """Register a function, to be called after the present ones, or before them with ``first``. Returns a function
         that undoes it.
         """
-        new = _Registration(handler, kinds, group, is_about)
+        new = _Registration(handler, kinds, group, is_about, statement)
         with self._guard:
-            self.registered = (new, *self.registered) if first else (*self.registered, new)
+            entries = list(self.registered)
+            replaced = next((at for at, entry in enumerate(entries) if new.replaces(entry)), None)
+            if replaced is None:
+                entries.insert(0 if first else len(entries), new)
+            else:
+                entries[replaced] = new
+            self.registered = tuple(entries)
 
         def undo() -> None:
             with self._guard:
@@ -152,7 +290,15 @@ class Handlers:
 
     def matching(self, event: Event) -> list[Callable[..., object]]:
         self._has_run = True
-        return [entry.handler for entry in self.registered if entry.concerns(event)]
+        found = []
+        for handler, kinds, group, is_about, _ in self.registered:  # a plain loop is fastest, and runs for each event
+            if (
+                isinstance(event, kinds)
+                and (group is None or getattr(event, "group", None) == group)
+                and (is_about is None or is_about(event))
+            ):
+                found.append(handler)
+        return found
 
     def warn_if_unused(self, node: str) -> None:
         """Warn if the program has registered functions, but has never read events, so that none was called. Call this
@@ -175,23 +321,23 @@ class Handlers:
 class Registrar:
     """Registers functions, as a decorator or in a ``with`` block; see ``Node.on``."""
 
-    __slots__ = ("_add", "_handlers", "_in_block", "_undo")
+    __slots__ = ("_add", "_handlers", "_in_block", "_on_added", "_peer", "_undo")
 
     def __init__(
-        self,
-        handlers: Handlers,
-        kinds: tuple[type, ...],
-        group: str | None,
-        is_about: Callable[[Event], bool] | None,
+        self, handlers: Handlers, on_added: Callable[[], None], kinds: tuple[type, ...], group: str | None, peer: object
     ) -> None:
         self._handlers = handlers
-        self._add = (kinds, group, is_about)
+        self._on_added = on_added  # a method of the node, which it thereby keeps alive
+        self._peer = peer
+        self._add = (kinds, group, None if peer is None else matcher(peer))
         self._in_block = False
         self._undo: list[Callable[[], None]] = []
 
     def __call__(self, handler: Handler) -> Handler:
         require_function("node.on(...)", handler)
-        undo = self._handlers.add(handler, *self._add, first=self._in_block)
+        statement = None if self._in_block else _statement_of(sys._getframe(1), self._peer)
+        undo = self._handlers.add(handler, *self._add, first=self._in_block, statement=statement)
+        self._on_added()
         if self._in_block:
             self._undo.append(undo)
         return handler
@@ -213,6 +359,9 @@ class Registering:
 
     _handlers: Handlers
 
+    def _watch_handlers(self) -> None:
+        """From now on, warn if a registered function does not return."""
+
     def on(self, *kinds: type[Event], group: str | None = None, peer: object = None) -> Registrar:
         """Register a function for events of some classes, and optionally of one group or one peer (a name is enough).
 
@@ -220,8 +369,9 @@ class Registering:
             def show(event): print(event.name, event.content)
 
         The function is called when the program reads the event, in the reading thread and before the reader gets the
-        event. Exceptions of the function are raised in the reader. If your program does not read events in another way,
-        call ``node.run()``. To remove a function, call ``off``.
+        event. Its exception is raised in the reader, after the other functions have had the event. If your program does
+        not read events in another way, call ``node.run()``. To remove a function, call ``off``. A notebook's cell that
+        runs again replaces its function.
 
         Functions are called in the order of registration. One that returns ``zyre.HANDLED`` keeps the event from those
         after it; the reader still gets it. A ``with`` block puts a layer of functions before the others, and removes
@@ -234,8 +384,7 @@ class Registering:
         wanted_group = None if group is None else check_group(group)
         if wanted_group is not None:
             _require_group(kinds)
-        is_about = None if peer is None else matcher(peer)
-        return Registrar(self._handlers, kinds, wanted_group, is_about)
+        return Registrar(self._handlers, self._watch_handlers, kinds, wanted_group, peer)
 
     def off(self, handler: Callable[..., object]) -> None:
         """Remove a function that was registered with ``on``."""

@@ -1,0 +1,60 @@
+"""A document as a program holds it; see ``zyre.services.handles``."""
+
+from __future__ import annotations
+
+import weakref
+from collections.abc import Callable
+from typing import Any
+
+import pycrdt
+
+from zyre.documents.shared_doc import SharedDoc
+from zyre.services.handles import Handle
+
+__all__ = ["DocumentHandle"]
+
+
+def _copy_for(document: SharedDoc, shared: Any) -> Any:
+    """Return a second object for a text, an array or a map, which refers to ``document``. Both objects have the same
+    list of subscriptions, so a function that observes one of them is called as long as either exists."""
+    copy = object.__new__(type(shared))
+    copy.__dict__ = {**shared.__dict__, "_doc": document}
+    return copy
+
+
+class DocumentHandle(Handle, SharedDoc):
+    __slots__ = ("_handed_out",)
+
+    #: The texts, arrays and maps that the program holds, by their keys. They refer to this handle, and so keep the node
+    #: alive. Their counterparts in ``_shared`` refer to the original.
+    _handed_out: dict[str, weakref.ref[Any]]
+
+    def _prepare_handle(self) -> None:
+        self._handed_out = {}
+
+    def _hand_out(self, key: str, shared: Any) -> Any:
+        if shared is None:  # only peers have given it a type
+            return None
+        held = None if (known := self._handed_out.get(key)) is None else known()
+        if held is None or held._subscriptions is not shared._subscriptions:
+            held = _copy_for(self, shared)
+            self._handed_out[key] = weakref.ref(held)
+        return held
+
+    def __getitem__(self, key: str) -> Any:
+        return self._hand_out(key, self._original[key])
+
+    def get(self, key: str, *, type: type[Any]) -> Any:
+        return self._hand_out(key, self._original.get(key, type=type))
+
+    def __setitem__(self, key: str, value: Any) -> None:
+        super().__setitem__(key, value)
+        self._shared[key] = _copy_for(self._original, value)
+        self._handed_out[key] = weakref.ref(value)
+
+    def observe(self, callback: Callable[[pycrdt.TransactionEvent], Any]) -> pycrdt.Subscription:
+        subscription: pycrdt.Subscription = self._original.observe(callback)
+        return subscription
+
+    def close(self) -> None:
+        self._original.close()
