@@ -92,10 +92,11 @@ class ThreadWaiter:
 class Deadline:
     """The end of a wait: ``timeout`` seconds from now, or never if ``timeout`` is None."""
 
-    __slots__ = ("_when", "timeout")
+    __slots__ = ("_has_had_grace", "_when", "timeout")
 
     def __init__(self, timeout: float | None) -> None:
         self.timeout = timeout
+        self._has_had_grace = False
         self._when = deadline_of(monotonic, timeout)
 
     def left(self) -> float | None:
@@ -106,9 +107,10 @@ class Deadline:
         """Whether the timeout has expired."""
         if self._when is None or (now := monotonic()) < self._when:
             return False
-        if grace := grace_after_pause(now - self._when, self.timeout):
-            self._when = now + grace
-        return not grace
+        if self._has_had_grace or not (grace := grace_after_pause(now - self._when, self.timeout)):
+            return True
+        self._when, self._has_had_grace = now + grace, True
+        return False
 
 
 def enlisted(stack: ExitStack, waiter: Waiter, wants: Wants) -> bool:

@@ -158,11 +158,13 @@ class Limited(Generic[T]):
         self._renewed = renewed
         self._error = error
         self._end: float | None = None
+        self._has_had_grace = False
 
     def poll(self) -> T:
         now = self.time.now()
         if (end := self._end) is None:  # read only once, because another thread may renew the limit
             end = self._end = now + self._seconds
+            self._has_had_grace = False
         if not self._renewed and not now < end:
             raise Ended
         try:
@@ -170,8 +172,8 @@ class Limited(Generic[T]):
         except NotYet:
             if now < end:
                 raise
-            if grace := grace_after_pause(now - end, self._seconds):
-                self._end = now + grace
+            if not self._has_had_grace and (grace := grace_after_pause(now - end, self._seconds)):
+                self._end, self._has_had_grace = now + grace, True
                 raise
             if self._error:
                 self._end = None

@@ -40,9 +40,10 @@ def grace_after_pause(late: float, timeout: float | None) -> float:
     """Return the seconds for which to go on waiting for a message, if a wait ends ``late`` seconds after its deadline.
 
     After a pause, such as by Ctrl-Z or a debugger, a message that arrived in time may still be in the system's buffer,
-    because libzmq's thread has stood still, too.
+    because libzmq's thread has stood still, too. Grant this once for each wait, or on an overloaded computer it
+    might never end.
     """
-    return min(timeout, _PAUSE) if timeout and late > _PAUSE else 0.0
+    return min(timeout, _PAUSE) if timeout is not None and timeout > 0 and late > _PAUSE else 0.0
 
 
 def deadline_of(now: Callable[[], float], timeout: float | None) -> float | None:

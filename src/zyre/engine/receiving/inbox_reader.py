@@ -411,7 +411,7 @@ class InboxReader:
         except Empty:
             if deadline is None or not (grace := grace_after_pause(time.monotonic() - deadline, timeout)):
                 raise
-        return self.get(grace)
+        return self._event_queue.get(grace)
 
     def _get_as_leader(self, deadline: float | None) -> Event | None:
         """Read the socket until there is an event, and return the event. Returns None if an event must be delivered
