@@ -176,6 +176,7 @@ class BaseAnswers:
     def __init__(
         self, calls: Calls, group: str, service: str, content: tuple[bytes, ...], quorum: int | None, timeout: float
     ) -> None:
+        self._kept_node = calls.host.owner()
         if quorum is not None:
             require_count("quorum", quorum, "replies needed")
         self._calls = calls

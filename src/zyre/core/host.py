@@ -101,11 +101,17 @@ class Closed(Exception):
         self.defect = defect
 
 
-def why_not(life: Life, method: str) -> ZyreError:
+def _stopped(method: str, has_stop_call: bool) -> NodeStopped:
+    error = NodeStopped(method)
+    error._follows_stop_call = has_stop_call
+    return error
+
+
+def why_not(life: Life, method: str, has_stop_call: bool = False) -> ZyreError:
     """The exception to raise if ``method`` was called, but the node is not running."""
     if life is Life.NEW:
         return NodeNotStarted(method)
-    return ForkedNodeError(method) if life is Life.FORKED else NodeStopped(method)
+    return ForkedNodeError(method) if life is Life.FORKED else _stopped(method, has_stop_call)
 
 
 def require_started(host: Host, method: str) -> Host:
@@ -123,10 +129,10 @@ def require_own_process(host: Host, used: str) -> Host:
     return host
 
 
-def why_ended(closed: Closed, method: str) -> ZyreError | SystemExit:
+def why_ended(closed: Closed, method: str, has_stop_call: bool = False) -> ZyreError | SystemExit:
     """The exception to raise from ``method`` if it was waiting for an event and the node has stopped."""
     if closed.defect is None:
-        return NodeStopped(method)
+        return _stopped(method, has_stop_call)
     if isinstance(closed.defect, (ForkedNodeError, NodeStopped)):
         return type(closed.defect)(method)
     if isinstance(closed.defect, SystemExit):  # the program is exiting: end the waiting thread silently
@@ -253,6 +259,9 @@ class Sender(Protocol):
     until there is room.
     """
 
+    has_stop_call: bool
+    """Whether the program has called ``stop``, for the text of NodeStopped."""
+
     @property
     def patience(self) -> float:
         """Maximum time in seconds that sending waits for room in a full queue."""
@@ -353,6 +362,8 @@ class Host(ABC):
     __slots__ = ()
 
     endpoint: str
+    owner: Callable[[], object]
+    """A weak reference to the node. Each object for the program stores its result; see ``zyre.services.handles``."""
     machine: NodeMachine
     """The state machine of the protocol. Without the node's lock, only its constant attributes may be read; see
     ``ask``."""

@@ -330,7 +330,7 @@ class NodeHost(Host):
             if self.life is Life.RUNNING:
                 return
             if self.life.over:
-                raise why_not(self.life, "start")
+                raise why_not(self.life, "start", self.sending.has_stop_call)
             # the node may have been created before a fork, and must not use the background thread of the parent process
             self._engine = self._full_links.engine = self._backpressure.engine = self._prober.engine = shared_engine()
             self._engine.acquire(*self._alarms)

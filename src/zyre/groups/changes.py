@@ -51,6 +51,7 @@ class BaseChanges(Closing, Attention):
     """The methods that Changes and AsyncChanges have in common. None of them waits."""
 
     def __init__(self, host: Host, group: str, include_self: bool, node: ServiceNode | None = None) -> None:
+        self._kept_node = host.owner()
         super().__init__(host)
         self._node = node  # a node stops when its program has no reference to it
         self.group = group

@@ -30,6 +30,7 @@ class BaseLock:
     """The methods that Lock and AsyncLock have in common. None of them waits."""
 
     def __init__(self, node: ServiceNode, requests: LockTable, group: str, name: str, lease: float, size: int) -> None:
+        self._kept_node = node
         self.group, self.name, self.lease, self.size = group, check_group(name), lease, size
         self._node = node  # a node stops when its program has no reference to it
         self._host = runtime_of(node).host

@@ -33,9 +33,10 @@ class Job(Payload):
     or the task was cancelled.
     """
 
-    __slots__ = ("__weakref__", "_group", "_refusal", "_task", "content", "id", "name", "peer", "tries")
+    __slots__ = ("__weakref__", "_group", "_kept_node", "_refusal", "_task", "content", "id", "name", "peer", "tries")
 
     def __init__(self, group: GroupJobs, task: Task, taker: Taker) -> None:
+        self._kept_node = group.service.host.owner()
         self._group = group
         self._refusal: UsageError | None = None
         """Why the latest result was refused. Another try of the job would probably have the same result."""

@@ -52,6 +52,7 @@ class Jobs:
     """Largest size in bytes of the content of a job, and of its result."""
 
     def __init__(self, group: GroupJobs) -> None:
+        self._kept_node = group.service.host.owner()
         self._group = group
 
     @property

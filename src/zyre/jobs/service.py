@@ -26,6 +26,7 @@ from zyre.jobs.wire import unpack_content
 from zyre.services.absence import why_absent
 from zyre.services.bell import Bell
 from zyre.services.feed import Feed
+from zyre.services.handles import Handle
 from zyre.services.runner import Runner
 from zyre.services.runtime import ServiceNode, runtime_of
 
@@ -232,7 +233,7 @@ class GroupJobs:
     def watch(self) -> Feed[JobInfo]:
         """Return a feed of the future changes of this node's jobs."""
         self.check_running("jobs")
-        return Watcher(self).feed
+        return Handle.of(Watcher(self).feed, self.service.host)
 
     def _settle(self, ticket: Ticket, progress: bytes | None) -> None:
         """Store the outcome of a job in its ticket, and its latest progress report if there is one."""

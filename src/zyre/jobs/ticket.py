@@ -29,9 +29,10 @@ class Ticket:
     The job is done even if the program drops this object.
     """
 
-    __slots__ = ("__weakref__", "_group", "_outcome", "id", "number", "progress")
+    __slots__ = ("__weakref__", "_group", "_kept_node", "_outcome", "id", "number", "progress")
 
     def __init__(self, group: GroupJobs, number: int) -> None:
+        self._kept_node = group.service.host.owner()
         self._group = group
         self._outcome: Result | JobFailed | None = None
         self.number = number

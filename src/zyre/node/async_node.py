@@ -7,7 +7,6 @@ thread wakes the loop once for each batch of events. Nothing polls, and nothing 
 
 from __future__ import annotations
 
-import inspect
 import sys
 from collections import deque
 from collections.abc import AsyncIterator, Callable
@@ -29,9 +28,9 @@ from zyre.node.async_bulk import AsyncBulk
 from zyre.node.base import BaseNode
 from zyre.node.calling import AsyncCaller
 from zyre.payload import Codec, Frame
-from zyre.support.deadline import deadline_of, seconds_until
+from zyre.support.deadline import deadline_of, grace_after_pause, seconds_until
 from zyre.valid_names import check_group
-from zyre.waiting.handlers import HANDLED, call_handlers
+from zyre.waiting.handlers import await_handlers, call_handlers
 from zyre.waiting.receipts import REFUSED, TAKEN, Receipt, Receipts, taken_by
 from zyre.waiting.waits import (
     TURN,
@@ -94,7 +93,7 @@ class AsyncNode(BaseNode, AsyncBulk, AsyncCaller):
         Writes to shared data get further time; see ``Node.stop``.
         """
         seconds, drain = stop_times(timeout)
-        self._finalizer.detach()
+        self._begin_stop()
         self._finish_reading()
         if self._host.roster:
             self._handlers.warn_if_unused(self.name)
@@ -118,6 +117,7 @@ class AsyncNode(BaseNode, AsyncBulk, AsyncCaller):
     async def __aexit__(
         self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
     ) -> None:
+        self._is_block_ending = True
         await self.stop()
 
     # -- messages --------------------------------------------------------------------------------------------------
@@ -318,6 +318,7 @@ class AsyncNode(BaseNode, AsyncBulk, AsyncCaller):
         if self._turns % TURN == 0:
             await checkpoint()
         deadline = deadline_of(self._host.now, timeout)
+        has_had_grace = False
         while True:
             if self._interrupted:
                 return await self._dispatch(*self._interrupted.popleft())
@@ -327,6 +328,8 @@ class AsyncNode(BaseNode, AsyncBulk, AsyncCaller):
                     await self._dispatch(event, self._handlers.matching(event)) if self._handlers.registered else event
                 )
             left = None if deadline is None else deadline - self._host.now()
+            if left is not None and not has_had_grace and (grace := grace_after_pause(-left, timeout)):
+                deadline, left, has_had_grace = self._host.now() + grace, grace, True
             if left is not None and left <= 0:
                 self._follow_loop()  # ``_wait`` is never reached if the program always uses a timeout of 0
                 raise RecvTimeout(timeout or 0.0)
@@ -351,21 +354,13 @@ class AsyncNode(BaseNode, AsyncBulk, AsyncCaller):
 
         If this task is cancelled, the next reader calls the remaining functions, and gets the event.
         """
-        for done, handler in enumerate(handlers, 1):
-            result = handler(event)
-            if inspect.isawaitable(result):
-                try:
-                    result = await result
-                except Exception:
-                    raise
-                except BaseException:
-                    self._interrupted.append((event, handlers[done:]))
-                    for parker in self._parked:
-                        parker.wake()
-                    raise
-            if result is HANDLED:
-                break
+        await await_handlers(handlers, event, self._leave_to_next_reader)
         return event
+
+    def _leave_to_next_reader(self, event: Event, handlers: list[Callable[..., object]]) -> None:
+        self._interrupted.append((event, handlers))
+        for parker in self._parked:
+            parker.wake()
 
     async def _wait(self, timeout: float | None) -> None:
         """Wait until there is an event, until the node stops, or for ``timeout`` seconds."""

@@ -82,7 +82,8 @@ class Node(BaseNode, Bulk, Caller):
             needs its own file. It takes at most ``journal_limit`` bytes (64 MiB), together with a second file whose
             name ends in ``.1``.
         journal_contents: False records only the length of messages, not their contents.
-        private: True lets other nodes observe only the counters of this node, and no text, such as log lines.
+        private: True lets other nodes observe only the counters of this node, and no text, such as log lines. It
+            keeps no peer out: for that, give ``secret``, or run ``zyre private``.
 
     Every method may be called from any thread. A node runs only once: start it (or enter its ``with`` block), then stop
     it.
@@ -114,7 +115,7 @@ class Node(BaseNode, Bulk, Caller):
         and up to two minutes while they cross a slow link.
         """
         seconds, drain = stop_times(timeout)
-        self._finalizer.detach()
+        self._begin_stop()
         self._finish_reading()
         if self._host.roster:
             self._handlers.warn_if_unused(self.name)
@@ -127,6 +128,7 @@ class Node(BaseNode, Bulk, Caller):
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
     ) -> None:
+        self._is_block_ending = True
         self.stop()
 
     # -- messages --------------------------------------------------------------------------------------------------
@@ -329,7 +331,7 @@ class Node(BaseNode, Bulk, Caller):
         except Empty:
             raise RecvTimeout(timeout or 0.0) from None
         except Closed as closed:
-            raise why_ended(closed, "recv") from closed.defect
+            raise why_ended(closed, "recv", self._sending.has_stop_call) from closed.defect
         except KeyboardInterrupt as interrupt:  # omit the inner frames of this package from the traceback
             raise interrupt.with_traceback(None) from None
         if self._handlers.registered:

@@ -57,8 +57,8 @@ class SimHost(Host):
 
     __slots__ = (
         "_alarm_missed", "_error", "_files", "_on_events", "_scheduler", "before_exit", "box", "doubted_at", "driver",
-        "endpoint", "event_queue", "event_reader", "expects_peers", "fallen_silent", "life", "machine", "name",
-        "profile", "ready", "resumed_at", "sending", "stalled", "started_at", "stopped_at", "stop_with_services",
+        "endpoint", "event_queue", "event_reader", "expects_peers", "fallen_silent", "life", "machine", "name", "owner",
+        "profile", "ready", "resumed_at", "sending", "stalled", "started_at", "stop_with_services", "stopped_at",
         "store", "transport",
     )  # fmt: skip
 
@@ -83,6 +83,7 @@ class SimHost(Host):
         self.name = profile.name
         self.box = box
         self.life = Life.NEW
+        self.owner = lambda: None
         self.endpoint = ""
         self.machine = NodeMachine(profile)
         self.stalled = False

@@ -121,6 +121,7 @@ class Content:
         handover: Handover,
     ) -> None:
         self.group = sync.group
+        self.owner = host.owner
         self._subject = sync.subject
         self.first_copy = FirstCopy(host, self._subject, f"node.state({self.group!r})", lambda: self._sync.answers)
         self.returned = ReturnedValues(host, self._subject)
@@ -409,7 +410,9 @@ class Content:
             self._watches.add(watch)  # type: ignore[arg-type]
         if self._runner.over:
             watch.feed.close()
-        return watch.feed
+        from zyre.services.handles import Handle  # many programs do not watch
+
+        return Handle.of(watch.feed, self._host)
 
     def agreement(self) -> Feed[int]:
         """Return a queue that gets one item as soon as this node and all other members have the same writes. The item

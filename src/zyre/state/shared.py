@@ -31,6 +31,7 @@ class _Section(MutableMapping[str, Any]):
     the state, assign a new value to the key."""
 
     def __init__(self, content: Content, section: str) -> None:
+        self._kept_node = content.owner()
         self._content = content
         self._section = section
 
@@ -255,6 +256,7 @@ class Counter:
     """A number to which all nodes add: see ``State.counter``."""
 
     def __init__(self, content: Content, name: str) -> None:
+        self._kept_node = content.owner()
         self._content = content
         self.name = name
 
@@ -269,10 +271,12 @@ class Counter:
 
     def changes(self) -> Feed[Change]:
         """Iterate over the present value, and then over each new one; see ``State.changes``."""
-        return self._content.watch(COUNTER + self.name, self._change)
+        # not a bound method: the feed's reference cycle would then hold this object, and so the node
+        return self._content.watch(COUNTER + self.name, partial(self._change, self.name))
 
-    def _change(self, replica: Replica, update: Update) -> Change:
-        return Change(self.name, counters.total(replica, self.name), replica.names.get(update.item.life, ""))
+    @staticmethod
+    def _change(name: str, replica: Replica, update: Update) -> Change:
+        return Change(name, counters.total(replica, name), replica.names.get(update.item.life, ""))
 
     def __repr__(self) -> str:
         try:

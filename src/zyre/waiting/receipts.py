@@ -32,7 +32,7 @@ class Receipt:
     them.
     """
 
-    __slots__ = ("_host", "_wakers", "fate", "stored")
+    __slots__ = ("_host", "_kept_node", "_wakers", "fate", "stored")
 
     def __init__(self, host: Host | None, fate: Fate | None = None) -> None:
         self.fate = fate
@@ -41,6 +41,8 @@ class Receipt:
         process.
         """
         self._host = host
+        self._kept_node = None if host is None else host.owner()
+        """Keeps the node alive until the message has its fate, or is safe on disk."""
         self._wakers: list[Callable[[], object]] = []
 
     @property
@@ -75,6 +77,7 @@ class Receipt:
             self.settle(sent.fate)
 
     def _wake(self) -> None:
+        self._kept_node = None
         wakers, self._wakers = self._wakers, []
         for waker in wakers:
             waker()

@@ -70,6 +70,7 @@ class Sending:
         read: Callable[[float], bool] = lambda seconds: False,
     ) -> None:
         self.life = Life.NEW
+        self.has_stop_call = False
         self.patience = patience
         self.full_links = full_links
         self.alarm = EngineAlarm(partial(guard, self._on_alarm))
@@ -96,7 +97,7 @@ class Sending:
 
     def _require_running(self, verb: str) -> None:
         if self.life is not _RUNNING:
-            raise why_not(self.life, verb)
+            raise why_not(self.life, verb, self.has_stop_call)
 
     # -- batches -------------------------------------------------------------------------------------------------
 
@@ -457,7 +458,7 @@ class Calling(AbstractContextManager[Driver]):
             if sending.peer_batches or sending.group_batches:
                 sending.send_batches.empty_all()
             if sending.life is not _RUNNING and sending.life.over:
-                raise why_not(sending.life, self._method)
+                raise why_not(sending.life, self._method, sending.has_stop_call)
         except BaseException:
             self._lock.release()
             raise
