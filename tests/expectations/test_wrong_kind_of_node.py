@@ -16,8 +16,6 @@ class TestTheOtherKindOfNode:
         with pytest.raises(TypeError, match=r"'async for' needs a zyre\.AsyncNode"):
             async for _ in node:
                 pass
-        with pytest.raises(TypeError, match=r"'await node.start\(\)' needs a zyre\.AsyncNode"):
-            await node.start()
         node.start()  # a coroutine may use a Node without ``await``
         node.stop()
 

@@ -4,13 +4,11 @@ record that one of them may still be handling."""
 from __future__ import annotations
 
 import logging
-import threading
 from collections.abc import Callable, Iterator
-from typing import Any
 
 from zyre.eventlog.records import Missed, Record
-from zyre.support.event_loop import ask_if_loaded, running_trio
 from zyre.support.signals import ShieldedLock
+from zyre.support.system.callers import Caller, current_caller, has_ended
 
 __all__ = ["Handout"]
 
@@ -23,7 +21,7 @@ class Handout(Iterator[Record | Missed]):
 
     def __init__(self, guard: ShieldedLock, on_moved: Callable[[], object]) -> None:
         self.records: Iterator[Record | Missed] = iter(())
-        self.unfinished: dict[Any, Record | Missed | None] = {}
+        self.unfinished: dict[Caller, Record | Missed | None] = {}
         """For each thread or task that reads, the record that it got last, or None if it has asked for the next one."""
         self.warning = ""
         """Is logged when the program takes the next record."""
@@ -31,12 +29,12 @@ class Handout(Iterator[Record | Missed]):
         self.on_moved = on_moved
 
     def __next__(self) -> Record | Missed:
-        caller = _current_task() or threading.current_thread()
+        caller = current_caller()
         with self._guard:
             if caller not in self.unfinished:
                 # A new caller succeeds those that have ended. For example, ``asyncio.wait_for`` of Python 3.11 makes a
                 # task for each call.
-                for former in [one for one in self.unfinished if _has_ended(one)]:
+                for former in [one for one in self.unfinished if has_ended(one)]:
                     del self.unfinished[former]
             entry = self.unfinished[caller] = next(self.records, None)
         self.on_moved()
@@ -46,16 +44,3 @@ class Handout(Iterator[Record | Missed]):
             warning, self.warning = self.warning, ""
             _log.warning("%s", warning)
         return entry
-
-
-def _current_task() -> Any:
-    if (trio := running_trio()) is not None:
-        return trio.lowlevel.current_task()
-    loop = ask_if_loaded("asyncio", "_get_running_loop")
-    return None if loop is None else ask_if_loaded("asyncio", "current_task", loop)
-
-
-def _has_ended(caller: Any) -> bool:
-    if isinstance(caller, threading.Thread):
-        return not caller.is_alive()
-    return bool(caller.done()) if hasattr(caller, "done") else caller.coro.cr_frame is None  # asyncio or trio

@@ -17,7 +17,6 @@ from zyre.errors import ForkedNodeError, InvalidPeer, NodeStopped, WouldBlock
 from zyre.events import Event, Exit, Join, Leave
 from zyre.groups.waiting import Attention
 from zyre.identity import PeerId
-from zyre.services.runtime import ServiceNode
 from zyre.support.closing import Closing
 from zyre.waiting.waits import checkpoint, take_in_task, take_in_thread
 
@@ -50,10 +49,9 @@ class _Members(frozenset[PeerId]):
 class BaseChanges(Closing, Attention):
     """The methods that Changes and AsyncChanges have in common. None of them waits."""
 
-    def __init__(self, host: Host, group: str, include_self: bool, node: ServiceNode | None = None) -> None:
+    def __init__(self, host: Host, group: str, include_self: bool) -> None:
         self._kept_node = host.owner()
         super().__init__(host)
-        self._node = node  # a node stops when its program has no reference to it
         self.group = group
         self._include_self = include_self
         self._own = host.machine.identity

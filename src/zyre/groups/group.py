@@ -174,7 +174,7 @@ class Group(BaseGroup):
     def changes(self) -> Changes:
         """Follow the members of the group: ``for change in group.changes():``."""
         host = require_own_process(runtime_of(self._node).host, "group")
-        return Changes(host, self.name, self.include_self, self._node)
+        return Changes(host, self.name, self.include_self)
 
     def leader(self, timeout: float | None = None) -> Leadership:
         """Wait until the group has a leader, and return it. ``leader == node.uuid`` tells whether it is this node.
@@ -265,7 +265,7 @@ class AsyncGroup(BaseGroup):
     def changes(self) -> AsyncChanges:
         """Follow the members of the group: ``async for change in group.changes():``."""
         host = require_own_process(runtime_of(self._node).host, "group")
-        return AsyncChanges(host, self.name, self.include_self, self._node)
+        return AsyncChanges(host, self.name, self.include_self)
 
     async def leader(self, timeout: float | None = None) -> Leadership:
         """Wait until the group has a leader, and return it. ``leader == node.uuid`` tells whether it is this node.

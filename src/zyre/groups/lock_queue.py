@@ -14,8 +14,8 @@ from typing import Any
 from zyre.core.elections.lease_voting import LockFreed, LockTaken
 from zyre.core.host import Closed, Host
 from zyre.errors import NodeStopped
-from zyre.groups.callers import Caller, current_caller
 from zyre.groups.waiting import Attention
+from zyre.support.system.callers import Caller, current_caller
 
 __all__ = ["LockQueue", "Turn"]
 

@@ -15,9 +15,9 @@ from weakref import WeakKeyDictionary
 from zyre.core.elections.lease_voting import longest_handover
 from zyre.core.host import Host, why_ended
 from zyre.errors import LockTimeout, UsageError
-from zyre.groups.callers import Caller, current_caller, describe, has_ended
 from zyre.groups.lock_queue import LockQueue, Turn
 from zyre.support.signals import ShieldedLock
+from zyre.support.system.callers import Caller, current_caller, describe, has_ended
 
 __all__ = ["Key", "LockTable"]
 

@@ -7,10 +7,10 @@ from typing import Final
 
 from zyre.core.host import Host
 from zyre.errors import LockTimeout
-from zyre.groups.callers import Caller, describe
 from zyre.groups.lock_queue import Turn
 from zyre.groups.lock_table import Key, LockTable
 from zyre.support.deadline import deadline_of
+from zyre.support.system.callers import Caller, describe
 from zyre.waiting.waits import SILENCE
 
 __all__ = ["LockWait"]

@@ -8,12 +8,12 @@ from typing import Final
 from zyre.core.elections.lease_voting import FEATURE
 from zyre.core.host import Life, require_own_process
 from zyre.errors import LockTimeout
-from zyre.groups.callers import Caller, current_caller
 from zyre.groups.lock_queue import Turn
 from zyre.groups.lock_table import LockTable
 from zyre.groups.lock_wait import LockWait
 from zyre.groups.votes import VoteLimit
 from zyre.services.runtime import ServiceNode, runtime_of
+from zyre.support.system.callers import Caller, current_caller
 from zyre.valid_names import check_group
 from zyre.waiting.waits import new_async_parker
 
@@ -30,9 +30,8 @@ class BaseLock:
     """The methods that Lock and AsyncLock have in common. None of them waits."""
 
     def __init__(self, node: ServiceNode, requests: LockTable, group: str, name: str, lease: float, size: int) -> None:
-        self._kept_node = node
         self.group, self.name, self.lease, self.size = group, check_group(name), lease, size
-        self._node = node  # a node stops when its program has no reference to it
+        self._kept_node = node
         self._host = runtime_of(node).host
         self._limit = VoteLimit(node, "group.lock")
         self._table = requests

@@ -4,13 +4,12 @@ from __future__ import annotations
 
 import sys
 import threading
-from collections.abc import Callable
 from contextvars import ContextVar
 from typing import TYPE_CHECKING, Any, Final
 from weakref import ref
 
-from zyre.support.event_loop import ask_if_loaded, running_trio
 from zyre.support.signals import count_end_signals
+from zyre.support.system.callers import current_task, has_ended
 from zyre.support.system.stuck_functions import place_of_task, place_of_thread
 
 if TYPE_CHECKING:
@@ -86,8 +85,7 @@ class Taker:
         if self._task is None:
             return place_of_thread(self.thread) if self.thread in sys._current_frames() else None
         task = self._task()
-        is_done: Callable[[], bool] = getattr(task, "done", lambda: task is None or task.coro.cr_frame is None)
-        return None if is_done() else place_of_task(task, self.thread)
+        return None if task is None or has_ended(task) else place_of_task(task, self.thread)
 
     def _on_task_done(self, task: Any) -> None:
         """A task of asyncio keeps its exception, and through the traceback its job. So the job is not dropped as long
@@ -102,7 +100,7 @@ class Taker:
 
 def current_taker() -> Taker:
     """Return the taker for the calling thread or task."""
-    task = _current_task()
+    task = current_task()
     taker = _current.get()
     if taker is None or not taker.is_running_here(task):
         taker = Taker(task)
@@ -115,11 +113,3 @@ def asking_taker() -> Taker:
     taker = current_taker()
     taker.begin_turn()
     return taker
-
-
-def _current_task() -> Any:
-    if "trio" in sys.modules and (trio := running_trio()) is not None:
-        return trio.lowlevel.current_task()
-    if "asyncio" in sys.modules and (loop := ask_if_loaded("asyncio", "_get_running_loop")) is not None:
-        return ask_if_loaded("asyncio", "current_task", loop)
-    return None

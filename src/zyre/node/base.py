@@ -6,11 +6,9 @@ import logging
 import math
 import os
 import re
-import sys
 import weakref
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from numbers import Real
-from types import FrameType
 from typing import TYPE_CHECKING, Final, Literal, NoReturn, Self, TypeVar, cast
 
 from zyre.config import DISCOVERY_PORT, NodeConfig
@@ -23,7 +21,7 @@ from zyre.engine.storage.identity import begin_life
 from zyre.errors import InvalidType, NodeNotStarted, UsageError, WouldBlock
 from zyre.events import Event
 from zyre.fates import Fates
-from zyre.identity import PeerId
+from zyre.identity import PeerId, is_same_peer
 from zyre.node.calling import Offering
 from zyre.node.forks import Blueprint
 from zyre.node.headers import Headers
@@ -55,8 +53,6 @@ _log = logging.getLogger("zyre")
 
 #: Matches a duration that was passed as text. Text with more digits may be a uuid.
 _NUMBER: Final = re.compile(r"[0-9]{1,6}(\.[0-9]*)?")
-#: ``inspect.CO_COROUTINE``. That module takes time to load.
-_COROUTINE: Final = 0x80
 #: ``private=True`` sounds like the command ``zyre private``, but keeps no peer out.
 _PRIVATE_BUT_OPEN: Final = (
     "%r is open to every computer in this network: private=True only hides its log lines and recordings. To keep "
@@ -81,16 +77,6 @@ def _with_new_identity(profile: NodeProfile, name: str | None) -> NodeProfile:
     life = begin_life(None, None)
     name = life.identity.short if name is None else profile.name
     return profile._replace(identity=life.identity, incarnation=life.incarnation, name=name, groups=(), headers={})
-
-
-def _awaits_result(caller: FrameType) -> bool:
-    """Whether a coroutine is going to await the result of the call that it is making."""
-    if not caller.f_code.co_flags & _COROUTINE:
-        return False
-    import dis  # event loops have loaded it
-
-    following = (one.opname for one in dis.get_instructions(caller.f_code) if one.offset > caller.f_lasti)
-    return next(following, None) == "GET_AWAITABLE"
 
 
 def _refuse_async(statement: str) -> NoReturn:
@@ -246,8 +232,6 @@ class BaseNode(Offering, Registering, Sends, Services):
 
     def _start(self) -> None:
         """Start the node. If a copy of it has started in another process, first give it a new identity."""
-        if not self._has_loop and _awaits_result(sys._getframe(1).f_back or sys._getframe()):
-            _refuse_async("await node.start()")
         blueprint, self._blueprint = self._blueprint, None
         # Objects of services cannot move to another host. Such a node keeps its identity, and the clash is reported.
         if (
@@ -590,6 +574,14 @@ class BaseNode(Offering, Registering, Sends, Services):
         from zyre.streams.pipeline import NodeSource
 
         return NodeSource(self._take, self._host)
+
+    def __eq__(self, other: object) -> bool:
+        """A node equals its own identity, so that ``event.peer == node`` tells whether an event is about this node."""
+        if isinstance(other, BaseNode):
+            return self is other
+        return is_same_peer(self.uuid, self.name, other) or NotImplemented
+
+    __hash__ = object.__hash__  # not that of the uuid, which a node changes if it starts in a forked process
 
     def __repr__(self) -> str:
         return f"<{type(self).__name__} {safe(self.name)} {self.uuid.short} {self._host.life.name.lower()}>"

@@ -10,7 +10,6 @@ program gets a handle instead.
 
 from __future__ import annotations
 
-import sys
 import weakref
 from typing import Any, Final, TypeVar, cast
 
@@ -40,11 +39,6 @@ class Handle:
         attributes = vars(original)
         known = attributes.get("_handle")
         handle = None if known is None else known()
-        if known is None and sys.version_info < (3, 13):
-            # Python is slow to find attributes in a dict that shares its keys with other objects of its class, unless
-            # no code has seen that dict. ``popitem`` gives the dict its own keys. No thread runs between these lines.
-            attributes["_placeholder"] = None
-            attributes.popitem()
         if handle is None:
             handle = object.__new__(_combine(cls, original.__class__))
             handle.__dict__ = attributes  # type: ignore[misc]  # the original's class has one

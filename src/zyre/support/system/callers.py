@@ -1,4 +1,4 @@
-"""Tells apart the threads and tasks that use a lock."""
+"""Tells apart the threads and tasks that share an object, such as a lock or the reader of a log."""
 
 from __future__ import annotations
 
@@ -7,19 +7,23 @@ from typing import Any, TypeAlias
 
 from zyre.support.event_loop import ask_if_loaded, running_trio
 
-__all__ = ["Caller", "current_caller", "describe", "has_ended"]
+__all__ = ["Caller", "current_caller", "current_task", "describe", "has_ended"]
 
 #: A ``threading.Thread``, or a task of asyncio or trio. A thread's number would not do, because it is used again.
 Caller: TypeAlias = Any
 
 
-def current_caller() -> Caller:
-    """The running task; outside of tasks, the running thread."""
+def current_task() -> Caller:
+    """The running task of asyncio or trio; None outside of tasks."""
     if (trio := running_trio()) is not None:
         return trio.lowlevel.current_task()
     loop = ask_if_loaded("asyncio", "_get_running_loop")
-    task = None if loop is None else ask_if_loaded("asyncio", "current_task", loop)
-    return task or threading.current_thread()
+    return None if loop is None else ask_if_loaded("asyncio", "current_task", loop)
+
+
+def current_caller() -> Caller:
+    """The running task; outside of tasks, the running thread."""
+    return current_task() or threading.current_thread()
 
 
 def has_ended(caller: Caller) -> bool:
