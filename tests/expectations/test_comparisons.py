@@ -46,6 +46,11 @@ def test_leaders_and_peers_equal_each_form_of_their_identity(pair, caplog):
     assert caplog.messages == []
 
 
+def test_a_node_equals_its_own_identity(pair):
+    alice, bob = pair
+    assert (alice.uuid == alice, bob.uuid == alice, bob == alice) == (True, False, False)
+
+
 def test_two_terms_of_one_leader_differ(pair):
     leader = pair[0].group("G").leader()
     assert leader == tuple(leader) != leader._replace(term=1)

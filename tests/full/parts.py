@@ -18,6 +18,7 @@ _LONG_TESTS = {
     "pages-media": "pages/camera pages/engines pages/films pages/music pages/photos",
     "commands": "cli examples compute docs",
     "compatibility": "compatibility",
+    "expectations": "expectations",
 }
 #: Its 96 real nodes need all processors to close their connections in time.
 ALONE = "tests/lan/test_large_cluster.py"
@@ -53,6 +54,8 @@ def _long_tests(paths, without=()):
 PARTS = {
     **{name: [_long_tests(_paths(name))] for name in _LONG_TESTS},
     "bridges": [_run("tests.bridge.mqtt.home_assistant_setup"), _long_tests(_paths("bridges"))],
+    # Qt is too large for the extra ``test``.
+    "expectations": [_run("pip", "install", "-q", "PySide6-Essentials"), _long_tests(_paths("expectations"))],
     "pages-others": [_long_tests(["tests/pages"], without=_paths("pages-media"))],
     "others": [_long_tests(["tests"], without=["tests/pages", *_paths(*_LONG_TESTS)])],
     "large-cluster": [_run("pytest", ALONE)],
