@@ -65,7 +65,7 @@ def test_changes_keep_their_node(port):
     gc.collect()
     with zyre.Node("bob", port=port, interface="lo", groups=["G"]):
         assert changes.get(PATIENCE).name == "bob"
-    changes._node.stop()
+    changes._kept_node.stop()
 
 
 def test_a_paused_program_is_not_told_of_a_leader_that_has_expired(lan):

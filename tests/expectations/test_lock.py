@@ -158,7 +158,7 @@ def test_a_lock_keeps_its_node_and_stays_held_without_its_object(port):
     del node
     gc.collect()
     assert lock.token == token
-    lock._node.stop()
+    lock._kept_node.stop()
 
 
 HOLDER = f"""

@@ -130,7 +130,9 @@ class TestFunctionThatHangs:
                 alice_waits.start()
                 while alice_waits.is_alive():
                     await loop.pause(0.01)
-        assert ("until (nodes.py, line" if blocks else "pause (loops.py, line") in stuck_warnings(caplog)[0]
+        # With trio, each pause of a cancelled task raises at once, so the function may also stand in its own loop.
+        places = ("until (nodes.py",) if blocks else ("pause (loops.py", "scan (test_service.py")
+        assert any(place in stuck_warnings(caplog)[0] for place in places)
 
     def test_a_single_thread_keeps_all_functions_apart(self, lan):
         desk, robot = nodes(lan, "desk", "robot", service_threads=1)

@@ -33,6 +33,9 @@ class Host:
     def subscribe(self, subscriber, question):
         subscriber.begin(self.standing)
 
+    def owner(self):
+        return None
+
     def now(self):
         return 0.0
 

@@ -441,8 +441,9 @@ class Calls:
             idle, self._idle = self._idle, []
             for parker in idle:
                 parker.wake()
-            if self._watchdog_parker is not None:
-                self._watchdog_parker.wake()
+            watchdog, self._watchdog_parker = self._watchdog_parker, None  # a parker may be woken only once
+            if watchdog is not None:
+                watchdog.wake()
         self._cancel(jobs)
 
     def abandon(self) -> None:

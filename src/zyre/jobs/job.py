@@ -10,6 +10,7 @@ from weakref import ref
 
 from zyre.errors import DecodeError, InvalidConfig, UsageError
 from zyre.jobs.nested_jobs import begun
+from zyre.jobs.takers import Taker, current_taker
 from zyre.jobs.unreported import outcome_of
 from zyre.jobs.values import id_of, reason_of
 from zyre.jobs.wire import Outcome, pack_content, unpack_content
@@ -18,7 +19,6 @@ from zyre.support.plain_text import safe
 
 if TYPE_CHECKING:
     from zyre.jobs.service import GroupJobs
-    from zyre.jobs.takers import Taker
     from zyre.jobs.worker import Task
 
 __all__ = ["Job", "begin_job"]
@@ -35,7 +35,7 @@ class Job(Payload):
 
     __slots__ = ("__weakref__", "_group", "_kept_node", "_refusal", "_task", "content", "id", "name", "peer", "tries")
 
-    def __init__(self, group: GroupJobs, task: Task, taker: Taker) -> None:
+    def __init__(self, group: GroupJobs, task: Task, taker: Taker | None = None) -> None:
         self._kept_node = group.service.host.owner()
         self._group = group
         self._refusal: UsageError | None = None
@@ -50,7 +50,7 @@ class Job(Payload):
         """Name of the node that has put the job."""
         self.tries = task.tries
         """Number of earlier tries."""
-        self.pass_to(taker)
+        self.pass_to(taker or current_taker())
 
     @property
     def cancelled(self) -> bool:
