@@ -271,7 +271,7 @@ class ForkedNodeError(UsageError):
 
 
 class NodeStopped(Closed):
-    """The method ``verb`` was called after the node had stopped."""
+    """The node has stopped before or during a call of the method ``verb``."""
 
     #: Whether it is known that the program has called ``stop``. A node also stops in other ways.
     _follows_stop_call = False
@@ -284,8 +284,9 @@ class NodeStopped(Closed):
         if self._follows_stop_call:
             return f"node.{self.verb}() was called after node.stop(); a node runs only once: create a new Node"
         return (
-            f"node.{self.verb}() was called after the node had stopped, as it does at the end of its 'with' block or "
-            "of the program; a node runs only once: use it within the block, or create a new Node"
+            f"node.{self.verb}() was called after the node had stopped, or was waiting at that moment. A node stops at "
+            "the end of its 'with' block or of the program, and runs only once: use it within the block, or create a "
+            "new Node"
         )
 
 

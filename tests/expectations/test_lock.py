@@ -6,6 +6,7 @@ import os
 import signal
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -206,3 +207,29 @@ def test_a_paused_holder_learns_of_its_loss_and_waits_for_the_new_holder():
             os.kill(program.pid, signal.SIGCONT)
             assert program.line() == "lost"
         assert first < second < int(program.line())
+
+
+def test_two_calls_in_one_thread_of_a_pool_are_two_callers():
+    with meeting("alice") as node, ThreadPoolExecutor(1) as pool:
+        lock = door(node)
+        first = pool.submit(lock.acquire).result(PATIENCE)
+        with pytest.raises(zyre.Timeout, match=r"a call in a pool of threads \(which has ended\)"):
+            pool.submit(lock.acquire, 0.05).result(PATIENCE)
+        pool.submit(lock.release).result(PATIENCE)
+        assert pool.submit(lock.acquire).result(PATIENCE) > first
+
+
+async def test_a_task_that_gives_up_in_wait_for_does_not_release_the_lock_of_another():
+    async def try_in_vain():
+        try:
+            await asyncio.wait_for(lock.acquire(), 0.05)
+        finally:
+            lock.release()
+
+    async with zyre.AsyncNode(port=0, interface="lo") as node:
+        lock = door(node)
+        token = await asyncio.wait_for(lock.acquire(), PATIENCE)
+        with pytest.raises(TimeoutError):
+            await asyncio.create_task(try_in_vain())
+        async with lock as same_token:
+            assert same_token == token

@@ -250,6 +250,22 @@ def test_a_program_with_size_1_that_is_started_twice_still_has_one_holder(lan):
     assert any(lock.held for lock in locks)
 
 
+@pytest.mark.parametrize("wait", [lambda node: node.group("G").leader(), lambda node: node.jobs("G").put("x").result()])
+def test_a_wait_for_a_leader_or_a_worker_that_does_not_come_says_so(lan, caplog, wait):
+    node = lan.node("alone")
+    lan.spawn(lambda: wait(node))
+    lan.run_for(60)
+    assert sum(text.startswith("still waiting") for text in caplog.messages) == 1
+
+
+def test_a_release_that_ends_several_calls_of_acquire_says_so(lan, caplog):
+    lock = lan.node("alone").group("G").lock("door", size=1)
+    assert lock.acquire() == lock.acquire()
+    lock.release()
+    assert not lock.held
+    assert "had called acquire() several times" in caplog.text
+
+
 def test_a_wait_for_missing_members_says_so(lan, caplog):
     lan.spawn(door(lan.node("alone")).acquire)
     lan.run_for(60)

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from zyre.core.elections.lease_voting import FEATURE, LEADER
 from zyre.core.host import require_own_process
-from zyre.errors import GroupTimeout, InvalidConfig, InvalidType, RecvTimeout
+from zyre.errors import GroupTimeout, InvalidConfig, InvalidType, LockTimeout, RecvTimeout
 from zyre.groups.changes import AsyncChanges, Changes
 from zyre.groups.leaders import leader_watch
 from zyre.groups.lock_table import LockTable
@@ -36,6 +36,9 @@ _SHORTEST: Final = 0.1
 _LONGEST: Final = 3600.0
 
 __all__ = ["AsyncGroup", "BaseGroup", "Group"]
+
+#: Seconds after which a wait for a leader says so. A first election with a size takes a lease, by default 10 s.
+_LEADER_SILENCE: Final = 15.0
 
 _log = logging.getLogger("zyre")
 
@@ -179,6 +182,11 @@ class Group(BaseGroup):
     def leader(self, timeout: float | None = None) -> Leadership:
         """Wait until the group has a leader, and return it. ``leader == node.uuid`` tells whether it is this node.
         Raises LockTimeout, NodeStopped."""
+        if timeout is None:
+            try:
+                return self.leader(_LEADER_SILENCE)
+            except LockTimeout as cause:
+                explain_wait(cause)
         host = runtime_of(self._node).host
         with leader_watch(host, self.name, timeout) as watch:
             return take_in_thread(watch.get_nowait, watch, host, timeout)
@@ -270,6 +278,11 @@ class AsyncGroup(BaseGroup):
     async def leader(self, timeout: float | None = None) -> Leadership:
         """Wait until the group has a leader, and return it. ``leader == node.uuid`` tells whether it is this node.
         Raises LockTimeout, NodeStopped."""
+        if timeout is None:
+            try:
+                return await self.leader(_LEADER_SILENCE)
+            except LockTimeout as cause:
+                explain_wait(cause)
         host = runtime_of(self._node).host
         with leader_watch(host, self.name, timeout) as watch:
             return await take_in_task(watch.get_nowait, watch, host.now, timeout)

@@ -15,7 +15,7 @@ from zyre.core.elections.lease_voting import LockFreed, LockTaken
 from zyre.core.host import Closed, Host
 from zyre.errors import NodeStopped
 from zyre.groups.waiting import Attention
-from zyre.support.system.callers import Caller, current_caller
+from zyre.support.system.callers import Caller, current_task
 
 __all__ = ["LockQueue", "Turn"]
 
@@ -27,8 +27,8 @@ class Turn(Attention):
         super().__init__(host)
         self.queue = queue
         self.caller = caller
-        self.task = current_caller()
-        """Differs from ``caller`` if a task uses the lock of a blocking ``Node``, which belongs to the thread."""
+        self.task = current_task()
+        """None outside of tasks. If a task uses the lock of a blocking ``Node``, ``caller`` is its thread."""
         self.waits = 0
         """Number of the caller's calls that wait. There are two if a signal handler asks for the lock, too."""
         self.blocks = 0

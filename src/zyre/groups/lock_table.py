@@ -17,7 +17,7 @@ from zyre.core.host import Host, why_ended
 from zyre.errors import LockTimeout, UsageError
 from zyre.groups.lock_queue import LockQueue, Turn
 from zyre.support.signals import ShieldedLock
-from zyre.support.system.callers import Caller, current_caller, describe, has_ended
+from zyre.support.system.callers import Caller, current_task, describe, has_ended
 
 __all__ = ["Key", "LockTable"]
 
@@ -50,6 +50,7 @@ class LockTable:
         of the next holder."""
         self._streaks: dict[Key, tuple[float, float]] = {}
         """For recently used locks: since when the node has used them without a break, and when it last released."""
+        self._has_explained_nesting = False
         self.has_explained_start = False
         """Whether a warning has said that the node must run for one lease before it votes."""
 
@@ -79,8 +80,7 @@ class LockTable:
 
     def _refuse_second_task(self, holder: Turn, caller: Caller) -> None:
         """A blocking lock cannot keep two tasks of one thread apart: if one waited, the holder could not go on."""
-        is_in_a_task = holder.task is not holder.caller
-        if holder.caller is caller and holder.blocks and is_in_a_task and holder.task is not current_caller():
+        if holder.caller is caller and holder.blocks and holder.task not in (None, caller, current_task()):
             raise UsageError(
                 f"{describe(holder.task)} holds the lock {holder.queue.key[1]!r}, and waiting for it would block the "
                 "event loop that runs this task: use zyre.AsyncNode and 'async with group.lock(...)'"
@@ -152,6 +152,8 @@ class LockTable:
                 return
             is_refused = holder.caller is not caller and holder.blocks > 0
             is_lost = self._is_lost(holder)
+            is_nested = holder.acquires > 1 and not self._has_explained_nesting
+            self._has_explained_nesting |= is_nested
             if not is_refused:
                 if holder.caller is caller:
                     self._expect_releases(holder, holder.acquires - 1)
@@ -164,6 +166,12 @@ class LockTable:
             )
         elif is_lost and holder.began_with_block:
             _warn_of_loss(holder)
+        elif is_nested:
+            _log.warning(
+                "release() has freed the lock %r, although its holder had called acquire() several times. To keep it "
+                "until the outermost use ends, write 'with lock:'",
+                key[1],
+            )
 
     def _holder(self, key: Key) -> Turn | None:
         return self.queues[key].holder if key in self.queues else None

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import threading
 from typing import Final
 
 from zyre.core.elections.lease_voting import FEATURE
@@ -13,7 +12,7 @@ from zyre.groups.lock_table import LockTable
 from zyre.groups.lock_wait import LockWait
 from zyre.groups.votes import VoteLimit
 from zyre.services.runtime import ServiceNode, runtime_of
-from zyre.support.system.callers import Caller, current_caller
+from zyre.support.system.callers import Caller, current_caller, task_behind_wait_for, work_of_thread
 from zyre.valid_names import check_group
 from zyre.waiting.waits import new_async_parker
 
@@ -114,7 +113,7 @@ class Lock(BaseLock):
         self._exit_block()
 
     def _caller(self) -> Caller:
-        return threading.current_thread()
+        return work_of_thread()
 
     def _wait(self, wait: LockWait) -> int:
         try:
@@ -148,6 +147,12 @@ class AsyncLock(BaseLock):
     async def __aexit__(self, *error: object) -> None:
         self._exit_block()
 
+    def _caller(self) -> Caller:
+        task = current_caller()
+        # ``asyncio.wait_for(lock.acquire(), ...)`` takes the lock for its caller.
+        is_only_for_acquire = hasattr(task, "get_coro") and getattr(task.get_coro(), "cr_code", None) is _ACQUIRE
+        return task_behind_wait_for(task) if is_only_for_acquire else task
+
     async def _wait(self, wait: LockWait) -> int:
         try:
             while (token := wait.poll()) is None:
@@ -161,3 +166,6 @@ class AsyncLock(BaseLock):
             wait.give_up()
             raise
         return token
+
+
+_ACQUIRE: Final = AsyncLock.acquire.__code__

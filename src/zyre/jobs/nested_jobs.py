@@ -16,6 +16,7 @@ from weakref import ref
 
 from zyre.errors import UsageError
 from zyre.support.deadline import deadline_of, seconds_until
+from zyre.waiting.waits import SILENCE
 
 if TYPE_CHECKING:
     from zyre.jobs.job import Job
@@ -40,6 +41,9 @@ def pieces(ticket: Ticket, timeout: float | None) -> Iterator[float | None]:
     reference = begun.get()
     job = None if reference is None else reference()
     if job is None or job.ended or timeout == 0:
+        if timeout is None:
+            yield SILENCE
+            ticket.explain_missing_workers(SILENCE)
         yield timeout
         return
     now = ticket.now

@@ -13,6 +13,7 @@ from zyre.jobs.store import State
 from zyre.jobs.takers import current_taker
 from zyre.jobs.values import JobCancelled, JobFailed, JobInfo, JobTimeout, Result, id_of
 from zyre.jobs.wire import unpack_content
+from zyre.waiting.waits import explain_wait
 
 if TYPE_CHECKING:
     from zyre.jobs.service import GroupJobs
@@ -83,6 +84,11 @@ class Ticket:
     def now(self) -> Callable[[], float]:
         """The clock for waits."""
         return self._group.service.host.now
+
+    def explain_missing_workers(self, waited: float) -> None:
+        """Log a warning if the job waits because no program works on the jobs of its group."""
+        if not self.finished and not self._group.has_workers:
+            explain_wait(self._timeout(waited))
 
     def is_in_group_of(self, job: Job) -> bool:
         """Whether this job and ``job`` are for the same workers."""
