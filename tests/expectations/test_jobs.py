@@ -192,17 +192,24 @@ def test_an_exception_is_logged_with_traceback_and_cause(new, caplog, work):
     assert "KeyError: 'unit'" in caplog.text
 
 
-def test_the_exception_of_a_task_that_the_program_keeps_fails_its_job():
+@pytest.mark.parametrize("in_loop", [True, False], ids=["async for", "get_async"])
+def test_the_exception_of_a_task_that_the_program_keeps_is_logged_and_fails_its_job(caplog, in_loop):
     async def main():
         async with async_node() as node:
             jobs = node.jobs("G")
 
             async def work():
-                read_price(await jobs.get_async())
+                if not in_loop:
+                    read_price(await jobs.get_async())
+                async for job in jobs:
+                    read_price(job)
 
             ticket, task = jobs.put("invoice", tries=1), asyncio.create_task(work())
             with pytest.raises(JobFailed, match="ValueError: no price"):
                 await ticket.result_async(PATIENCE)
+            assert [record.levelno for record in caplog.records] == [logging.ERROR]
+            assert "in read_price" in caplog.text
+            assert "KeyError: 'unit'" in caplog.text
             with suppress(ValueError):
                 await task
 

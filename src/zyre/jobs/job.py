@@ -33,13 +33,26 @@ class Job(Payload):
     or the task was cancelled.
     """
 
-    __slots__ = ("__weakref__", "_group", "_kept_node", "_refusal", "_task", "content", "id", "name", "peer", "tries")
+    __slots__ = (
+        "__weakref__",
+        "_group",
+        "_kept_node",
+        "_refusal",
+        "_task",
+        "_was_dropped",
+        "content",
+        "id",
+        "name",
+        "peer",
+        "tries",
+    )
 
     def __init__(self, group: GroupJobs, task: Task, taker: Taker | None = None) -> None:
         self._kept_node = group.service.host.owner()
         self._group = group
         self._refusal: UsageError | None = None
         """Why the latest result was refused. Another try of the job would probably have the same result."""
+        self._was_dropped = False
         self.content = unpack_content(task.content)
         self._task = task
         self.id = id_of(task.queue, task.number)
@@ -88,8 +101,7 @@ class Job(Payload):
             retry = False
         text = reason_of(reason)
         if isinstance(reason, BaseException) and reason.__traceback__ is not None:
-            with suppress(Exception):  # ``logging`` raises ValueError if the program has closed standard error
-                _log.error("the job %s has failed: %s", self.id, text, exc_info=reason)
+            _log_exception(f"the job {self.id} has failed", reason)
         return self._end(Outcome.FAILED if retry else Outcome.FINAL, text.encode("utf-8", "replace"))
 
     def give_back(self) -> bool:
@@ -150,7 +162,13 @@ class Job(Payload):
     def lose_task(self, error: BaseException | None) -> None:
         """Report an outcome, because the task that took the job was cancelled or has raised ``error``. That task may
         have passed the job on to another one, so a later ``done`` still counts."""
-        if self.ended:
+        is_open = not self.ended
+        if isinstance(error, Exception) and (is_open or self._was_dropped) and not self._group.is_over:
+            # asyncio itself logs the exception only when the program drops the task, which may be never.
+            _log_exception(f"the task that took the job {self.id} has failed", error)
+            # If the exception has ended a loop over the jobs, that loop has dropped the job without knowing why.
+            is_open = is_open or self._group.unreported.withdraw(self._task)
+        if not is_open:
             return
         outcome, reason = outcome_of(self._task, error)
         if self._refusal is not None:
@@ -172,6 +190,7 @@ class Job(Payload):
         """Called when the program does not use the job any more. If it has no outcome, ``unreported`` decides."""
         is_open, self._task.is_over = not self.ended, True
         if is_open:
+            self._was_dropped = True
             self._group.unreported.add(self._task, None if self._refusal is None else reason_of(self._refusal))
 
     def __del__(self) -> None:
@@ -180,6 +199,11 @@ class Job(Payload):
 
     def __repr__(self) -> str:
         return f"<Job {self.id} {self.text[:60]!r} of {safe(self.name)}>"
+
+
+def _log_exception(text: str, error: BaseException) -> None:
+    with suppress(Exception):  # ``logging`` raises ValueError if the program has closed standard error
+        _log.error("%s: %s", text, reason_of(error), exc_info=error)
 
 
 def begin_job(group: GroupJobs, task: Task | None, taker: Taker) -> Job | None:

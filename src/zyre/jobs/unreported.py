@@ -81,6 +81,10 @@ class Unreported:
             self._dropped[task] = _Dropped(Outcome.FAILED, _DROPPED, now + _GRACE)
         self._host.spawn(self._watch)
 
+    def withdraw(self, task: Task) -> bool:
+        """Leave the report of a dropped job to the caller, which knows the cause. Returns False if it is too late."""
+        return self._dropped.pop(task, None) is not None
+
     def _watch(self) -> None:
         # The outer loop finds a job that was added just before the lock became free.
         while self._dropped and self._watching.acquire(blocking=False):
