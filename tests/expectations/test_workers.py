@@ -172,6 +172,18 @@ def test_ctrl_c_costs_no_try_if_the_function_catches_it(farm, code):
 
 
 @needs_signals
+@pytest.mark.parametrize(("name", "first"), [("SIGINT", "KeyboardInterrupt"), ("SIGTERM", "SystemExit")])
+def test_a_signal_ends_the_worker_although_the_cleanup_of_its_function_raises(farm, name, first):
+    ticket = farm.jobs.put(f"try: signal.raise_signal(signal.{name}); hang()\nfinally: {{}}['unit']", tries=1)
+    with farm.worker(WAYS["work"]) as worker:
+        assert worker.wait(PATIENCE) == 1
+        shown = worker.stderr.read()
+    assert first in shown
+    assert "KeyError: 'unit'" in shown
+    assert farm.outcome(ticket) == ("waiting", "the worker there was stopped")
+
+
+@needs_signals
 def test_a_signal_to_all_processes_of_the_command_costs_no_try(farm):
     """systemd stops a service in this way, and the program may end before the command has noticed its own signal."""
     ticket = farm.jobs.put("scene", tries=1)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Callable, Iterable
 from contextvars import copy_context
 from functools import partial
@@ -32,21 +33,39 @@ _POLL_INTERVAL: Final = 0.5
 
 def do_job(function: Callable[[Job], Any], codec: str | Codec | None, job: Job) -> None:
     """Call the function with a job, and report the outcome. Raises only exceptions that are meant to end the worker."""
+    outer = sys.exception()
     try:
         result = function(job)
         job.finish(partial(_encode_result, result, codec))
     except ThreadKilled:
         raise
     except BaseException as error:  # such as SystemExit, which many scripts raise for wrong arguments
-        # The function may have caught Ctrl-C to call sys.exit, and a handler may raise an ordinary exception.
-        follows_signal = job.was_signalled and (isinstance(error, SystemExit) or is_from_handler(error))
-        if follows_signal or ends_program(error):
+        if _ends_worker(job, error) or _hides_interruption(job, error, outer):
             job.interrupt(error)
             raise
         if job.was_signalled or (isinstance(error, NodeStopped) and job.group.is_over):
             job.interrupt(error)  # Ctrl-C and systemd also end the programs that the function has started
         else:
             job.fail(error)
+
+
+def _ends_worker(job: Job, error: BaseException) -> bool:
+    # The function may have caught Ctrl-C to call sys.exit, and a handler may raise an ordinary exception.
+    follows_signal = job.was_signalled and (isinstance(error, SystemExit) or is_from_handler(error))
+    return follows_signal or ends_program(error)
+
+
+def _hides_interruption(job: Job, error: BaseException, outer: BaseException | None) -> bool:
+    """Whether the function has raised ``error`` while a signal was ending it, for example in a ``finally`` block.
+    ``outer`` is the exception that the caller of ``work`` is handling: it is older than the job."""
+    seen = {id(outer)}
+    earlier = error.__context__
+    while earlier is not None and id(earlier) not in seen:
+        if (isinstance(earlier, KeyboardInterrupt) or is_from_handler(earlier)) and _ends_worker(job, earlier):
+            return True
+        seen.add(id(earlier))
+        earlier = earlier.__context__
+    return False
 
 
 def work_with_limit(jobs: Iterable[Job], do: Callable[[Job], None], limit: float, host: Host) -> None:
