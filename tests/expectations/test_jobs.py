@@ -312,6 +312,73 @@ def test_a_task_that_outlives_its_cancellation_is_named_but_not_one_that_has_gon
     loop.run(main)
 
 
+@pytest.mark.parametrize(
+    ("wrap", "place"),
+    [(lambda job: job, "fetch (test_jobs.py"), (lambda job: [job], "another thread or task")],
+    ids=["argument", "inside an object"],
+)
+def test_a_job_that_hangs_in_a_pool_is_named(new, release, caplog, wrap, place):
+    def fetch(work):
+        release.wait(PATIENCE)
+
+    jobs = new("both")
+    hung, other = jobs.put("dead link"), jobs.put("good link")
+    with ThreadPoolExecutor(1) as pool:
+        pool.submit(fetch, wrap(jobs.get(PATIENCE)))
+        jobs.get(PATIENCE).done()
+        other.result(PATIENCE)
+        hung.cancel()
+        until(lambda: hung.info.reason and "still runs" in caplog.text)
+        release.set()
+    assert f"ran on, in {place}" in hung.info.reason
+    assert caplog.text.count(f"still runs in {place}") == 1
+    until(lambda: not jobs._group._section.issuer.describe_stuck())
+
+
+@pytest.mark.parametrize("loop", LOOPS)
+def test_a_job_that_hangs_in_another_task_is_named(loop, release):
+    async def main():
+        async with async_node() as node:
+            jobs, handed = node.jobs("G"), []
+            hung = jobs.put("dead link")
+
+            async def take():
+                handed.append(await jobs.get_async())
+
+            async def fetch():
+                job = handed.pop()
+                hung.cancel()
+                await loop.pause(3600)
+                job.done()
+
+            await loop.together(take)
+            await loop.cancelled_when(fetch, lambda: hung.info.reason)
+            assert "in pause (loops.py" in hung.info.reason
+
+    loop.run(main)
+
+
+def test_the_search_for_a_hung_job_keeps_no_other_job_alive(new, release):
+    jobs, searched = new("both"), threading.Event()
+    forgotten = jobs.put("scene", tries=1)
+
+    def forget():
+        job = jobs.get(PATIENCE)
+        searched.wait(PATIENCE)
+        del job
+        release.wait(PATIENCE)
+
+    start(forget)
+    until(lambda: forgotten.info.state == "running")
+    hung, job = jobs.put("dead link"), jobs.get(PATIENCE)
+    hung.cancel()
+    until(lambda: hung.info.reason)
+    job.done()
+    searched.set()
+    with pytest.raises(JobFailed, match=r"without job\.done"):
+        forgotten.result(PATIENCE / 2)
+
+
 # -- messages that are refused for their size --------------------------------------------------------------------------
 
 

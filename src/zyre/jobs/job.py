@@ -69,7 +69,8 @@ class Job(Payload):
     def cancelled(self) -> bool:
         """Whether the result is not needed any more, because the job was cancelled, was done by another worker, or has
         passed its time limit. A long job should look at this from time to time."""
-        return self._task.is_cancelled
+        is_cancelled = self._task.knows_cancellation = self._task.is_cancelled
+        return is_cancelled
 
     def done(self, *result: object, codec: str | Codec | None = None) -> bool:
         """Report that the job is done. ``result`` has the frames of its result, or objects that ``codec`` encodes.
@@ -141,7 +142,7 @@ class Job(Payload):
     def pass_to(self, taker: Taker) -> None:
         """Note that the calling thread or task, ``taker``, does the job."""
         self._task.taker, self._task.turn = taker, taker.turn
-        reference = ref(self)
+        reference = self._task.job = ref(self)
         taker.latest = taker.latest or reference  # a job for which the first one waits is a part of the same turn
         begun.set(reference)
 

@@ -10,6 +10,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Final
 
 from zyre.core.timers import NEVER
+from zyre.jobs.holders import place_of_container, place_of_holder
 from zyre.jobs.values import id_of
 from zyre.jobs.wire import MOST_STUCK, StuckJob
 from zyre.support.system.stuck_functions import STUCK_AFTER
@@ -21,6 +22,8 @@ __all__ = ["StuckJobs"]
 
 #: Seconds between two checks whether the functions have returned.
 _POLL_INTERVAL: Final = 0.5
+#: Most jobs that one check searches for. A search takes long in a large process, and the node waits for it.
+_MAX_SEARCHES: Final = 4
 
 
 class StuckJobs:
@@ -32,6 +35,8 @@ class StuckJobs:
         self._cancelled: dict[Task, float] = {}
         """For each job, the time from which it counts as stuck."""
         self._stuck: dict[Task, StuckJob] = {}
+        self._with_taker: set[Task] = set()
+        """The stuck jobs that were not handed to another thread or task."""
 
     @property
     def jobs(self) -> list[StuckJob]:
@@ -47,17 +52,46 @@ class StuckJobs:
     def handle_timeout(self, now: float) -> bool:
         """Look at the cancelled jobs. Returns whether ``jobs`` has changed."""
         before = self.jobs
-        for task, due in list(self._cancelled.items()):
-            place = None if task.is_over or task.taker is None else task.taker.place(task.turn)
-            if place is None:
-                del self._cancelled[task]
-                self._stuck.pop(task, None)
-            elif due <= now and task not in self._stuck:
-                self._stuck[task] = StuckJob(task.queue, task.number, place)
-                self._warn(
-                    f"the job {id_of(task.queue, task.number)} was cancelled {STUCK_AFTER:g} s ago, but still runs in "
-                    f"{place}. Let long jobs look at job.cancelled; with jobs.work(function, limit=SECONDS), the next "
-                    "job does not wait for it"
-                )
+        for task in [task for task in self._cancelled if self._is_given_up(task)]:
+            self._forget(task)
+        overdue = [task for task, due in self._cancelled.items() if due <= now and task not in self._stuck]
+        for task in overdue[:_MAX_SEARCHES]:
+            self._examine(task)
         self.next_timeout = now + _POLL_INTERVAL if self._cancelled else NEVER
         return self.jobs != before
+
+    def _is_given_up(self, task: Task) -> bool:
+        if task.is_over:
+            return True
+        # If the taker has gone on, it has either given the job up, or handed it to another thread or task.
+        return (task.knows_cancellation or task in self._with_taker) and _place_of_taker(task) is None
+
+    def _forget(self, task: Task) -> None:
+        del self._cancelled[task]
+        self._stuck.pop(task, None)
+        self._with_taker.discard(task)
+
+    def _examine(self, task: Task) -> None:
+        """Report where the program still has a job, or forget the job if only an unused variable refers to it."""
+        job = None if task.job is None else task.job()
+        if job is None or task.taker is None:
+            self._forget(task)
+            return
+        frames = task.taker.frames()
+        place = place_of_holder(job, frames)
+        if place is None and (place := _place_of_taker(task)) is not None:
+            self._with_taker.add(task)
+        place = place or place_of_container(job, frames)
+        if place is None:
+            self._forget(task)
+            return
+        self._stuck[task] = StuckJob(task.queue, task.number, place)
+        self._warn(
+            f"the job {id_of(task.queue, task.number)} was cancelled {STUCK_AFTER:g} s ago, but still runs in "
+            f"{place}. Let long jobs look at job.cancelled; with jobs.work(function, limit=SECONDS), the next "
+            "job does not wait for it"
+        )
+
+
+def _place_of_taker(task: Task) -> str | None:
+    return None if task.taker is None else task.taker.place(task.turn)

@@ -5,12 +5,13 @@ from __future__ import annotations
 import sys
 import threading
 from contextvars import ContextVar
+from types import FrameType
 from typing import TYPE_CHECKING, Any, Final
 from weakref import ref
 
 from zyre.support.signals import count_end_signals
 from zyre.support.system.callers import current_task, has_ended
-from zyre.support.system.stuck_functions import place_of_task, place_of_thread
+from zyre.support.system.stuck_functions import frames_of_task, frames_of_thread, place_of_task, place_of_thread
 
 if TYPE_CHECKING:
     from zyre.jobs.job import Job
@@ -86,6 +87,10 @@ class Taker:
             return place_of_thread(self.thread) if self.thread in sys._current_frames() else None
         task = self._task()
         return None if task is None or has_ended(task) else place_of_task(task, self.thread)
+
+    def frames(self) -> list[FrameType]:
+        """The present stack of the thread or task."""
+        return frames_of_thread(self.thread) if self._task is None else frames_of_task(self._task(), self.thread)
 
     def _on_task_done(self, task: Any) -> None:
         """A task of asyncio keeps its exception, and through the traceback its job. So the job is not dropped as long

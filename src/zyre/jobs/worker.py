@@ -24,6 +24,9 @@ from zyre.services.machine import Frames
 from zyre.services.meeting.transit import RECHECK, Overdue, Transit, Verdict
 
 if TYPE_CHECKING:
+    from weakref import ref
+
+    from zyre.jobs.job import Job
     from zyre.jobs.takers import Taker
 
 __all__ = ["Task", "Worker"]
@@ -52,6 +55,8 @@ class Task:
         "content",
         "is_cancelled",
         "is_over",
+        "job",
+        "knows_cancellation",
         "name",
         "number",
         "peer",
@@ -77,6 +82,10 @@ class Task:
         self.taker: Taker | None = None
         """The thread or task that does the job; ``turn`` is its ``Taker.turn`` for this job."""
         self.turn = 0
+        self.job: ref[Job] | None = None
+        """The object that the program has got."""
+        self.knows_cancellation = False
+        """Whether the program has seen that ``Job.cancelled`` is true."""
 
 
 class _Request(NamedTuple):

@@ -13,7 +13,7 @@ from itertools import dropwhile, takewhile
 from types import FrameType
 from typing import Final
 
-__all__ = ["STUCK_AFTER", "place_of_task", "place_of_thread"]
+__all__ = ["STUCK_AFTER", "frames_of_task", "frames_of_thread", "is_of_program", "place_of_task", "place_of_thread"]
 
 STUCK_AFTER: Final = 5.0
 """A function counts as stuck if it still runs this many seconds after its cancellation."""
@@ -25,21 +25,31 @@ _MAX_DEPTH: Final = 1000
 
 def place_of_thread(thread: int) -> str:
     """Describe where a thread stands. ``thread`` is its ``threading.get_ident()``."""
+    return _describe(frames_of_thread(thread))
+
+
+def frames_of_thread(thread: int) -> list[FrameType]:
+    """The stack of a thread, which begins with its innermost frame."""
     frames = []
     frame = sys._current_frames().get(thread)
     while frame is not None:
         frames.append(frame)
         frame = frame.f_back
-    return _describe(frames)
+    return frames
 
 
 def place_of_task(task: object, thread: int | None = None) -> str:
     """Describe where a task of asyncio or trio, or a coroutine, stands. ``thread`` runs its event loop: if the task
     blocks that loop, only the thread's stack has the line."""
+    return _describe(frames_of_task(task, thread))
+
+
+def frames_of_task(task: object, thread: int | None = None) -> list[FrameType]:
+    """Like ``frames_of_thread``, with the arguments of ``place_of_task``."""
     get_coro = getattr(task, "get_coro", None)
     awaited = get_coro() if get_coro is not None else getattr(task, "coro", task)
     if thread is not None and getattr(awaited, "cr_running", False):
-        return place_of_thread(thread)
+        return frames_of_thread(thread)
     frames: list[FrameType] = []
     while len(frames) < _MAX_DEPTH:
         frame = getattr(awaited, "cr_frame", None) or getattr(awaited, "gi_frame", None)
@@ -47,7 +57,12 @@ def place_of_task(task: object, thread: int | None = None) -> str:
             break
         frames.append(frame)
         awaited = getattr(awaited, "cr_await", None) or getattr(awaited, "gi_yieldfrom", None)
-    return _describe(frames[::-1])
+    return frames[::-1]
+
+
+def is_of_program(frame: FrameType) -> bool:
+    """Whether a frame belongs neither to zyre nor to the standard library."""
+    return not _is_of_zyre(frame) and not _is_of_python(frame)
 
 
 def _describe(frames: list[FrameType]) -> str:
@@ -55,7 +70,7 @@ def _describe(frames: list[FrameType]) -> str:
     if not frames:
         return _UNKNOWN
     # The user's function may wait in a call of zyre. Further out, the next frame of zyre has called that function.
-    outer = dropwhile(lambda frame: _is_of_zyre(frame) or _is_of_python(frame), frames)
+    outer = dropwhile(lambda frame: not is_of_program(frame), frames)
     called = list(takewhile(lambda frame: not _is_of_zyre(frame), outer))
     foreign = [frame for frame in called if not _is_of_python(frame)]
     own = [frame for frame in foreign if not _is_installed(frame)]
