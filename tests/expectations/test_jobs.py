@@ -96,6 +96,14 @@ def test_tasks_share_a_queue_and_a_ticket_and_a_cancelled_wait_leaves_the_job(lo
     loop.run(main)
 
 
+def test_a_loop_that_goes_on_before_its_job_is_finished_names_the_remedy(new, caplog):
+    jobs, handed = new("both"), []
+    start(handed.extend, jobs)
+    with pytest.raises(JobFailed, match=r"took its next job.*jobs\.get\(\).*jobs\.get_async\(\)"):
+        jobs.put("scene", tries=1).result(PATIENCE)
+    assert "jobs.get_async()" in caplog.text
+
+
 # -- an orderly end ----------------------------------------------------------------------------------------------------
 
 

@@ -40,7 +40,10 @@ Infos: TypeAlias = list[JobInfo]
 _PAGE: Final = 1000
 _MOST_PRIORITY: Final = 1_000_000
 _MOST_TRIES: Final = 10_000
-_FORGOTTEN: Final = "the program took its next job without job.done() or job.fail()"
+_FORGOTTEN: Final = (
+    "the program took its next job without job.done() or job.fail(). A loop over the jobs does one at a time: to hand "
+    "jobs to other threads or tasks, take them with jobs.get() or 'await jobs.get_async()'"
+)
 
 _log = logging.getLogger("zyre")
 
