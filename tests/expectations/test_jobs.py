@@ -367,17 +367,18 @@ def test_a_job_that_hangs_in_another_task_is_named(loop, release):
 
 
 def test_the_search_for_a_hung_job_keeps_no_other_job_alive(new, release):
-    jobs, searched = new("both"), threading.Event()
+    jobs, taken, searched = new("both"), threading.Event(), threading.Event()
     forgotten = jobs.put("scene", tries=1)
 
     def forget():
         job = jobs.get(PATIENCE)
+        taken.set()
         searched.wait(PATIENCE)
         del job
         release.wait(PATIENCE)
 
     start(forget)
-    until(lambda: forgotten.info.state == "running")
+    assert taken.wait(PATIENCE)
     hung, job = jobs.put("dead link"), jobs.get(PATIENCE)
     hung.cancel()
     until(lambda: hung.info.reason)

@@ -11,7 +11,13 @@ from weakref import ref
 
 from zyre.support.signals import count_end_signals
 from zyre.support.system.callers import current_task, has_ended
-from zyre.support.system.stuck_functions import frames_of_task, frames_of_thread, place_of_task, place_of_thread
+from zyre.support.system.stuck_functions import (
+    frames_of_task,
+    frames_of_thread,
+    is_of_program,
+    place_of_task,
+    place_of_thread,
+)
 
 if TYPE_CHECKING:
     from zyre.jobs.job import Job
@@ -89,8 +95,10 @@ class Taker:
         return None if task is None or has_ended(task) else place_of_task(task, self.thread)
 
     def frames(self) -> list[FrameType]:
-        """The present stack of the thread or task."""
-        return frames_of_thread(self.thread) if self._task is None else frames_of_task(self._task(), self.thread)
+        """The frames of the program's own functions that the thread or task is running."""
+        if self._task is None:
+            return list(filter(is_of_program, frames_of_thread(self.thread)))
+        return list(filter(is_of_program, frames_of_task(self._task(), self.thread)))
 
     def _on_task_done(self, task: Any) -> None:
         """A task of asyncio keeps its exception, and through the traceback its job. So the job is not dropped as long

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import os
 import sys
+import threading
 from itertools import dropwhile, takewhile
 from types import FrameType
 from typing import Final
@@ -31,7 +32,8 @@ def place_of_thread(thread: int) -> str:
 def frames_of_thread(thread: int) -> list[FrameType]:
     """The stack of a thread, which begins with its innermost frame."""
     frames = []
-    frame = sys._current_frames().get(thread)
+    # Leave out this call: its frame and the list would form a cycle, which keeps the variables of all callers alive.
+    frame = sys._getframe(1) if thread == threading.get_ident() else sys._current_frames().get(thread)
     while frame is not None:
         frames.append(frame)
         frame = frame.f_back
