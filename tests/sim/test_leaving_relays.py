@@ -85,3 +85,16 @@ def test_the_relay_is_free_soon_after_both_ends_have_left():
     pair.talk_until(lambda: len(pair.direct_ends()) == 2)
     pair.world.run_until(lambda: not pair.relay.machine.circuits.relayed_pairs(), 7.0)
     pair.check()
+
+
+@pytest.mark.parametrize(("seed", "delay"), [(8, 0.0), (8, 0.005), (11, 0.01), (11, 0.04)])
+def test_a_stop_during_the_move_loses_no_message(seed, delay):
+    """Regression test: the simulator dropped a new connection that was closed before its first messages had arrived."""
+    pair = Pair(seed)
+    sender = pair.talk_until(pair.moving_ends)[0]
+    pair.world.run_for(delay)
+    pair.talk(0.0)
+    sender.stop()
+    pair.world.run_for(2.0)
+    arrived = [event.text for event in pair.other[sender].events if type(event) is Whisper]
+    assert arrived == list(map(str, range(pair.sent[sender])))

@@ -173,8 +173,7 @@ class SimLink(Route):
         if target is None:
             self._retry(answered)
             return
-        newest = target.link_from(self.sender.identity)  # like libzmq, nodes read only the newest connection
-        if not self.open and newest is not self and (newest is not None or reached is target):
+        if not self.open and self._is_replaced(target):
             self._lose(len(self._queue))
             return
         room = target.room()
@@ -187,6 +186,15 @@ class SimLink(Route):
         else:  # A reset of the connection has emptied the full queue, and the receiver can be reached again.
             self._reached, self._patience = target, 0.0
             self._tell_of_room()
+
+    def _is_replaced(self, target: SimTransport) -> bool:
+        """Whether the receiver ignores this connection. Like libzmq, nodes read only a sender's newest connection."""
+        read = target.link_from(self.sender.identity)
+        if read is None:
+            return self._reached is target
+        if self._reached is None and read.sender is self.sender and read._number < self._number:
+            return False  # the receiver has not noticed the end of the earlier connection yet, and this one takes over
+        return read is not self
 
     def _hand_over(self, target: SimTransport, room: int) -> None:
         """Deliver as many queued messages as the receiver has room for."""
