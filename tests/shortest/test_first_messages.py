@@ -65,6 +65,27 @@ def test_a_short_program_reaches_a_quick_and_a_busy_member(lan, caplog, call, mo
     assert not caplog.text
 
 
+@pytest.mark.parametrize("answers", [0, 1], ids=["no answer", "no answer about the group"])
+@pytest.mark.parametrize("has_young_peer", [False, True])
+def test_a_late_answer_to_the_roll_call_does_not_cost_a_member_its_messages(lan, caplog, answers, has_young_peer):
+    slow, busy = crew(lan, "slow", "busy")
+    hold_up(lan, busy, 2.5)
+    if has_young_peer:
+        lan.node("young")
+    node = lan.node("short")
+    (sim,) = lan.sims(node)
+    lan.run_until(lambda: len(node.peers) == 1 + has_young_peer)
+    if answers:
+        sim.host.driver.call_roll("")
+        lan.run_until(lambda: sim.host.machine.roll_calls.count == 1 + has_young_peer)
+    hold_up(lan, slow, 1.5)
+    assert node.shout("CREW", "go") == 2
+    node.stop()
+    lan.run_for(3)
+    assert texts(slow) == texts(busy) == ["go"]
+    assert not caplog.text
+
+
 @pytest.mark.parametrize("option", ["live", "keep_last"])
 def test_a_live_shout_arrives_without_a_wait(lan, option):
     (member,) = crew(lan, "member")
@@ -156,14 +177,47 @@ def test_the_kept_messages_are_limited(lan, caplog):
         lambda node: node.whisper("arm", "move"),
         lambda node: node.whisper_many("arm", ["move"]),
         lambda node: node.request("arm", "move"),
+        lambda node: node.peers["arm"],
     ],
-    ids=["wait_for", "whisper", "whisper_many", "request"],
+    ids=["wait_for", "whisper", "whisper_many", "request", "peers"],
 )
 def test_a_new_node_does_not_take_the_quicker_of_two_namesakes(lan, use):
     _, busy = crew(lan, "arm", "arm")
     hold_up(lan, busy, 1.5)
     with pytest.raises(zyre.InvalidPeer, match="is the name of 2 peers"):
         use(lan.node("short"))
+
+
+def test_a_new_node_finds_its_peers_by_name(lan, caplog):
+    ada, bob = crew(lan, "ada", "bob")
+    node = lan.node("short")
+    peers = node.peers
+    assert (peers["ada"].uuid, peers["bob"].uuid) == (ada.uuid, bob.uuid)
+    node.stop()
+    assert not caplog.text
+
+
+def test_get_waits_for_a_namesake_but_not_for_an_absent_peer(lan):
+    quick, busy = crew(lan, "arm", "arm")
+    hold_up(lan, busy, 1.5)
+    node, began = lan.node("short"), lan.now
+    assert node.peers.get("arm") is None
+    assert lan.now == began
+    lan.run_until(lambda: quick in node.peers)
+    with pytest.raises(zyre.InvalidPeer, match="is the name of 2 peers"):
+        node.peers.get("arm")
+
+
+def test_a_lookup_that_must_not_wait_leads_to_one_warning_about_the_namesake(lan, caplog):
+    quick, busy = crew(lan, "arm", "arm")
+    hold_up(lan, busy, 0.6)
+    node = lan.node("short")
+    lan.run_until(lambda: quick in node.peers)
+    began = lan.now
+    in_handler(lambda: [node.peers["arm"] for _ in range(3)])
+    assert lan.now == began
+    node.stop()
+    assert caplog.text.count("'arm' is the name of 2 peers") == 1
 
 
 def test_a_command_does_not_take_the_quicker_of_two_namesakes(lan):

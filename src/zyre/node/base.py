@@ -475,8 +475,11 @@ class BaseNode(Offering, Registering, Sends, Services):
 
     @property
     def peers(self) -> Roster:
-        """All peers that are present now. ``node.peers(role="gpu")`` returns those with this header."""
-        return self._node_runtime.last_messages.seen(require_own_process(self._host, "peers").roster)
+        """All peers that are present now. ``node.peers(role="gpu")`` returns those with this header.
+
+        Right after the start, ``node.peers["ben"]`` first waits until the node has met the peers that are present.
+        """
+        return self._node_runtime.last_messages.seen(require_own_process(self._host, "peers").roster, are_all=True)
 
     @property
     def groups(self) -> frozenset[str]:

@@ -308,6 +308,9 @@ class Node(BaseNode, Bulk, Caller):
         ``peer`` is its name or uuid. The events of the node are not read. If the peer comes and goes during the
         call, it is returned, too. Raises PeerTimeout, NodeNotStarted, NodeStopped, and InvalidPeer if several peers
         have this name.
+
+        A node that stops before it has connected, as in ``with Node("x"): pass``, never becomes a peer, so it is
+        missed. To be seen, such a short program can send a message, or wait for this node.
         """
         from zyre.node.peer_watch import wait_in_thread
 

@@ -99,8 +99,9 @@ class LastMessages:
         elif not self._too_early and self._host.life is Life.RUNNING:
             self._too_early = group if was_new or self._host.is_new else None
 
-    def seen(self, peers: Roster) -> Roster:
-        """Return the peers to the caller of a public method. Only the program's own calls are remembered."""
+    def seen(self, peers: Roster, *, are_all: bool = False) -> Roster:
+        """Return the peers to the caller of a public method. Only the program's own calls are remembered. ``are_all``
+        tells that the peers are not limited to a group."""
         if self._found_no_peers or (not peers and self._host.is_new):
             caller = sys._getframe(2)
             place = caller.f_code.co_filename, caller.f_lineno
@@ -108,6 +109,8 @@ class LastMessages:
                 self._found_no_peers.discard(place)
             elif not caller.f_globals.get("__name__", "").startswith("zyre."):
                 self._found_no_peers.add(place)
+        if are_all and self._host.is_new and not sys._getframe(2).f_globals.get("__name__", "").startswith("zyre."):
+            return self._first.early_roster(peers, self.on_wait)
         return peers
 
     def on_wait(self) -> None:

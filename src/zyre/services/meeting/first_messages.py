@@ -19,9 +19,11 @@ from contextlib import contextmanager
 from functools import partial
 from typing import Final
 
-from zyre.core.host import CHECK, Host, Life, Waker
+from zyre.core.host import CHECK, Host, Life, Waker, is_name, meet
 from zyre.errors import NodeStopped, ZyreError
+from zyre.roster import Peer, Roster
 from zyre.services.meeting.search import HELD_UP, FirstPeers, check_pause
+from zyre.support.haste import is_in_haste
 from zyre.support.light.tuples import NamedTuple
 from zyre.support.signals import ShieldedLock
 
@@ -67,6 +69,7 @@ class FirstMessages:
         self._tasks: deque[_Task] = deque()
         self._tasks_until: float | None = None
         self._has_warned = False
+        self._checked_names: set[str] = set()
 
     @property
     def is_over(self) -> bool:
@@ -149,6 +152,26 @@ class FirstMessages:
             self._has_warned = True
             _log.warning("a message that %r sent right after its start is lost: %s", self._host.machine.name, cause)
 
+    def early_roster(self, peers: Roster, on_wait: Callable[[], None]) -> Roster:
+        """Return the same peers in a roster that does not take the first peer with a name for the only one."""
+        return _EarlyRoster(peers, self._host, self, on_wait)
+
+    def check_name_later(self, name: str) -> None:
+        """Warn if the node meets a second peer with a name that the program has looked up without waiting."""
+        if not self.is_over and name not in self._checked_names and self.has_room():
+            self._checked_names.add(name)
+            self.keep(lambda: self._warn_of_namesakes(name), 0, name=name)
+
+    def _warn_of_namesakes(self, name: str) -> None:
+        if (count := len(self._host.roster.named(name))) > 1:
+            _log.warning(
+                "%r is the name of %d peers, but %r had met only one of them when it looked the name up. "
+                "Give each node its own name",
+                name,
+                count,
+                self._host.machine.name,
+            )
+
     def finish(self, timeout: float) -> None:
         """Before the node stops, wait for the peers for up to ``timeout`` seconds, and let the messages leave."""
         self._wait_until_sent(timeout)
@@ -193,3 +216,37 @@ class FirstMessages:
             message = self._queue.popleft()
             self._bytes -= message.size
             return message
+
+
+class _EarlyRoster(Roster):
+    """The result of ``node.peers`` for a new node. A lookup by name waits for the peers that are present."""
+
+    __slots__ = ("_first", "_host", "_met", "_on_wait")
+
+    def __init__(self, peers: Roster, host: Host, first: FirstMessages, on_wait: Callable[[], None]) -> None:
+        super().__init__(peers._by_id)
+        self._host, self._first, self._on_wait = host, first, on_wait
+        self._met: Roster | None = None
+        """The node's peers after the wait. They also answer further lookups, which no longer wait."""
+
+    def __getitem__(self, peer: object) -> Peer:
+        if is_name(peer):
+            self._meet(peer)
+            if self._met is not None and self._met.named(peer):
+                return self._met[peer]
+        return super().__getitem__(peer)
+
+    def get(self, peer: object) -> Peer | None:
+        # Programs poll with ``get``, so it does not wait for an absent peer.
+        return None if super().get(peer) is None else self[peer]
+
+    def _meet(self, name: str) -> None:
+        host = self._host
+        if not (host.expects_peers(name) or host.is_new):
+            return
+        if not is_in_haste():
+            self._on_wait()
+            meet(host, lambda: host.roster.named(name), name)
+            self._met = host.roster
+        elif len(self.named(name)) == 1:
+            self._first.check_name_later(name)

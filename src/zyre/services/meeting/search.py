@@ -156,10 +156,11 @@ class FirstPeers:
             missed = self._unmet(driver, group) if unmet and group else unmet
             is_dialling = is_connecting(driver.machine) or driver.machine.circuits.expects_peers
             witnesses = driver.machine.roll_calls.witnesses()
+            is_informed = _is_informed(driver.machine, group if unmet else "", is_dialling)
         missed = [member for member in missed or () if not name or member.name == name]
         if age < HELD_UP and (missed or (unmet is None and is_dialling)):  # a peer exists, and may be a receiver
             self._settled_at = now + min(_SETTLE, age)
-        if now < self._settled_at:
+        if now < self._settled_at or (age < HELD_UP and not is_informed):
             return True
         if age < DISCOVERY:
             if unmet is None or unmet or is_dialling or not self._has_found(group, name):
@@ -201,6 +202,16 @@ class FirstPeers:
         if not self._host.admits_all:  # a node with its own list of peers may lack members on purpose
             return []
         return list({member.uuid: member for answer in answers for member in answer}.values())
+
+
+def _is_informed(machine: NodeMachine, group: str, is_dialling: bool) -> bool:
+    """Whether the answers to the roll call for a group are sufficient. On a busy computer they take longer than
+    ``DISCOVERY``. A peer that has just started may lack the same members as this node, so its answer alone is not."""
+    witnesses = machine.roll_calls.witnesses()
+    answered = [peer for peer in witnesses if machine.roll_calls.unmet(peer, group, 0) is not None]
+    if not witnesses or _has_veteran(answered, DISCOVERY, machine):
+        return True
+    return answered == witnesses and not is_dialling
 
 
 def _is_youngest(peers: Sequence[PeerId], machine: NodeMachine) -> bool:
