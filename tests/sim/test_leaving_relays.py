@@ -87,14 +87,14 @@ def test_the_relay_is_free_soon_after_both_ends_have_left():
     pair.check()
 
 
-@pytest.mark.parametrize(("seed", "delay"), [(8, 0.0), (8, 0.005), (11, 0.01), (11, 0.04)])
+@pytest.mark.parametrize(("seed", "delay"), [(8, 0.0), (8, 0.005), (11, 0.01), (11, 0.04), (23, 0.0), (36, 0.003)])
 def test_a_stop_during_the_move_loses_no_message(seed, delay):
-    """Regression test: the simulator dropped a new connection that was closed before its first messages had arrived."""
+    """Regression test: the last messages were lost on the old circuit, or on a connection that was not open yet."""
     pair = Pair(seed)
     sender = pair.talk_until(pair.moving_ends)[0]
     pair.world.run_for(delay)
-    pair.talk(0.0)
-    sender.stop()
+    sender.whisper(pair.other[sender].uuid, str(pair.sent[sender]))
+    sender.host.stop(timeout=2.0)  # like a program; ``sender.stop()`` gives queued messages no time
     pair.world.run_for(2.0)
     arrived = [event.text for event in pair.other[sender].events if type(event) is Whisper]
-    assert arrived == list(map(str, range(pair.sent[sender])))
+    assert arrived == list(map(str, range(pair.sent[sender] + 1)))

@@ -484,6 +484,9 @@ class NodeMachine:
             return True
         if self._ways.moving:
             return True
+        # The peer may already have closed the circuit that this node is leaving, so ``stop`` must not send on it.
+        if any(record.queue and record.on_hold and record.circuit is not None for record in self.directory):
+            return True
         return any(record.queue and not record.on_hold and not record.awaits_count for record in self.directory)
 
     def receivers(self) -> list[str]:
