@@ -229,6 +229,9 @@ class _EarlyRoster(Roster):
         self._met: Roster | None = None
         """The node's peers after the wait. They also answer further lookups, which no longer wait."""
 
+    def __reduce__(self) -> tuple[object, ...]:
+        return Roster, (dict(self._by_id),)  # a copy has no node, and another process could not use one
+
     def __getitem__(self, peer: object) -> Peer:
         if is_name(peer):
             self._meet(peer)
