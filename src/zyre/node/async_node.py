@@ -27,6 +27,8 @@ from zyre.identity import NOBODY, PeerId
 from zyre.node.async_bulk import AsyncBulk
 from zyre.node.base import BaseNode
 from zyre.node.calling import AsyncCaller
+from zyre.node.functions import AsyncFunctions
+from zyre.node.topics import AsyncTopics
 from zyre.payload import Codec, Frame
 from zyre.support.deadline import deadline_of, grace_after_pause, seconds_until
 from zyre.valid_names import check_group
@@ -52,7 +54,7 @@ if TYPE_CHECKING:
 __all__ = ["AsyncNode"]
 
 
-class AsyncNode(BaseNode, AsyncBulk, AsyncCaller):
+class AsyncNode(BaseNode, AsyncBulk, AsyncCaller, AsyncTopics, AsyncFunctions):
     """A node of the network for asyncio and trio: it finds other nodes by itself, joins groups, and exchanges messages.
 
         async with zyre.AsyncNode("alice", groups=["CHAT"]) as node:

@@ -13,6 +13,8 @@ from zyre.identity import NOBODY, PeerId
 from zyre.node.base import BaseNode
 from zyre.node.bulk import Bulk
 from zyre.node.calling import Caller
+from zyre.node.functions import Functions
+from zyre.node.topics import Topics
 from zyre.payload import Codec, Frame
 from zyre.roster import Peer
 from zyre.valid_names import check_group
@@ -28,7 +30,7 @@ __all__ = ["Node"]
 _NEW: Final = Life.NEW
 
 
-class Node(BaseNode, Bulk, Caller):
+class Node(BaseNode, Bulk, Caller, Topics, Functions):
     """A node of the network: it finds other nodes by itself, joins groups, and exchanges messages with them.
 
         with zyre.Node("alice", groups=["CHAT"]) as node:
