@@ -592,6 +592,10 @@ class Host(ABC):
         if not self.life.over:
             self._call_soon(tell_senders)
 
+    def call_soon(self, job: Callable[[], object]) -> None:
+        """Call a function that does not wait, in the background. The caller may hold the node's lock."""
+        self._call_soon(job)
+
     @abstractmethod
     def _call_soon(self, job: Callable[[], object]) -> None:
         """Call a function that does not wait, after the caller has left the node."""

@@ -4,9 +4,28 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from fnmatch import fnmatchcase
+from typing import Final
 from unicodedata import normalize
 
-__all__ = ["matches"]
+__all__ = ["has_wildcard", "is_own_group", "matches", "selects_group"]
+
+#: The groups that zyre uses for itself begin with this, such as ``zyre.clock``.
+_OWN_PREFIX: Final = "zyre."
+
+
+def has_wildcard(pattern: str) -> bool:
+    """Whether a pattern can match other names than itself."""
+    return "*" in pattern or "?" in pattern or "]" in pattern.partition("[")[2]
+
+
+def is_own_group(group: str) -> bool:
+    """Whether zyre uses a group for itself. No wildcard selects such a group."""
+    return group.startswith(_OWN_PREFIX)
+
+
+def selects_group(pattern: str, group: str) -> bool:
+    """Whether a subscription to ``pattern`` gets the shouts to a group."""
+    return group == pattern or (has_wildcard(pattern) and not is_own_group(group) and matches(group, (pattern,)))
 
 
 def matches(name: str, patterns: Iterable[str]) -> bool:
