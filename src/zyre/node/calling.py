@@ -15,6 +15,7 @@ from zyre.payload import Codec, encode_content
 from zyre.services.runtime import Runtime
 from zyre.statistics import Statistics
 from zyre.support.deadline import require_seconds
+from zyre.support.event_loop import TaskStarter
 from zyre.support.light.dataclasses import replace
 from zyre.support.light.tuples import NamedTuple
 from zyre.valid_names import check_group, check_service
@@ -288,6 +289,9 @@ class AsyncCaller(_Requesting[Coroutine[Any, Any, "Reply"]]):
     def _serve_in(self, runner: Runner) -> None:
         """Run services that are coroutine functions in the event loop of ``runner`` from now on."""
         self._node_runtime.runner = runner
+        self._node_runtime.tasks = TaskStarter()
+        while self._node_runtime.on_loop:
+            self._node_runtime.on_loop.pop(0)()
         if (calls := self._node_runtime.made_calls) is not None:
             calls.runner = runner
             runner.launch(calls)

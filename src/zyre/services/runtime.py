@@ -26,6 +26,7 @@ if TYPE_CHECKING:
     from zyre.payload import Codec
     from zyre.roster import Roster
     from zyre.statistics import Statistics
+    from zyre.support.event_loop import TaskStarter
 
 __all__ = ["Runtime", "ServiceNode", "runtime_of", "service_of"]
 
@@ -55,6 +56,10 @@ class Runtime:
         """The value of ``calls``, or None before its first use."""
         self.runner: Runner | None = None
         """The event loop for requests that a coroutine function answers."""
+        self.tasks: TaskStarter | None = None
+        """Starts tasks in the same event loop. None until an ``AsyncNode`` has started."""
+        self.on_loop: list[Callable[[], object]] = []
+        """Functions that are called once, when ``tasks`` has been set."""
         self._calls_guard = threading.Lock()
         self._services_guard = threading.RLock()  # reentrant, because a new service may create another one
         host.before_exit = self.last_messages.send

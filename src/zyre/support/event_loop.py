@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import sys
+from collections.abc import Callable, Coroutine
+from contextlib import suppress
 from typing import Any
 
-__all__ = ["ask_if_loaded", "checkpoint", "running_trio"]
+__all__ = ["TaskStarter", "ask_if_loaded", "checkpoint", "running_trio"]
 
 
 def running_trio() -> Any:
@@ -40,3 +42,34 @@ def ask_if_loaded(module: str, function: str, *arguments: object) -> Any:
     still importing it."""
     found = getattr(sys.modules.get(module), function, None)
     return None if found is None else found(*arguments)
+
+
+class TaskStarter:
+    """Lets any thread start tasks in the event loop in which this object was created."""
+
+    def __init__(self) -> None:
+        self._trio = running_trio()
+        if self._trio is not None:
+            self._call_soon = self._trio.lowlevel.current_trio_token().run_sync_soon
+        else:
+            self._call_soon = ask_if_loaded("asyncio", "get_running_loop").call_soon_threadsafe
+        self._tasks: set[object] = set()
+        """The tasks of asyncio, because its event loop has only weak references to them."""
+
+    def start(self, function: Callable[[], Coroutine[Any, Any, None]], name: str) -> bool:
+        """Run a coroutine function, which must raise nothing but its cancellation. Returns False if the event loop has
+        ended."""
+        try:
+            self._call_soon(self._create_task, function, name)
+        except RuntimeError:
+            return False
+        return True
+
+    def _create_task(self, function: Callable[[], Coroutine[Any, Any, None]], name: str) -> None:
+        if self._trio is not None:
+            with suppress(RuntimeError):  # the event loop is shutting down
+                self._trio.lowlevel.spawn_system_task(function, name=name)
+        else:
+            task = ask_if_loaded("asyncio", "get_running_loop").create_task(function(), name=name)
+            self._tasks.add(task)
+            task.add_done_callback(self._tasks.discard)

@@ -1,0 +1,203 @@
+"""Calls a user's function for each item of a feed, in order, although the program never calls ``run``.
+
+Each function has a thread of its own or, on an ``AsyncNode``, a task. So one that hangs holds up no other one.
+"""
+
+from __future__ import annotations
+
+import inspect
+import logging
+import threading
+from collections.abc import Callable
+from itertools import count
+from types import CoroutineType
+from typing import Any, Final, Generic, TypeVar
+
+from zyre.core.host import CHECK, ThreadKilled, Waker
+from zyre.errors import InvalidType, NodeStopped, UsageError, WouldBlock
+from zyre.services.feed import Feed
+from zyre.services.runtime import Runtime
+from zyre.support.event_loop import checkpoint, running_trio
+from zyre.support.signals import ends_program
+from zyre.support.system.callers import current_task
+from zyre.support.system.definitions import Definition
+from zyre.support.system.stuck_functions import STUCK_AFTER, place_of_task, place_of_thread
+from zyre.waiting.waits import TURN, new_async_parker
+
+__all__ = ["Callback"]
+
+T = TypeVar("T")
+
+_NEEDS_LOOP: Final = "{} is a coroutine function, which needs a zyre.AsyncNode; with a zyre.Node, leave out 'async'"
+
+_log = logging.getLogger("zyre")
+
+
+class Callback(Generic[T]):
+    """Calls ``function`` with each item of ``feed``, until the feed ends or ``close`` is called. ``what`` names the
+    items in the log, as in ``"the messages of 'climate/*'"``. Raises InvalidType and UsageError for a wrong function.
+
+    The thread or task begins with the first item, so the node need not run yet. When the node stops, the function
+    gets a moment for the items that are left. A callback keeps its node alive only if the function or the feed does.
+    """
+
+    def __init__(self, runtime: Runtime, feed: Feed[T], function: Callable[[T], object], what: str) -> None:
+        if not callable(function):
+            raise InvalidType(f"the callback for {what} is {function!r}; it must be a function")
+        self.definition = Definition(function)
+        if inspect.iscoroutinefunction(function) and not runtime.is_async:
+            raise UsageError(_NEEDS_LOOP.format(self.definition))
+        self.function = function
+        self.was_called = False
+        self._runtime, self._host, self._feed, self._what = runtime, runtime.host, feed, what
+        self._is_closed = self._is_busy = self._is_known_as_stuck = False
+        self._thread = 0
+        self._task: object = None
+        self._called_at: float | None = None
+        """The time at which the present call has begun; None between calls."""
+        runtime.last_messages.add(self._finish)
+        if runtime.is_async and runtime.tasks is None:  # the items must wait until the node has an event loop
+            runtime.on_loop.append(self._await_first)
+        else:
+            self._await_first()
+
+    def _await_first(self) -> None:
+        if not self._feed.park(self._begin):
+            self._begin()
+
+    def close(self) -> None:
+        """Begin no further call, and close the feed. A call that is running goes on."""
+        self._is_closed = True
+        self._runtime.last_messages.remove(self._finish)
+        self._feed.close()
+
+    def warn_if_stuck(self) -> None:
+        """Warn once if a new item has to wait for a call that hangs. The caller may hold the node's lock."""
+        called_at = self._called_at
+        if called_at is not None and not self._is_known_as_stuck and self._host.now() > called_at + STUCK_AFTER:
+            self._is_known_as_stuck = True
+            text = "the callback %s has not returned for over %g seconds, and stands in %s. Until it returns, %s wait"
+            self._host.spawn(lambda: _log.warning(text, self.definition, STUCK_AFTER, self._place(), self._what))
+
+    def _place(self) -> str:
+        return place_of_thread(self._thread) if self._task is None else place_of_task(self._task, self._thread)
+
+    def _begin(self) -> None:
+        """Start the thread or task. The caller may hold the node's lock."""
+        if self._is_closed:
+            return
+        self._is_busy = True
+        tasks = self._runtime.tasks
+        if tasks is None:
+            self._is_busy = self._host.spawn(self._run_in_thread)
+        elif not tasks.start(self._run_in_task, f"zyre-callback {self.definition}"):
+            self._is_busy = False
+            if not self._host.life.over:
+                text = "the callback %s does not get %s, because the event loop that started its node has ended"
+                self._host.spawn(lambda: _log.warning(text, self.definition, self._what))
+
+    def _run_in_thread(self) -> None:
+        self._thread = threading.get_ident()
+        try:
+            while not self._is_closed:
+                try:
+                    item = self._feed.get_nowait()
+                except WouldBlock:
+                    parker = self._host.new_parker()
+                else:
+                    self._call(item)
+                    continue
+                if self._rests(parker.wake):
+                    parker.park(None)
+        except NodeStopped:
+            pass
+        finally:
+            self._is_busy = False
+
+    async def _run_in_task(self) -> None:
+        self._thread, self._task = threading.get_ident(), current_task()
+        try:
+            for turn in count(1):
+                if turn % TURN == 0:
+                    await checkpoint()
+                if self._is_closed:
+                    break
+                try:
+                    item = self._feed.get_nowait()
+                except WouldBlock:
+                    parker = new_async_parker()
+                else:
+                    await self._call_in_task(item)
+                    continue
+                if self._rests(parker.wake):
+                    await parker.park(None)
+        except NodeStopped:
+            pass
+        finally:
+            self._is_busy = False
+
+    def _rests(self, wake: Waker) -> bool:
+        """Let the feed call ``wake`` for the next item. Returns False if there may be one already."""
+
+        def waker() -> None:
+            self._is_busy = True  # at once, so that a stop waits for the new item
+            wake()
+
+        self._is_busy = False
+        if self._feed.park(waker):
+            return True
+        self._is_busy = True
+        return False
+
+    def _call(self, item: T) -> None:
+        self.was_called, self._called_at = True, self._host.now()
+        try:
+            if type(result := self.function(item)) is CoroutineType:
+                result.close()
+                raise UsageError(_NEEDS_LOOP.format(f"what {self.definition} calls"))
+        except ThreadKilled:
+            raise
+        except BaseException as error:  # also SystemExit, which would end only this thread, and in silence
+            self._report(error)
+        self._called_at = None
+
+    async def _call_in_task(self, item: T) -> None:
+        self.was_called, self._called_at = True, self._host.now()
+        try:
+            if (result := self.function(item)) is not None and inspect.isawaitable(result):
+                await result
+        except BaseException as error:
+            if _ends_task(error, self._task):
+                raise
+            self._report(error)
+        self._called_at = None
+
+    def _report(self, error: BaseException) -> None:
+        if isinstance(error, NodeStopped) and self._host.life.over:  # the program is ending
+            return
+        advice = ". To end the program, call node.stop()" if isinstance(error, SystemExit) else ""
+        _log.error("the callback %s for %s has failed%s", self.definition, self._what, advice, exc_info=error)
+
+    def _finish(self, timeout: float) -> None:
+        """Before the node stops, wait until the function has had the items that are left."""
+        if self._thread == threading.get_ident():  # the function itself stops the node
+            self.close()
+            return
+        deadline = self._host.now() + timeout
+        while (self._is_busy or len(self._feed)) and not self._is_closed and self._host.now() < deadline:
+            self._host.new_parker().park(CHECK)
+        if self._called_at is not None and self._host.now() >= deadline:
+            place = self._place()
+            self.close()
+            if len(self._feed):
+                text = "the node stops, so the callback %s does not get the rest of %s. It stands in %s"
+                _log.warning(text, self.definition, self._what, place)
+
+
+def _ends_task(error: BaseException, task: Any) -> bool:
+    """Whether an exception of a function must be raised in the event loop."""
+    if isinstance(error, GeneratorExit):
+        return True
+    if (trio := running_trio()) is not None:  # trio takes any other exception of such a task for an internal error
+        return isinstance(error, trio.Cancelled)
+    return bool(task.cancelling() and not isinstance(error, Exception)) or ends_program(error)
