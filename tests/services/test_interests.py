@@ -24,7 +24,7 @@ def test_a_name_is_joined_again_if_the_program_leaves_it(lan):
     node = lan.node("display")
     follow(node, "a")
     node.leave("a")
-    lan.settle()
+    lan.run_for(1)
     assert node.groups == {"a"}
 
 
@@ -32,9 +32,9 @@ def test_the_visible_groups_are_joined_for_a_plain_sender(lan):
     display = lan.node("display")
     end = follow(display, "*")
     sensor = lan.node("sensor", groups=["a/1", "zyre.clock"], extensions=())
-    lan.settle()
+    lan.run_for(1)
     sensor.shout("a/1", b"1")
-    lan.settle()
+    lan.run_for(1)
     assert (display.groups, shouts(display)) == ({"a/1"}, [("a/1", b"1")])
     end()
     assert not display.groups
