@@ -15,7 +15,7 @@ from zyre.arrays.element_types import CACHED
 from zyre.arrays.layout import ALIGNMENT, KEY_LIMIT, MARK, MOST_DEPTH, MOST_HEADER_BYTES, PREFIX
 from zyre.arrays.sources import Elements, elements_of
 
-__all__ = ["pack"]
+__all__ = ["pack", "pack_value"]
 
 
 def pack(value: object) -> list[bytes | memoryview] | None:
@@ -27,6 +27,16 @@ def pack(value: object) -> list[bytes | memoryview] | None:
         header = packer.write_dict(value, 1).encode()
     else:
         return None
+    return _frame_parts(packer, header)
+
+
+def pack_value(value: object) -> list[bytes | memoryview]:
+    """Like ``pack``, but for all that a dict may contain, such as bytes or a list of arrays."""
+    packer = _Packer()
+    return _frame_parts(packer, packer.write(value, 0).encode())
+
+
+def _frame_parts(packer: _Packer, header: bytes) -> list[bytes | memoryview]:
     if packer.is_json:
         return [_with_whole_emoji(header) if b"\\ud" in header else header]
     start = PREFIX.size + len(header)
@@ -65,11 +75,11 @@ class _Packer:
     def write_dict(self, value: Mapping[Any, Any], depth: int) -> str:
         for key in value:
             if not isinstance(key, str) or key == "$":
-                pairs = [f"[{_write_key(key)},{self._write(item, depth)}]" for key, item in value.items()]
+                pairs = [f"[{_write_key(key)},{self.write(item, depth)}]" for key, item in value.items()]
                 return self._write_tagged("dict", f"[{','.join(pairs)}]")
-        return "{" + ",".join([f"{quote(key)}:{self._write(item, depth)}" for key, item in value.items()]) + "}"
+        return "{" + ",".join([f"{quote(key)}:{self.write(item, depth)}" for key, item in value.items()]) + "}"
 
-    def _write(self, value: Any, depth: int) -> str:
+    def write(self, value: Any, depth: int) -> str:
         if type(value) is float:
             return repr(value) if isfinite(value) else self._write_tagged("float", f'"{value}"')
         if isinstance(value, str):
@@ -90,7 +100,7 @@ class _Packer:
         if depth > MOST_DEPTH:
             raise ValueError(f"it has more than {MOST_DEPTH} levels, or contains itself")
         if isinstance(value, (list, tuple)):
-            return "[" + ",".join([self._write(item, depth) for item in value]) + "]"
+            return "[" + ",".join([self.write(item, depth) for item in value]) + "]"
         return self.write_dict(value, depth)
 
     def _write_rare(self, value: object) -> str:
@@ -99,9 +109,9 @@ class _Packer:
         if isinstance(value, timedelta):
             return self._write_tagged("timedelta", f"[{value.days},{value.seconds},{value.microseconds}]")
         if isinstance(value, complex):
-            return self._write_tagged("complex", self._write([value.real, value.imag], 0))
+            return self._write_tagged("complex", self.write([value.real, value.imag], 0))
         if isinstance(value, float):
-            return self._write(float(value), 0)
+            return self.write(float(value), 0)
         raise ValueError(
             f"it contains a {type(value).__name__}: convert that to an array, number, str, bytes, list or dict"
         )

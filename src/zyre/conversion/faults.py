@@ -1,0 +1,94 @@
+"""The errors of conversion. Each names the path of the faulty part, such as ``value.rooms[2].celsius``."""
+
+from __future__ import annotations
+
+import re
+from typing import Final
+
+from zyre.errors import InvalidPayload, PayloadError
+
+__all__ = ["Fault", "UnsendableValue", "WrongValue", "mismatch", "refusal", "shorten", "step_to", "type_name"]
+
+#: A peer chooses keys and texts, so an error shows only this many characters of each.
+_MAX_SHOWN: Final = 40
+_MAX_PATH: Final = 200
+_MAX_REASON: Final = 300
+
+
+class UnsendableValue(InvalidPayload):
+    """The part of a value at ``path`` cannot be sent."""
+
+    def __init__(self, path: str, problem: str) -> None:
+        super().__init__("json", 0, f"{path} {problem}")
+        self.args = (path, problem)
+        self.path = path
+
+    def __str__(self) -> str:
+        return self.why
+
+
+class WrongValue(PayloadError):
+    """The part of a received value at ``path`` does not fit its annotation, or the frame holds no value. The text
+    does not name the sender: the caller adds that."""
+
+    def __init__(self, path: str, problem: str) -> None:
+        super().__init__("json", 0, None, f"{path} {problem}")
+        self.args = (path, problem)
+        self.path = path
+
+    def __str__(self) -> str:
+        return self.why
+
+
+class Fault(Exception):
+    """A problem inside a value. Each container that the exception leaves adds its step to the path."""
+
+    def __init__(self, problem: str) -> None:
+        self.problem = problem
+        self._path = ""
+
+    def within(self, step: str) -> Fault:
+        self._path = step + self._path
+        return self
+
+    def path_from(self, name: str) -> str:
+        return shorten(name + self._path, _MAX_PATH)
+
+
+def mismatch(expected: str, found: object) -> Fault:
+    return Fault(f"must be {expected}, not {_describe(found)}")
+
+
+def refusal(kind: type, reason: object) -> Fault:
+    """The fault for data that the code of a class has refused, such as its ``__post_init__``."""
+    return Fault(f"is refused by {kind.__name__}: {shorten(str(reason), _MAX_REASON)}")
+
+
+def step_to(key: object) -> str:
+    """The step of a path that leads to an element of a list or dict."""
+    return f"[{shorten(key)!r}]" if isinstance(key, str) else f"[{key!r}]"
+
+
+def shorten(text: str, limit: int = _MAX_SHOWN) -> str:
+    return text if len(text) <= limit else f"{text[:limit]}..."
+
+
+def type_name(annotation: object) -> str:
+    """An annotation as a program would write it, without the names of modules."""
+    if annotation is type(None):
+        return "None"
+    if isinstance(annotation, type):
+        return annotation.__name__
+    return re.sub(r"(?<!')\b(?:\w+\.|<locals>\.)+(?=[A-Za-z_<])", "", repr(annotation)).replace("<locals>.", "")
+
+
+def _describe(found: object) -> str:
+    if isinstance(found, str):
+        return f"the text {shorten(found)!r}"
+    if found is None or isinstance(found, (int, float)):
+        return shorten(repr(found))
+    if isinstance(found, list):
+        return f"a list of length {len(found)}"
+    if hasattr(found, "dtype"):
+        return f"an array of {shorten(str(found.dtype))}"
+    return "bytes" if isinstance(found, bytes) else f"a {type(found).__name__}"

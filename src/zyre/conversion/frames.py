@@ -1,0 +1,109 @@
+"""A value as one frame: ordinary JSON if that can hold it, otherwise the format for arrays."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable, Iterable, Sequence
+from typing import Any, Final
+
+from zyre.arrays.layout import MARK
+from zyre.conversion.faults import UnsendableValue, WrongValue, mismatch
+from zyre.conversion.reading import from_plain
+from zyre.conversion.writing import TOO_DEEP, simplify, to_plain
+from zyre.payload import Join, codec_of
+
+__all__ = ["MAX_JSON_BYTES", "from_frames", "to_frames"]
+
+#: Parsing JSON holds the GIL, and can take 25 times its size in memory. Bytes and arrays do not count.
+MAX_JSON_BYTES: Final = 16 << 20
+
+
+def _make_encoder() -> Callable[[object, int], Iterable[str]]:
+    """``JSONEncoder.encode`` builds a new C encoder for each value, which takes longer than to encode a small one."""
+    make = getattr(json.encoder, "c_make_encoder", None)
+    if make is None:
+        encoder = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":"), default=simplify)
+        return lambda value, _: encoder.iterencode(value)
+    # The arguments: markers, default, encoder, indent, the two separators, sort_keys, skipkeys, allow_nan.
+    return make(None, simplify, json.encoder.encode_basestring, None, ":", ",", False, False, False)  # type: ignore[no-any-return]
+
+
+_encode: Final = _make_encoder()
+_decode: Final = codec_of("json").decode
+
+
+def to_frames(value: object, name: str = "value", join: Join = b"".join) -> tuple[bytes, ...]:
+    """Encode a value as one frame. ``join`` copies arrays and bytes into it. Raises UnsendableValue."""
+    try:
+        frame = "".join(_encode(value, 0)).encode()
+    except RecursionError:
+        raise UnsendableValue(name, TOO_DEEP) from None
+    except Exception:  # it has arrays, bytes or NaN; or a faulty part, which the slower way will name
+        frame = None
+    if frame is None:
+        return (_pack(to_plain(value, name), name, join),)
+    _check_size(len(frame), name)
+    return (frame,)
+
+
+def _pack(data: object, name: str, join: Join) -> Any:
+    from zyre.arrays.packing import pack_value
+
+    try:
+        parts = pack_value(data)
+    except ValueError as error:
+        raise UnsendableValue(name, f"cannot be sent: {error}") from None
+    if len(parts) == 1:
+        _check_size(len(parts[0]), name)
+    return join(parts)
+
+
+def _check_size(size: int, name: str) -> None:
+    if size > MAX_JSON_BYTES:
+        raise UnsendableValue(name, f"{_too_large(size)}: send long lists as arrays, and long texts as bytes")
+
+
+def _too_large(size: int) -> str:
+    return f"has {size:,} bytes of JSON, but the limit is {MAX_JSON_BYTES:,}"
+
+
+def from_frames(frames: Sequence[bytes | memoryview], annotation: Any = Any, name: str = "value") -> Any:
+    """Decode the value of a message, as the type that ``annotation`` names. The annotation ``bytes`` also takes the
+    frame of a plain shout as it is.
+
+    Raises:
+    WrongValue: if the message has no such value. In its text, the value has this ``name``.
+    InvalidType: if no value can have this annotation.
+    """
+    if len(frames) != 1:
+        raise WrongValue(name, f"must be one frame, but the message has {len(frames)}")
+    frame = frames[0]
+    if frame[:4] == MARK:
+        data = _unpack(frame, name)
+    elif annotation is bytes:
+        return bytes(frame)
+    elif len(frame) > MAX_JSON_BYTES:
+        raise WrongValue(name, _too_large(len(frame)))
+    else:
+        try:
+            data = _decode(frame if type(frame) is bytes else bytes(frame))
+        except RecursionError:
+            raise WrongValue(name, "is nested too deeply") from None
+        except ValueError as error:
+            raise WrongValue(name, _why_no_json(frame, error)) from None
+    return data if annotation is Any else from_plain(data, annotation, name)
+
+
+def _unpack(frame: bytes | memoryview, name: str) -> Any:
+    from zyre.arrays.unpacking import unpack
+
+    try:
+        return unpack(memoryview(frame), True)
+    except Exception as error:
+        raise WrongValue(name, f"is not valid array data: {error}") from None
+
+
+def _why_no_json(frame: bytes | memoryview, error: ValueError) -> str:
+    found = bytes(frame[:200])
+    problem = mismatch("JSON", found if isinstance(error, UnicodeError) else found.decode(errors="replace")).problem
+    return f"{problem} ({error}); to receive frames as they are, ask for the type bytes"

@@ -1,0 +1,41 @@
+"""Recognises the classes of other modules without importing those modules."""
+
+from __future__ import annotations
+
+import sys
+from typing import Final
+
+__all__ = ["CACHED_TYPES", "is_array", "is_model", "is_written_as_text"]
+
+#: Number of types in each cache. It is bounded, because a program may create classes in a loop.
+CACHED_TYPES: Final = 1024
+
+#: Classes for which ``kind(str(value)) == value``.
+_WRITTEN_AS_TEXT: Final = (
+    ("uuid", "UUID"),
+    ("pathlib", "PurePath"),
+    ("decimal", "Decimal"),
+    ("ipaddress", "IPv4Address"),
+    ("ipaddress", "IPv6Address"),
+    ("ipaddress", "IPv4Network"),
+    ("ipaddress", "IPv6Network"),
+)
+
+
+def is_written_as_text(kind: object) -> bool:
+    return any(_derives_from(kind, module, name) for module, name in _WRITTEN_AS_TEXT)
+
+
+def is_model(kind: object) -> bool:
+    """Whether this is a model of pydantic 2."""
+    return _derives_from(kind, "pydantic.main", "BaseModel") and hasattr(kind, "model_dump")
+
+
+def is_array(kind: object) -> bool:
+    return _derives_from(kind, "numpy", "ndarray")
+
+
+def _derives_from(kind: object, module: str, name: str) -> bool:
+    # If the module is not loaded, the program cannot have one of its classes.
+    base = getattr(sys.modules.get(module), name, None)
+    return base is not None and isinstance(kind, type) and issubclass(kind, base)

@@ -1,0 +1,1 @@
+"""Values as frames, and back."""
