@@ -63,6 +63,7 @@ __all__ = [
     "InvalidFrame",
     "InvalidType",
     "InvalidPayload",
+    "InvalidArguments",
     "InvalidConfig",
     "InvalidKey",
     "NodeNotStarted",
@@ -80,6 +81,7 @@ __all__ = [
     "CallError",
     "RequestTimeout",
     "PeerGone",
+    "NoSuchFunction",
     "NoSuchService",
     "ServiceBusy",
     "ServiceError",
@@ -408,6 +410,18 @@ class NoSuchService(CallError):
         )
 
 
+class NoSuchFunction(NoSuchService):
+    """No node offers the function ``service``, or none of those that may run it. ``why`` has the details."""
+
+    def __init__(self, service: str, why: str) -> None:
+        super().__init__(service, None)
+        self.args = (service, why)
+        self.why = why
+
+    def __str__(self) -> str:
+        return f"there is no function {self.service!r} {self.why}"
+
+
 class ServiceBusy(CallError):
     """``peer`` refused the request, because it has reached a limit, which ``why`` names. Nothing was executed, so try
     again later, or call ``node.request`` with ``retry=True``.
@@ -430,6 +444,9 @@ class ServiceError(CallError):
     Only this text is transmitted, not the exception object.
     """
 
+    traceback = ""
+    """The traceback at the peer, if its program allows that with ``@node.function(traceback=True)``."""
+
     def __init__(self, service: str, peer: object, kind: str, text: str) -> None:
         super().__init__(service, peer, kind, text)
         self.kind = kind
@@ -437,6 +454,13 @@ class ServiceError(CallError):
 
     def __str__(self) -> str:
         return f"{self.service!r} raised {self.kind} at {self.peer}: {self.text}"
+
+
+class InvalidArguments(ServiceError, TypeError):
+    """``peer`` has not run the function ``service``, because the arguments do not fit. ``text`` names the wrong one."""
+
+    def __str__(self) -> str:
+        return f"{self.peer} refused the call of {self.service!r}: {self.text}"
 
 
 class NoQuorum(CallError):
