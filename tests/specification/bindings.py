@@ -267,14 +267,24 @@ BINDINGS = {
     "GOODBYE": bare(zre.GOODBYE),
     "REQUEST": with_content(
         frame(
-            lambda f: calls.Ask(f.id, f.milliseconds / 1000, f.service, getattr(f, "trace", {})),
+            lambda f: calls.Ask(
+                f.id, f.milliseconds / 1000, f.service, getattr(f, "trace", {}), getattr(f, "flags", 0) == 1
+            ),
             calls.encode_ask,
             calls.decode,
         )
     ),
     "REPLY": with_content(frame(of(calls.Answer), spread(calls.encode_answer), calls.decode)),
-    "FAULT": frame(of(calls.Fault), calls.encode_fault, calls.decode),
+    "FAULT": frame(
+        lambda f: calls.Fault(f.id, calls.Reason(f.reason), f.kind, f.text, getattr(f, "traceback", "")),
+        calls.encode_fault,
+        calls.decode,
+    ),
     "CANCEL": frame(of(calls.Cancel), spread(calls.encode_cancel), calls.decode),
+    "STREAM": frame(of(calls.Stream), spread(calls.encode_stream), calls.decode),
+    "STREAM-CREDIT": frame(of(calls.Credit), calls.encode_credit, calls.decode),
+    "STREAM-ITEM": with_content(frame(of(calls.Item), calls.encode_item, calls.decode)),
+    "STREAM-END": frame(of(calls.End), calls.encode_end, calls.decode),
     # wire-membership.md
     "TWIN": extension(incarnations.TWIN, incarnations.Twin),
     "COLLISION": extension(incarnations.COLLISION, incarnations.Rival),

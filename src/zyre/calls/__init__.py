@@ -12,4 +12,6 @@ Each module uses only the modules above it:
     async_requests     the replies of a group in asyncio and trio
     one_member         requests to any one member of a group
     async_services     running services in asyncio and trio
+
+The package ``streams`` adds several replies to one request.
 """

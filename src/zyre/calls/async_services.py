@@ -41,6 +41,18 @@ class Runner(ABC):
     def has_ended(self) -> bool:
         """Whether the event loop has ended, so that another one must run the services."""
 
+    @abstractmethod
+    def call_soon(self, action: Callable[[], object]) -> bool:
+        """Call a function in the event loop. Any thread may call this. Returns False if the event loop has ended."""
+
+    @abstractmethod
+    def interrupt(self, job: Job) -> None:
+        """Cancel the function of a request. Called in the event loop."""
+
+    @abstractmethod
+    def lift_time_limit(self, job: Job) -> None:
+        """Let the function of a request run beyond the timeout of the caller. Called by its task."""
+
     def _begin(self, calls: Calls) -> None:
         """Start a task for each waiting request. Called in the event loop."""
         while (job := calls.next_job()) is not None:
@@ -82,6 +94,9 @@ class Runner(ABC):
                 outcome = "failed"
         finally:
             calls.done(job, outcome)
+            if job.stream is not None:
+                job.stream.end(content if outcome == "failed" else None)
+                content = None
         if content is not None and job.is_wanted():
             try:
                 send = partial(calls.host.sending.whisper_nowait, job.request.peer, content)
@@ -111,6 +126,19 @@ class _AsyncioRunner(Runner):
         except RuntimeError:  # the event loop is closed: requests wait for another loop, or until they are refused
             pass
 
+    def call_soon(self, action: Callable[[], object]) -> bool:
+        try:
+            self._loop.call_soon_threadsafe(action)
+        except RuntimeError:
+            return False
+        return True
+
+    def interrupt(self, job: Job) -> None:
+        job.task.cancel()
+
+    def lift_time_limit(self, job: Job) -> None:
+        job.scope.reschedule(None)
+
     def has_ended(self) -> bool:
         return self._loop.is_closed()
 
@@ -123,10 +151,10 @@ class _AsyncioRunner(Runner):
         import asyncio
 
         left = job.request.time_left
-        scope = asyncio.timeout(None if left == float("inf") else left)
+        scope = job.scope = asyncio.timeout(None if left == float("inf") else left)
         task = job.task = asyncio.current_task()
         assert task is not None
-        job.cancel = lambda: self._cancel(task)
+        job.cancel = lambda: self.call_soon(task.cancel)
         try:
             async with scope:
                 if job.is_wanted():
@@ -142,12 +170,6 @@ class _AsyncioRunner(Runner):
             task.uncancel()
         return False, None
 
-    def _cancel(self, task: Any) -> None:
-        try:
-            self._loop.call_soon_threadsafe(task.cancel)
-        except RuntimeError:
-            pass
-
 
 class _TrioRunner(Runner):
     # Signals are not let through: trio would end the program with an "internal error".
@@ -157,19 +179,25 @@ class _TrioRunner(Runner):
         self._passed_on = (trio.Cancelled, GeneratorExit)
         self._token = trio.lowlevel.current_trio_token()
 
-    def _soon(self, action: Callable[[], object]) -> bool:
+    def call_soon(self, action: Callable[[], object]) -> bool:
         try:
             self._token.run_sync_soon(action)
         except self._trio.RunFinishedError:
             return False
         return True
 
+    def interrupt(self, job: Job) -> None:
+        job.scope.cancel()
+
+    def lift_time_limit(self, job: Job) -> None:
+        job.scope.deadline = float("inf")
+
     def has_ended(self) -> bool:
         is_here = running_trio() is not None and self._trio.lowlevel.current_trio_token() is self._token
-        return not (is_here or self._soon(lambda: None))
+        return not (is_here or self.call_soon(lambda: None))
 
     def launch(self, calls: Calls) -> None:
-        self._soon(partial(self._begin, calls))
+        self.call_soon(partial(self._begin, calls))
 
     def _start(self, calls: Calls, job: Job) -> None:
         try:
@@ -180,7 +208,8 @@ class _TrioRunner(Runner):
     async def _run_job(self, job: Job) -> tuple[bool, Any]:
         job.task = self._trio.lowlevel.current_task()
         with self._trio.move_on_after(job.request.time_left) as scope:
-            job.cancel = lambda: self._soon(scope.cancel)
+            job.scope = scope
+            job.cancel = lambda: self.call_soon(scope.cancel)
             if job.is_wanted():
                 return True, await job.service.function(job.request)
         return False, None

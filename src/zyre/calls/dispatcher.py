@@ -22,17 +22,22 @@ from zyre.calls.nested_requests import current_call, headers_of_nested_request, 
 from zyre.calls.pending import Asking, Inquiry
 from zyre.calls.readable import readable
 from zyre.calls.silent_peers import SilentPeers
+from zyre.calls.streams.registry import Streams
 from zyre.calls.too_large import LateReply, refused_reply, refused_request
 from zyre.calls.tracing import begin_request, serving
-from zyre.calls.values import Request
+from zyre.calls.values import Failure, Request, StreamReply
 from zyre.calls.watchdog import Watchdog
 from zyre.calls.wire import (
     MAGIC,
     Answer,
     Ask,
     Cancel,
+    Credit,
+    End,
     Fault,
+    Item,
     Reason,
+    Stream,
     decode,
     encode_answer,
     encode_ask,
@@ -62,6 +67,8 @@ __all__ = ["Calls", "require_count"]
 _LINGER = 5.0
 #: Seconds between two checks whether the services of a stopping node have replied.
 _CHECK = 0.005
+#: Seconds that the streams of a stopping node get to reach their end. It is short, because a stream may be endless.
+_STREAM_GRACE: Final = 0.25
 
 #: Retry delays in seconds for a request that a peer has refused because it had too many: the first one, which doubles
 #: with each attempt, and the longest.
@@ -107,6 +114,7 @@ class Calls:
         self._asking = Asking()
         self._silent = SilentPeers(host, self._awaits, self._on_gone)
         self._serving = Serving(limits)
+        self.streams = Streams(self, limits)
         self._definitions: dict[str, Definition] = {}
         self._watchdog = Watchdog(self._serving, self.identity)
         self._watchdog_parker: Parker | None = None
@@ -174,6 +182,10 @@ class Calls:
     def offers(self, name: object) -> bool:
         """Whether this node has a service with this name."""
         return isinstance(name, str) and name in self._definitions
+
+    def service_names(self) -> list[str]:
+        """The names of this node's services."""
+        return list(self._definitions)
 
     def is_exclusive(self, job: Job) -> bool:
         """Whether a call keeps others out even while it waits for a reply."""
@@ -274,9 +286,9 @@ class Calls:
             self.counts["unanswered"] += len(working)
         if cancel:
             for peer in working:
-                self._send_or_drop(peer, (encode_cancel(inquiry.id),))
+                self.send_or_drop(peer, (encode_cancel(inquiry.id),))
 
-    def _send_or_drop(self, peer: PeerId, content: tuple[bytes, ...]) -> None:
+    def send_or_drop(self, peer: PeerId, content: tuple[bytes, ...]) -> None:
         """Send a cancellation or a refusal if there is room in the queue. Otherwise drop it: the request then ends at
         its time limit."""
         try:
@@ -298,6 +310,7 @@ class Calls:
             elif isinstance(event, Enter):
                 self._silent.discard(event.peer)
             elif isinstance(event, Exit):
+                self.streams.on_gone(event.peer)
                 if event.reason != "unreachable" or not self._silent.add(event.peer):
                     self._on_gone(event.peer)
             elif isinstance(event, Leave):
@@ -313,15 +326,33 @@ class Calls:
             return
         if isinstance(message, Ask):
             self._on_ask(event, message)
-        elif isinstance(message, Cancel):
-            with self._mutex:
-                jobs = self._serving.on_cancel(event.peer, message.id)
-            self._cancel(jobs)
-        else:
+        elif isinstance(message, Answer) or (
+            isinstance(message, Fault) and not self.streams.on_fault(event.peer, message)
+        ):
             with self._mutex:
                 inquiry = self._asking.on_message(event.peer, event.name, message, event.content[1:])
                 self.counts["late" if inquiry is None else "answered"] += 1
                 self._wake([] if inquiry is None else [inquiry])
+        elif isinstance(message, (Item, End)):
+            self.streams.on_item(event.peer, message, event.content[1:])
+        elif isinstance(message, Credit):
+            self.streams.on_credit(event.peer, message)
+        elif isinstance(message, Stream):
+            self._on_stream(event, message.id)
+        elif isinstance(message, Cancel):
+            with self._mutex:
+                jobs = self._serving.on_cancel(event.peer, message.id)
+            self._cancel(jobs)
+
+    def _on_stream(self, event: Whisper | Shout, id: int) -> None:
+        with self._mutex:
+            if (inquiry := self._asking.awaiting_stream(event.peer, id)) is not None:
+                stream = self.streams.open_incoming(inquiry.named(event.peer), id, inquiry.service)
+                inquiry.on_stream(StreamReply(event.peer, event.name, (), stream))
+                self.counts["answered"] += 1
+                self._wake([inquiry])
+        if inquiry is None:
+            self.streams.on_repeated_offer(event.peer, id)
 
     def _on_ask(self, event: Whisper | Shout, ask: Ask) -> None:
         now = self.host.now
@@ -420,7 +451,10 @@ class Calls:
             self.counts["refused"] += len(waiting)
             self._refusals += [(job.request.peer, Fault(job.id, Reason.BUSY, text=_STOPPING)) for job in waiting]
         self._refuse()
+        streams_end_at = self.host.now() + min(_STREAM_GRACE, timeout / 2)
         while self._is_serving(own) and self.host.now() < deadline:
+            if self.host.now() >= streams_end_at:
+                self.streams.end_outgoing()
             self.host.new_parker().park(_CHECK)
 
     def _is_serving(self, own: int) -> bool:
@@ -445,6 +479,7 @@ class Calls:
             if watchdog is not None:
                 watchdog.wake()
         self._cancel(jobs)
+        self.streams.on_stopped()
 
     def abandon(self) -> None:
         """End all requests in a forked process, and replace the lock. The threads that were waiting, or held the lock,
@@ -455,6 +490,7 @@ class Calls:
         self._stopped = True
         self._defect = ForkedNodeError("request")
         self._asking.stop()
+        self.streams.abandon()
 
     # -- worker threads ------------------------------------------------------------------------------------------
 
@@ -480,7 +516,7 @@ class Calls:
             warnings, self._warnings = self._warnings, []
         _warn(warnings)
         for peer, fault in refusals:
-            self._send_or_drop(peer, (encode_fault(fault),))
+            self.send_or_drop(peer, (encode_fault(fault),))
 
     def _work(self) -> None:
         while self._work_once():
@@ -547,7 +583,9 @@ class Calls:
             content = self.failure(job, error)
         finally:
             self.done(job, outcome)
-        if job.is_wanted():
+        if job.stream is not None:
+            job.stream.end(content if outcome == "failed" else None)
+        elif job.is_wanted():
             try:
                 if not self.sends_specially(job, content) and not self.host.sending.whisper(job.request.peer, content):
                     self.on_reply_dropped(job)
@@ -569,7 +607,7 @@ class Calls:
         """Tell the caller that its reply had no room in the queue. A short message may still pass large ones."""
         if self.host.roster.get(job.request.peer) is not None:
             text = "the reply was dropped, because the caller reads too slowly: ask for less at a time"
-            self._send_or_drop(job.request.peer, (encode_fault(Fault(job.id, Reason.RAISED, "WouldBlock", text)),))
+            self.send_or_drop(job.request.peer, (encode_fault(Fault(job.id, Reason.RAISED, "WouldBlock", text)),))
 
     def next_job(self) -> Job | None:
         """The next waiting request for a coroutine function; None if there is none."""
@@ -586,6 +624,8 @@ class Calls:
     def failure(self, job: Job, error: BaseException) -> tuple[bytes, ...]:
         """The reply for a service that has raised ``error``. It contains the text of the exception; only this node logs
         the traceback."""
+        if isinstance(error, Failure):
+            return (encode_fault(Fault(job.id, Reason.RAISED, error.kind, error.text, error.traceback)),)
         with suppress(Exception):  # ``logging`` raises ValueError if the service has closed standard error
             _log.error(
                 "service %r raised an exception, called by %s", job.service.name, job.request.name, exc_info=error
@@ -650,7 +690,7 @@ def _warn(warnings: list[str]) -> None:
 
 
 def _encode_request(inquiry: Inquiry, left: float) -> bytes:
-    return encode_ask(Ask(inquiry.id, left, inquiry.service, inquiry.headers))
+    return encode_ask(Ask(inquiry.id, left, inquiry.service, inquiry.headers, inquiry.accepts_stream))
 
 
 def _encode_result(service: Service, result: Any) -> tuple[bytes, ...]:

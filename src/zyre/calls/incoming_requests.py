@@ -61,13 +61,16 @@ class Job:
     """A request of a peer for a service. While it runs in an event loop, any thread may call ``cancel``."""
 
     __slots__ = (
-        "arrived_at", "callers", "cancel", "id", "number", "octets", "overdue", "queue", "request", "running",
-        "service", "task", "thread", "trace", "waits",
+        "accepts_stream", "arrived_at", "callers", "cancel", "id", "number", "octets", "overdue", "queue", "request",
+        "running", "scope", "service", "stream", "task", "thread", "trace", "waits",
     )  # fmt: skip
 
     def __init__(self, ask: Ask, queue: ServiceQueue, request: Request, number: int) -> None:
         self.id = ask.id
         self.trace: Mapping[str, str] = ask.trace
+        self.accepts_stream = ask.accepts_stream
+        self.stream: Any = None
+        """The ``OutgoingStream``, if the function answers with one."""
         self.queue = queue
         self.service = queue.service
         self.request = request
@@ -80,7 +83,9 @@ class Job:
         self.cancel: Callable[[], object] | None = None
         self.thread = 0
         """The identifier of the thread that runs the function, or the event loop of its ``task``."""
-        self.task: object = None
+        self.task: Any = None
+        self.scope: Any = None
+        """The ``asyncio.Timeout`` or ``trio.CancelScope`` in which the ``task`` calls the function."""
         self.waits = 0
         """Number of the function's own requests for whose replies it waits at present."""
         self.callers: tuple[str, ...] = ()
@@ -292,6 +297,11 @@ def _why_full(queue: ServiceQueue) -> str:
     """The end of a refusal's text, if more than a burst of requests has filled a queue."""
     if queue.stuck:
         return ", because calls of this service are stuck (its log names the line)"
+    if streams := sum(job.stream is not None for job in queue.running):
+        return (
+            f", because {streams} streams of this function are open (close those that are not needed, or raise "
+            "Limits.service_requests_of_peer and Limits.service_requests)"
+        )
     if nested := sum(job.waits > 0 for job in queue.running):
         return (
             f", and {nested} calls of this service wait for requests of their own (if services call each other, look "

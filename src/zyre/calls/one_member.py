@@ -43,7 +43,14 @@ def _silent(machine: NodeMachine) -> set[PeerId]:
 
 
 async def ask_any(
-    calls: Calls, group: str, service: str, content: tuple[bytes, ...], timeout: float, new_parker: NewParker
+    calls: Calls,
+    group: str,
+    service: str,
+    content: tuple[bytes, ...],
+    timeout: float,
+    new_parker: NewParker,
+    *,
+    accepts_stream: bool = False,
 ) -> Reply:
     """Ask members of a group one after the other, until one of them answers. If no member can answer, but some were
     busy, begin again after a pause. ``Node.request`` explains the errors."""
@@ -55,7 +62,7 @@ async def ask_any(
             if (left := deadline - calls.host.now()) <= 0:
                 break
             try:
-                return await ask_peer(calls, peer, service, content, left, new_parker)
+                return await ask_peer(calls, peer, service, content, left, new_parker, accepts_stream=accepts_stream)
             except _CANNOT_ANSWER as error:
                 if not isinstance(reason, ServiceBusy):
                     reason = error

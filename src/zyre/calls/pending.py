@@ -11,12 +11,12 @@ from collections.abc import Callable, Iterable, Mapping
 from weakref import WeakValueDictionary
 
 from zyre.calls.tracing import RequestSpan
-from zyre.calls.values import Reply
+from zyre.calls.values import Reply, StreamReply
 from zyre.calls.wire import Answer, Fault, Reason
 from zyre.errors import CallError, NoSuchService, PeerGone, RequestTimeout, ServiceBusy, ServiceError
 from zyre.identity import NamedPeer, PeerId
 
-__all__ = ["Asking", "Inquiry"]
+__all__ = ["Asking", "Inquiry", "error_of"]
 
 
 class Inquiry:
@@ -24,6 +24,7 @@ class Inquiry:
 
     __slots__ = (
         "__weakref__",
+        "accepts_stream",
         "departed",
         "errors",
         "group",
@@ -56,6 +57,7 @@ class Inquiry:
         """The span of this request, if the program uses OpenTelemetry."""
         self.headers: Mapping[str, str] = {}
         """Texts that are sent with the request, such as those of its span."""
+        self.accepts_stream = False
         self.is_closed = False
         self.wakers: list[Callable[[], object]] = []
         """Wake the threads and tasks that wait for replies."""
@@ -121,12 +123,17 @@ class Inquiry:
         self.replies.append(Reply(peer, name, content))
         return True
 
+    def on_stream(self, reply: StreamReply) -> None:
+        """Record that the peer that was asked answers with a stream."""
+        self.waiting = {}
+        self.replies.append(reply)
+
     def on_fault(self, peer: PeerId, fault: Fault) -> bool:
         """Record that a peer has refused the request or failed. Returns False if the peer was not asked, or has already
         replied."""
         if not self._takes(peer):
             return False
-        self._fail(peer, _error(self.named(peer), self.service, fault))
+        self._fail(peer, error_of(self.named(peer), self.service, fault))
         return True
 
     def on_gone(self, peer: PeerId) -> bool:
@@ -140,12 +147,15 @@ class Inquiry:
         return True
 
 
-def _error(peer: PeerId, service: str, fault: Fault) -> CallError:
+def error_of(peer: PeerId, service: str, fault: Fault) -> CallError:
+    """The exception for a FAULT."""
     if fault.reason is Reason.UNKNOWN:
         return NoSuchService(service, peer)
     if fault.reason is Reason.BUSY:
         return ServiceBusy(service, peer, fault.text)
-    return ServiceError(service, peer, fault.kind, fault.text)
+    error = ServiceError(service, peer, fault.kind, fault.text)
+    error.traceback = fault.traceback
+    return error
 
 
 class Asking:
@@ -177,6 +187,11 @@ class Asking:
         if isinstance(message, Fault):
             return inquiry if inquiry.on_fault(peer, message) else None
         return inquiry if inquiry.on_answer(peer, name, content) else None
+
+    def awaiting_stream(self, peer: PeerId, id: int) -> Inquiry | None:
+        """The request ``id``, if it waits for the reply of a peer, and that may be a stream."""
+        inquiry = self._open.get(id)
+        return inquiry if inquiry is not None and inquiry.accepts_stream and peer in (inquiry.waiting or ()) else None
 
     def awaits(self, peer: PeerId) -> bool:
         """Whether a request waits for the reply of a peer."""

@@ -84,13 +84,15 @@ async def ask_peer(
     new_parker: NewParker,
     *,
     retry: bool = False,
+    accepts_stream: bool = False,
 ) -> Reply:
     """Send a request to one peer, and wait for its reply. With ``retry``, the request is sent again if the peer has
-    refused it because of too many requests."""
+    refused it because of too many requests. With ``accepts_stream``, the reply may be a StreamReply."""
     deadline = calls.host.now() + timeout
     pause = calls.first_pause()
     while True:
         inquiry = calls.open(service)
+        inquiry.accepts_stream = accepts_stream
         try:
             await _send(calls, inquiry, peer, content, deadline, timeout, new_parker)
             await _wait(calls, inquiry, 0, deadline, new_parker)

@@ -3,13 +3,17 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from typing import TYPE_CHECKING
 
 from zyre.identity import PeerId
 from zyre.payload import Payload
 from zyre.support.light.dataclasses import dataclass
 from zyre.support.plain_text import safe
 
-__all__ = ["Reply", "Request"]
+if TYPE_CHECKING:
+    from zyre.calls.streams.incoming import IncomingStream
+
+__all__ = ["Failure", "Reply", "Request", "StreamReply"]
 
 
 @dataclass(frozen=True, slots=True)
@@ -20,6 +24,23 @@ class Reply(Payload):
     name: str
     content: tuple[bytes, ...]
     """The frames of the reply."""
+
+
+@dataclass(frozen=True, slots=True)
+class StreamReply(Reply):
+    """Says that the service answers with a stream, which ``zyre.calls.streams.reading`` can read. It has no content."""
+
+    stream: IncomingStream
+
+
+class Failure(Exception):
+    """A service raises this to choose the error that its caller gets. The node logs nothing about it."""
+
+    def __init__(self, kind: str, text: str, traceback: str = "") -> None:
+        super().__init__(kind, text, traceback)
+        self.kind = kind
+        self.text = text
+        self.traceback = traceback
 
 
 class Request(Payload):

@@ -68,13 +68,15 @@ class Watchdog:
         return refused
 
     def why_blocked(self, job: Job) -> str:
-        """The reason to refuse a request that only stuck calls keep out, or an empty text."""
+        """The reason to refuse a request that only stuck calls or open streams keep out, or an empty text."""
         blockers = self._serving.blockers(job.queue)
         if not blockers or job.request.time_left > _LAST_MOMENT:
             return ""
+        limit = _limit(job.queue, blockers)
+        if all(blocker.stream is not None and blocker.is_wanted() for blocker in blockers):
+            return f"is at its limit of running calls ({limit}), and these are open streams"
         if not all(blocker in blocker.queue.stuck for blocker in blockers):
             return ""
-        limit = _limit(job.queue, blockers)
         return f"is at its limit of running calls ({limit}), and these are stuck (its log names the line)"
 
     def _why_deadlocked(self, job: Job, now: float) -> str:

@@ -20,25 +20,40 @@ __all__ = [
     "Answer",
     "Ask",
     "Cancel",
+    "Credit",
+    "End",
     "Fault",
+    "Item",
     "Message",
     "Reason",
+    "Stream",
     "decode",
     "encode_answer",
     "encode_ask",
     "encode_cancel",
+    "encode_credit",
+    "encode_end",
     "encode_fault",
+    "encode_item",
+    "encode_stream",
     "without_middle",
 ]
 
 MAGIC: Final = b"ZYC\x01"
 _HEADER = struct.Struct(">4sBQ")
 _LEFT = struct.Struct(">I")
-_ASK, _ANSWER, _FAULT, _CANCEL = 1, 2, 3, 4
+_NUMBER = struct.Struct(">Q")
+_ASK, _ANSWER, _FAULT, _CANCEL, _STREAM, _CREDIT, _ITEM, _END = range(1, 9)
+#: The bit in the flags of a request by which the caller accepts a stream.
+_ACCEPTS_STREAM: Final = 1
+#: The end of such a request if it has no trace: an empty dictionary, and the flags.
+_ONLY_ACCEPTS_STREAM: Final = pack_dictionary({}) + bytes((_ACCEPTS_STREAM,))
 _NO_LIMIT: Final = 0xFFFFFFFF
 #: Maximum length in characters of the text and the class name of an exception that a caller gets. The rest is cut off.
 _LONGEST_TEXT: Final = 1000
 _LONGEST_KIND: Final = 60
+#: Maximum length of a traceback in characters. Its end is kept.
+_MAX_TRACEBACK: Final = 8000
 _NO_TRACE: Final[Mapping[str, str]] = MappingProxyType({})
 
 
@@ -61,6 +76,7 @@ class Ask(NamedTuple):
     service: str
     trace: Mapping[str, str] = _NO_TRACE
     """Headers that continue the trace of the caller; empty if there is none."""
+    accepts_stream: bool = False
 
 
 class Answer(NamedTuple):
@@ -77,6 +93,7 @@ class Fault(NamedTuple):
     reason: Reason
     kind: str = ""
     text: str = ""
+    traceback: str = ""
 
 
 class Cancel(NamedTuple):
@@ -85,7 +102,35 @@ class Cancel(NamedTuple):
     id: int
 
 
-Message: TypeAlias = Ask | Answer | Fault | Cancel
+class Stream(NamedTuple):
+    """Tells the caller that the reply is a stream. The provider repeats it while it waits for credit."""
+
+    id: int
+
+
+class Credit(NamedTuple):
+    """Lets the provider send another item as long as it has sent fewer items and fewer bytes in the whole stream."""
+
+    id: int
+    items: int
+    octets: int
+
+
+class Item(NamedTuple):
+    """An item of a stream, numbered from 0. Its content is in the frames that follow."""
+
+    id: int
+    number: int
+
+
+class End(NamedTuple):
+    """The regular end of a stream, which had ``number`` items."""
+
+    id: int
+    number: int
+
+
+Message: TypeAlias = Ask | Answer | Fault | Cancel | Stream | Credit | Item | End
 
 
 def encode_ask(ask: Ask) -> bytes:
@@ -93,7 +138,9 @@ def encode_ask(ask: Ask) -> bytes:
     that."""
     left = _NO_LIMIT if ask.left * 1000 >= _NO_LIMIT else max(0, round(ask.left * 1000))
     frame = _HEADER.pack(MAGIC, _ASK, ask.id) + _LEFT.pack(left) + pack_string(ask.service)
-    return frame + pack_dictionary(ask.trace) if ask.trace else frame
+    if not ask.trace:
+        return frame + _ONLY_ACCEPTS_STREAM if ask.accepts_stream else frame
+    return frame + pack_dictionary(ask.trace) + (bytes((_ACCEPTS_STREAM,)) if ask.accepts_stream else b"")
 
 
 def encode_answer(id: int) -> bytes:
@@ -106,6 +153,8 @@ def encode_fault(fault: Fault) -> bytes:
     kind = fault.kind[:_LONGEST_KIND].encode(errors="replace").decode()
     text = fault.text[:_LONGEST_TEXT].encode(errors="replace").decode()
     fields = bytes((fault.reason,)) + pack_string(kind) + pack_longstr(text)
+    if fault.traceback:
+        fields += pack_longstr(fault.traceback[-_MAX_TRACEBACK:].encode(errors="replace").decode())
     return _HEADER.pack(MAGIC, _FAULT, fault.id) + fields
 
 
@@ -119,6 +168,26 @@ def without_middle(text: str) -> str:
 def encode_cancel(id: int) -> bytes:
     """Encode the message that cancels a request."""
     return _HEADER.pack(MAGIC, _CANCEL, id)
+
+
+def encode_stream(id: int) -> bytes:
+    """Encode the message that offers a stream."""
+    return _HEADER.pack(MAGIC, _STREAM, id)
+
+
+def encode_credit(credit: Credit) -> bytes:
+    """Encode the credit for a stream."""
+    return _HEADER.pack(MAGIC, _CREDIT, credit.id) + _NUMBER.pack(credit.items) + _NUMBER.pack(credit.octets)
+
+
+def encode_item(item: Item) -> bytes:
+    """Encode the first frame of an item."""
+    return _HEADER.pack(MAGIC, _ITEM, item.id) + _NUMBER.pack(item.number)
+
+
+def encode_end(end: End) -> bytes:
+    """Encode the regular end of a stream."""
+    return _HEADER.pack(MAGIC, _END, end.id) + _NUMBER.pack(end.number)
 
 
 def decode(frame: bytes) -> Message:
@@ -135,24 +204,43 @@ def decode(frame: bytes) -> Message:
     if kind == _ASK:
         left = fields.number4("left")
         service = fields.string("service")
-        return Ask(id, float("inf") if left == _NO_LIMIT else left / 1000, service, _trace(fields))
+        if not fields.left:
+            trace, accepts_stream = _NO_TRACE, False
+        elif frame[-fields.left :] == _ONLY_ACCEPTS_STREAM:  # most calls of functions; this is faster
+            trace, accepts_stream = _NO_TRACE, True
+        else:
+            trace, accepts_stream = _trace_and_flag(fields)
+        return Ask(id, float("inf") if left == _NO_LIMIT else left / 1000, service, trace, accepts_stream)
     if kind == _FAULT:
         reason = fields.number1("reason")
         if reason not in _REASONS:
             raise DecodeError(f"FAULT has the unknown reason {reason}")
-        return Fault(id, Reason(reason), fields.string("kind"), fields.longstr("text"))
+        return Fault(id, Reason(reason), fields.string("kind"), fields.longstr("text"), _traceback(fields))
+    if kind == _ITEM:
+        return Item(id, fields.number8("number"))
+    if kind == _CREDIT:
+        return Credit(id, fields.number8("items"), fields.number8("octets"))
+    if kind == _END:
+        return End(id, fields.number8("number"))
+    if kind == _STREAM:
+        return Stream(id)
     raise DecodeError(f"message of a call has the unknown kind {kind}")
 
 
-def _trace(fields: Cursor) -> Mapping[str, str]:
-    """The trace headers at the end of a request. If they are malformed, they are ignored, and the request is still
-    served."""
-    if not fields.left:
-        return _NO_TRACE
+def _trace_and_flag(fields: Cursor) -> tuple[Mapping[str, str], bool]:
+    """The trace headers at the end of a request, and whether the caller accepts a stream. If the headers are malformed,
+    they are ignored, and the request is still served."""
     try:
-        return fields.dictionary("trace")
+        return fields.dictionary("trace"), bool(fields.left and fields.number1("flags") & _ACCEPTS_STREAM)
     except DecodeError:
-        return _NO_TRACE
+        return _NO_TRACE, False
+
+
+def _traceback(fields: Cursor) -> str:
+    try:
+        return fields.longstr("traceback")[-_MAX_TRACEBACK:] if fields.left else ""
+    except DecodeError:  # the error is more important than its traceback
+        return ""
 
 
 _REASONS: Sequence[int] = [int(reason) for reason in Reason]

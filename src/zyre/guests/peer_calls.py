@@ -163,7 +163,7 @@ class PeerCalls:
         elif isinstance(message, Cancel):
             cancelled = event.peer, message.id
             self._asking = {number: one for number, one in self._asking.items() if (one.peer, one.id) != cancelled}
-        else:
+        elif isinstance(message, (Answer, Fault)):  # guests take no part in streams
             self._on_reply(event, message)
         return True
 
