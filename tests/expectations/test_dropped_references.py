@@ -33,6 +33,7 @@ EXCEPTIONS = {
     "jobs.Result": "a value",
     "web.Link": "an address",
     "logs.Handler": "loggers never drop their handlers, so it must not keep its node",
+    "functions.AsyncCall": "a coroutine; tests/functions checks the remote function that it keeps",
     "groups.BaseGroup": "a base class",
     "files.Files": "a base class",
     "files.Incoming": "it comes from an inbox, which keeps the node",

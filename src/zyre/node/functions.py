@@ -2,12 +2,320 @@
 
 from __future__ import annotations
 
+from collections.abc import AsyncIterator, Callable, Coroutine, Iterator
+from typing import TYPE_CHECKING, Any, Literal, ParamSpec, TypedDict, TypeVar, Unpack, cast, overload
+
+from zyre.core.host import is_name
+from zyre.errors import InvalidType, UsageError, require_function
+from zyre.identity import PeerId
+from zyre.support.deadline import require_seconds
+from zyre.valid_names import check_group
+
+if TYPE_CHECKING:
+    from zyre.functions.async_call import AsyncCall
+    from zyre.functions.calling import Remote, Results
+    from zyre.functions.offering import Offers
+    from zyre.node.base import BaseNode
+    from zyre.node.calling import AsyncCaller
+
+    class _Options(TypedDict, total=False):
+        name: str | None
+        peer: object
+        group: str | None
+        timeout: float | None
+        retry: bool
+
+
 __all__ = ["AsyncFunctions", "Functions"]
 
+F = TypeVar("F", bound=Callable[..., object])
+P = ParamSpec("P")
+R = TypeVar("R")
 
-class Functions:
+
+class _Offering:
+    """The method ``function``, and what ``call`` and ``remote`` of both kinds of node share."""
+
+    _offers: Offers | None = None
+
+    @overload
+    def function(
+        self,
+        function: F,
+        /,
+        *,
+        name: str | None = None,
+        at_once: int | None = None,
+        traceback: bool = False,
+        replace: bool = False,
+    ) -> F: ...
+
+    @overload
+    def function(
+        self,
+        function: str | None = None,
+        /,
+        *,
+        name: str | None = None,
+        at_once: int | None = None,
+        traceback: bool = False,
+        replace: bool = False,
+    ) -> Callable[[F], F]: ...
+
+    def function(
+        self,
+        function: Callable[..., object] | str | None = None,
+        /,
+        *,
+        name: str | None = None,
+        at_once: int | None = None,
+        traceback: bool = False,
+        replace: bool = False,
+    ) -> Any:
+        """Offer a function to all nodes, which call it with ``node.call`` or ``node.remote``.
+
+            @node.function
+            def add(x: int, y: int) -> int:
+                return x + y
+
+            node.run()
+
+        Arguments are checked and converted by their annotations. A generator streams its items. Plain functions run in
+        threads, and ``async def`` in the event loop of an AsyncNode. For a method, write ``node.function(arm.move)``.
+        The function is returned unchanged.
+
+        Args:
+            name: the name by which peers call it; by default that of the function.
+            at_once: how many calls may run at the same time. For a plain function, the default is 8.
+            traceback: whether callers get the traceback of an exception, and not only its class and text.
+            replace: whether it may replace another function with this name. If a notebook's cell defines the same
+                function again, that is not needed.
+
+        Raises InvalidName, InvalidConfig if the name is in use, and UsageError for ``async def`` on a zyre.Node.
+        """
+        if isinstance(function, str):  # as in ``@node.service("add")``
+            function, name = None, function
+
+        def offer(function: F) -> F:
+            require_function("node.function", function)
+            self._offer(function, _name_of(function, name), at_once, traceback, replace)
+            return function
+
+        return offer if function is None else offer(function)
+
+    def _offer(
+        self, function: Callable[..., object], name: str, at_once: int | None, traceback: bool, replace: bool
+    ) -> None:
+        from zyre.functions.offering import Offers
+
+        node = cast("BaseNode", self)
+        runtime = node._node_runtime
+        with runtime._services_guard:
+            if self._offers is None or self._offers.runtime is not runtime:  # a forked process has a new runtime
+                self._offers = Offers(runtime)
+        self._offers.add(function, name, node.set_header, at_once=at_once, sends_traceback=traceback, replace=replace)
+        node._note(lambda copy: cast("_Offering", copy)._offer(function, name, at_once, traceback, True))
+
+    def _remote(
+        self,
+        function: Callable[..., object] | str,
+        name: str | None = None,
+        peer: object = None,
+        group: str | None = None,
+        timeout: float | None = None,
+        retry: bool = False,
+        to_all: bool = False,
+    ) -> Remote:
+        from zyre.functions.parameters import Parameters
+        from zyre.functions.providers import Wanted
+        from zyre.functions.wire import check_function
+
+        if timeout is not None:
+            require_seconds(timeout)
+        if to_all and (retry or peer is not None):
+            raise UsageError("remote(all=True) calls each provider once, so it takes neither peer= nor retry=")
+        if callable(function):
+            if name is None and self._offers is not None:
+                name = self._offers.name_of(function)
+            name = check_function(_name_of(function, name))
+            parameters = Parameters(function, name)
+        else:
+            name, parameters = check_function(name or function), None
+        wanted = Wanted(
+            name,
+            peer=peer if peer is None or is_name(peer) else PeerId.parse(peer),
+            group=None if group is None else check_group(group),
+            may_be_misspelt=parameters is None and timeout is None,
+        )
+        return self._new_remote(self, wanted, parameters, timeout, retry, to_all)
+
+    def _new_remote(self, *arguments: Any) -> Remote:
+        raise NotImplementedError
+
+
+def _name_of(function: Callable[..., object], name: str | None) -> str:
+    if name is not None:
+        return name
+    own_name: str = getattr(function, "__name__", "<lambda>")
+    if own_name == "<lambda>":
+        raise InvalidType(f"{function!r} has no name: add name=")
+    return own_name
+
+
+class Functions(_Offering):
     """The methods of Node that offer functions to peers, and call theirs."""
 
+    def call(self, function: str | Callable[..., object], /, *args: Any, **kwargs: Any) -> Any:
+        """Call a function that any node offers with ``@node.function``, and return its result.
 
-class AsyncFunctions:
+            total = node.call("add", 1, y=2)
+            for line in node.call("tail", "syslog"): ...
+
+        All arguments go to the function. If no node offers it yet, the call waits for one. It takes at most 5 s
+        (``Timing.request``); ``remote`` has this option and others. The result consists of dicts, lists, texts and
+        numbers. For a generator, it is an iterator.
+
+        Raises:
+            NoSuchFunction: if no node offers the function. The text names a similar one.
+            InvalidArguments: if the arguments do not fit the function, which has not run.
+            ServiceError: if the function has raised an exception.
+            RequestTimeout, PeerGone, ServiceBusy: if there is no result. Like those above, they are CallErrors.
+            InvalidName, InvalidPayload, NodeNotStarted, NodeStopped.
+        """
+        return self._remote(function)(*args, **kwargs)
+
+    @overload
+    def remote(
+        self, function: str, /, *, all: Literal[True], **options: Unpack[_Options]
+    ) -> Callable[..., Results[Any]]: ...
+
+    @overload
+    def remote(
+        self, function: Callable[P, Coroutine[Any, Any, R]], /, *, all: Literal[True], **options: Unpack[_Options]
+    ) -> Callable[P, Results[R]]: ...
+
+    @overload
+    def remote(
+        self, function: Callable[P, R], /, *, all: Literal[True], **options: Unpack[_Options]
+    ) -> Callable[P, Results[R]]: ...
+
+    @overload
+    def remote(self, function: str, /, **options: Unpack[_Options]) -> Callable[..., Any]: ...
+
+    @overload
+    def remote(
+        self, function: Callable[P, Coroutine[Any, Any, R]], /, **options: Unpack[_Options]
+    ) -> Callable[P, R]: ...
+
+    @overload
+    def remote(
+        self, function: Callable[P, AsyncIterator[R]], /, **options: Unpack[_Options]
+    ) -> Callable[P, Iterator[R]]: ...
+
+    @overload
+    def remote(self, function: Callable[P, R], /, **options: Unpack[_Options]) -> Callable[P, R]: ...
+
+    def remote(
+        self,
+        function: Callable[..., object] | str,
+        /,
+        *,
+        name: str | None = None,
+        peer: object = None,
+        group: str | None = None,
+        timeout: float | None = None,
+        retry: bool = False,
+        all: bool = False,
+    ) -> Callable[..., Any]:
+        """Return a local function that calls a function of the network, like ``call``.
+
+            move_arm = node.remote(move, peer="arm", timeout=30)
+            distance = move_arm(Pose(1, 2), speed=0.5)
+
+        Give the function's name, or a Python function with the same name and signature; its body may be ``...``. Then
+        the result has the annotated type, and type checkers check your calls.
+
+        Args:
+            name: the name under which the function is offered, if the Python function has another one.
+            peer: the name or uuid of the only node that may run it.
+            group: a group, if only its members may run it.
+            timeout: seconds for each call, including the wait for a provider. For a generator, it limits only the wait
+                for its start.
+            retry: True if the function may run twice. If its provider dies or does not answer in time, the call then
+                goes to another one.
+            all: True calls all providers at the same time, and returns a dict of their names and results.
+        """
+        return self._remote(function, name, peer, group, timeout, retry, all)
+
+    def _new_remote(self, *arguments: Any) -> Remote:
+        from zyre.functions.calling import Remote
+
+        return Remote(*arguments)
+
+
+class AsyncFunctions(_Offering):
     """The methods of AsyncNode that offer functions to peers, and call theirs."""
+
+    def call(self, function: str | Callable[..., object], /, *args: Any, **kwargs: Any) -> AsyncCall:
+        """Call a function that any node offers with ``@node.function``; see ``Node.call``.
+
+            total = await node.call("add", 1, y=2)
+            async for line in node.call("tail", "syslog"): ...
+
+        If the task is cancelled, the provider is told to stop.
+        """
+        return cast("AsyncCall", self._remote(function)(*args, **kwargs))
+
+    @overload
+    def remote(
+        self, function: str, /, *, all: Literal[True], **options: Unpack[_Options]
+    ) -> Callable[..., Coroutine[Any, Any, Results[Any]]]: ...
+
+    @overload
+    def remote(
+        self, function: Callable[P, Coroutine[Any, Any, R]], /, *, all: Literal[True], **options: Unpack[_Options]
+    ) -> Callable[P, Coroutine[Any, Any, Results[R]]]: ...
+
+    @overload
+    def remote(
+        self, function: Callable[P, R], /, *, all: Literal[True], **options: Unpack[_Options]
+    ) -> Callable[P, Coroutine[Any, Any, Results[R]]]: ...
+
+    @overload
+    def remote(self, function: str, /, **options: Unpack[_Options]) -> Callable[..., AsyncCall]: ...
+
+    @overload
+    def remote(
+        self, function: Callable[P, Coroutine[Any, Any, R]], /, **options: Unpack[_Options]
+    ) -> Callable[P, Coroutine[Any, Any, R]]: ...
+
+    @overload
+    def remote(  # type: ignore[overload-overlap]  # the last form is for all other results
+        self, function: Callable[P, AsyncIterator[R] | Iterator[R]], /, **options: Unpack[_Options]
+    ) -> Callable[P, AsyncIterator[R]]: ...
+
+    @overload
+    def remote(
+        self, function: Callable[P, R], /, **options: Unpack[_Options]
+    ) -> Callable[P, Coroutine[Any, Any, R]]: ...
+
+    def remote(
+        self,
+        function: Callable[..., object] | str,
+        /,
+        *,
+        name: str | None = None,
+        peer: object = None,
+        group: str | None = None,
+        timeout: float | None = None,
+        retry: bool = False,
+        all: bool = False,
+    ) -> Callable[..., Any]:
+        """Return a local function that calls a function of the network. Use its calls with ``await``, or with ``async
+        for`` if it is a generator. ``Node.remote`` explains the arguments."""
+        return self._remote(function, name, peer, group, timeout, retry, all)
+
+    def _new_remote(self, *arguments: Any) -> Remote:
+        from zyre.functions.async_call import AsyncRemote
+
+        return AsyncRemote(cast("AsyncCaller", self)._follow_loop, *arguments)

@@ -1,0 +1,12 @@
+"""Functions that peers call like local ones. A function is a service, and its arguments are JSON.
+
+Each module uses only the modules above it:
+
+    wire        the header that lists a node's functions, the arguments of a call, and descriptions
+    directory   which peer offers which function
+    parameters  checks and converts arguments and results by their annotations
+    offering    the functions of this node
+    providers   chooses the provider for a call, or waits for one
+    calling     sends a call, and returns its result
+    async_call  a call in asyncio and trio
+"""

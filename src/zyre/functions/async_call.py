@@ -1,0 +1,87 @@
+"""Calls of functions in asyncio and trio."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator, Callable, Coroutine, Generator
+from typing import Any, NoReturn
+
+from zyre.calls.values import StreamReply
+from zyre.errors import InvalidType
+from zyre.functions.calling import Remote
+from zyre.waiting.waits import checkpoint, new_async_parker
+
+__all__ = ["AsyncCall", "AsyncRemote"]
+
+
+class AsyncRemote(Remote):
+    """Like Remote, for an AsyncNode. ``follow_loop`` lets the node's own functions run in the caller's event loop."""
+
+    def __init__(self, follow_loop: Callable[[], None], *arguments: Any) -> None:
+        super().__init__(*arguments)
+        self._follow_loop = follow_loop
+
+    def __call__(self, /, *args: Any, **kwargs: Any) -> AsyncCall:
+        return AsyncCall(self._call_in_task(self._encode(args, kwargs)), self._wanted.name)
+
+    async def _call_in_task(self, content: tuple[bytes, ...]) -> Any:
+        providers = self._providers()
+        self._follow_loop()
+        if (first := self._first_messages(providers)) is not None:
+            await first.wait_in_task(*self._receivers())
+        try:
+            return await self._call(providers, content, new_async_parker)
+        except Exception:
+            await checkpoint()  # with a timeout near 0, the task may not have waited at all
+            raise
+
+    def _items(self, reply: StreamReply, decode: Callable[[tuple[bytes, ...]], Any]) -> object:
+        from zyre.calls.streams.reading import AsyncItems
+
+        return AsyncItems(reply, decode)
+
+
+class AsyncCall(Coroutine[Any, Any, Any]):
+    """A call that has not begun. ``await`` returns its result, and ``async for`` the items of a generator. It is a
+    coroutine, so it can also become a task."""
+
+    def __init__(self, coroutine: Coroutine[Any, Any, Any], name: str) -> None:
+        # Python's warning shows this name if the program forgets ``await``.
+        coroutine.__qualname__ = f"call({name!r})"  # type: ignore[attr-defined]
+        self._coroutine, self._name = coroutine, name
+        self._items: Any = None
+
+    def __await__(self) -> Generator[Any, None, Any]:
+        return self._coroutine.__await__()
+
+    def send(self, value: Any) -> Any:
+        return self._coroutine.send(value)
+
+    def throw(self, *error: Any) -> Any:
+        return self._coroutine.throw(*error)
+
+    def close(self) -> None:
+        self._coroutine.close()
+        if self._items is not None:
+            self._items.close()
+
+    async def aclose(self) -> None:
+        """Stop the generator at its provider."""
+        self.close()
+
+    def __iter__(self) -> NoReturn:
+        self.close()
+        raise InvalidType(f"with a zyre.AsyncNode, a call of {self._name!r} needs 'await' or 'async for'")
+
+    def __aiter__(self) -> AsyncIterator[Any]:
+        return self
+
+    async def __anext__(self) -> Any:
+        if self._items is None:
+            result = await self._coroutine
+            if not isinstance(result, AsyncIterator):
+                raise InvalidType(f"{self._name!r} is no generator: call it with 'await' instead of 'async for'")
+            self._items = result
+        return await anext(self._items)
+
+    def __repr__(self) -> str:
+        return f"<call of {self._name!r}, which needs 'await' or 'async for'>"

@@ -1,0 +1,243 @@
+"""Sends the calls of a function, and returns their results. Threads and tasks use the same coroutines; see
+``zyre.calls.requests``."""
+
+from __future__ import annotations
+
+import logging
+from collections import Counter
+from collections.abc import Callable, Sequence
+from functools import partial
+from typing import Any, Final, TypeVar
+
+from zyre.calls.dispatcher import Calls, next_pause
+from zyre.calls.requests import BaseAnswers, NewParker, ask_peer, in_thread, run
+from zyre.calls.values import Reply, StreamReply
+from zyre.conversion import from_frames, to_frames
+from zyre.core.host import Life, is_name, require_own_process, why_not
+from zyre.core.messaging.outcome import Outcome
+from zyre.errors import (
+    CallError,
+    InvalidArguments,
+    NoSuchService,
+    PayloadError,
+    PeerGone,
+    RequestTimeout,
+    ServiceBusy,
+    ServiceError,
+)
+from zyre.functions.parameters import Parameters
+from zyre.functions.providers import Providers, Wanted
+from zyre.functions.wire import WRONG_ARGUMENTS, pack_arguments
+from zyre.identity import NamedPeer, PeerId
+from zyre.roster import Peer
+from zyre.services.meeting.first_messages import FirstMessages
+from zyre.services.runtime import ServiceNode, runtime_of, service_of
+from zyre.support.plain_text import safe_join
+
+__all__ = ["Remote", "Results"]
+
+R = TypeVar("R")
+
+#: Seconds for which other providers are preferred to one that has refused a call, and to one that has not answered.
+_AVOID_BUSY: Final = 0.5
+_AVOID_SILENT: Final = 30.0
+#: Most repetitions of a call that may have run. The call itself may be what ends its providers.
+_MAX_RETRIES: Final = 3
+
+_log = logging.getLogger("zyre")
+
+
+class Results(dict[str, R]):
+    """The results of a call to all providers, by the names of their nodes. If several have one name, the keys also have
+    their uuids, as in ``"arm (A1B2C3)"``."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.errors: dict[str, CallError | PayloadError] = {}
+        """The exception for each provider that has no result."""
+
+
+class Remote:
+    """A function of the network, with the options of its calls; see ``Node.remote``. This class is for threads."""
+
+    def __init__(
+        self,
+        node: ServiceNode,
+        wanted: Wanted,
+        parameters: Parameters | None = None,
+        timeout: float | None = None,
+        retry: bool = False,
+        to_all: bool = False,
+    ) -> None:
+        self._node, self._wanted, self._parameters = node, wanted, parameters
+        self._timeout = runtime_of(node).config.timing.request if timeout is None else timeout
+        self._retry, self._to_all = retry, to_all
+
+    def __call__(self, /, *args: Any, **kwargs: Any) -> Any:
+        content = self._encode(args, kwargs)
+        providers = self._providers()
+        if (first := self._first_messages(providers)) is not None:
+            with first.turn(*self._receivers()):
+                pass
+        return run(self._call(providers, content, in_thread(runtime_of(self._node).host)))
+
+    def __repr__(self) -> str:
+        return f"<{type(self).__name__} function {self._wanted.name!r}>"
+
+    def _encode(self, args: tuple[object, ...], kwargs: dict[str, object]) -> tuple[bytes, ...]:
+        return to_frames(pack_arguments(args, kwargs), "arguments")
+
+    def _providers(self) -> Providers:
+        """Raises NodeNotStarted, NodeStopped and ForkedNodeError."""
+        host = runtime_of(self._node).host
+        if host.life is not Life.RUNNING:
+            raise why_not(require_own_process(host, "call").life, "call")
+        return service_of(self._node, Providers, Providers)
+
+    def _first_messages(self, providers: Providers) -> FirstMessages | None:
+        """If the node is new, the object with which a call waits for the peers that are present."""
+        first = runtime_of(self._node).last_messages.first_messages()
+        if first is None or self._to_all or all(one.uuid != self._node.uuid for one in providers.present(self._wanted)):
+            return first
+        return None  # the node can run the function itself
+
+    def _receivers(self) -> tuple[str, str]:
+        """The group and the name for which a new node waits."""
+        return self._wanted.group or "", self._wanted.peer if is_name(self._wanted.peer) else ""
+
+    async def _call(self, providers: Providers, content: tuple[bytes, ...], new_parker: NewParker) -> Any:
+        if self._to_all:
+            return await self._call_all(providers, content, new_parker)
+        try:
+            reply = await self._call_one(providers, content, new_parker)
+        except CallError as error:
+            # The frames of this package would only hide the line of the program.
+            raise _specific(error).with_traceback(None) from None
+        if type(reply) is StreamReply:
+            annotation = Any if self._parameters is None else self._parameters.item_type
+            return self._items(reply, partial(_decode, reply.peer, reply.name, annotation, "item"))
+        return self._result(reply)
+
+    def _result(self, reply: Reply) -> Any:
+        annotation = Any if self._parameters is None else self._parameters.result_type
+        return _decode(reply.peer, reply.name, annotation, "result", reply.content) if reply.content else None
+
+    def _items(self, reply: StreamReply, decode: Callable[[tuple[bytes, ...]], Any]) -> object:
+        from zyre.calls.streams.reading import Items
+
+        return Items(reply, decode)
+
+    async def _call_one(self, providers: Providers, content: tuple[bytes, ...], new_parker: NewParker) -> Reply:
+        """Call one provider after the other, until one of them answers."""
+        calls, wanted = runtime_of(self._node).calls, self._wanted
+        now = calls.host.now
+        deadline, pause, retries = now() + self._timeout, 0.0, _MAX_RETRIES if self._retry else 0
+        tried: list[PeerId] = []
+        while True:
+            present = providers.present(wanted) or await providers.wait(wanted, deadline, new_parker)
+            providers.called.add(wanted.name)
+            peer = providers.choose(wanted, [one for one in present if one.uuid not in tried] or present)
+            providers.open_calls.append(peer)
+            try:
+                return await ask_peer(
+                    calls, peer, wanted.name, content, deadline - now(), new_parker, accepts_stream=True
+                )
+            except (ServiceBusy, NoSuchService) as error:  # the function has not run
+                providers.avoid(peer, _AVOID_BUSY)
+                is_final = isinstance(error, NoSuchService) and wanted.peer is not None
+                if is_final or now() + next_pause(pause or calls.first_pause()) >= deadline:
+                    raise
+            except (PeerGone, RequestTimeout) as error:
+                providers.avoid(peer, _AVOID_SILENT)
+                has_other = any(one.uuid != peer and one.uuid not in tried for one in providers.present(wanted))
+                if not retries or not (has_other or isinstance(error, PeerGone)):
+                    raise self._explained(error) from None
+                deadline, retries = now() + self._timeout, retries - 1
+            finally:
+                providers.open_calls.remove(peer)
+            tried.append(peer)
+            if all(one.uuid in tried for one in present):
+                tried.clear()
+                pause = next_pause(pause) if pause else calls.first_pause()
+                await new_parker().park(pause)
+
+    def _explained(self, error: PeerGone | RequestTimeout) -> CallError:
+        """Add the remedy to the error of a call that may have run."""
+        name = self._wanted.name
+        if isinstance(error, RequestTimeout):
+            error = RequestTimeout(name, error.peer, self._timeout)
+            error.add_note(f"If the function needs more time, call it through node.remote({name!r}, timeout=60).")
+        elif not self._retry:
+            error.add_note(f"The function may have run. If it may run twice, use node.remote({name!r}, retry=True).")
+        return error
+
+    async def _call_all(self, providers: Providers, content: tuple[bytes, ...], new_parker: NewParker) -> Results[Any]:
+        calls, name = runtime_of(self._node).calls, self._wanted.name
+        deadline = calls.host.now() + self._timeout
+        present = await providers.wait(self._wanted, deadline, new_parker)
+        answers = _AllAnswers(calls, present, name, content, deadline - calls.host.now())
+        await answers.wait(new_parker)
+        replies = {reply.peer: reply for reply in answers.replies}
+        errors = {error.peer: error for error in answers.errors}
+        namesakes = Counter(one.name for one in present)
+        results: Results[Any] = Results()
+        for one in sorted(present, key=lambda one: (one.name, one.uuid)):
+            peer = NamedPeer(one.uuid, one.name)
+            key = one.name if namesakes[one.name] == 1 else str(peer)
+            try:
+                if peer in replies:
+                    results[key] = self._result(replies[peer])
+                else:
+                    results.errors[key] = _specific(errors.get(peer) or RequestTimeout(name, peer, self._timeout))
+            except PayloadError as error:
+                results.errors[key] = error
+        if not results:
+            raise next(iter(results.errors.values()))
+        for failure in results.errors.values():
+            _log.warning("a call to all providers lacks a result: %s", failure)
+        return results
+
+
+class _AllAnswers(BaseAnswers):
+    """The replies of several providers to one call."""
+
+    def __init__(
+        self, calls: Calls, providers: Sequence[Peer], name: str, content: tuple[bytes, ...], timeout: float
+    ) -> None:
+        self._providers = providers
+        super().__init__(calls, "", name, content, None, timeout)
+
+    def _send(self, timeout: float, content: tuple[bytes, ...]) -> None:
+        self._inquiry.expect((one.uuid, one.name) for one in self._providers)
+        for one in self._providers:
+            outcome = self._calls.ask_peer(self._inquiry, one.uuid, timeout, content)
+            if outcome is Outcome.ABSENT:
+                self._inquiry.on_gone(one.uuid)
+            elif outcome is not Outcome.SENT:
+                self._inquiry.refuse(one.uuid, "reads too slowly: its queue is full")
+
+    async def wait(self, new_parker: NewParker) -> None:
+        """Wait until all providers have answered or failed, or the time is over."""
+        try:
+            while await self._next(new_parker) is not None:
+                pass
+        finally:
+            self.close()
+
+
+def _specific(error: CallError) -> CallError:
+    """Turn the error for refused arguments into InvalidArguments, and let Python print a provider's traceback."""
+    if isinstance(error, ServiceError) and error.kind == WRONG_ARGUMENTS:
+        return InvalidArguments(error.service, error.peer, error.kind, error.text)
+    if isinstance(error, ServiceError) and error.traceback:
+        error.add_note(safe_join([f"At {error.peer}:", *error.traceback.splitlines()]))
+    return error
+
+
+def _decode(peer: PeerId, peer_name: str, annotation: Any, what: str, frames: tuple[bytes, ...]) -> Any:
+    try:
+        return from_frames(frames, annotation, what)
+    except PayloadError as error:
+        error.peer = NamedPeer(peer, peer_name)
+        error.add_note(f"It has come from {error.peer}.")
+        raise

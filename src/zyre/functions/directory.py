@@ -1,0 +1,49 @@
+"""Tells which peer offers which function. The names are in the peers' headers; descriptions are fetched on demand."""
+
+from __future__ import annotations
+
+from zyre.calls.requests import request
+from zyre.conversion import from_plain
+from zyre.core.host import Host
+from zyre.functions.wire import DESCRIBE, HEADER, Offer
+from zyre.identity import PeerId
+from zyre.roster import Peer, Roster
+from zyre.services.runtime import ServiceNode, runtime_of
+from zyre.wire.guests import NO_NODE_HEADER
+
+__all__ = ["describe", "offered", "providers_in"]
+
+
+def offered(node: ServiceNode) -> dict[str, list[Peer]]:
+    """Return the names of the functions that the present peers offer, each with its providers. This sends nothing."""
+    host = runtime_of(node).host
+    return providers_in(host.roster, host)
+
+
+def providers_in(peers: Roster, host: Host) -> dict[str, list[Peer]]:
+    """Like ``offered``, for some peers of a node."""
+    found: dict[str, list[Peer]] = {}
+    for peer in peers:
+        if HEADER in peer.headers and _is_node(peer, host):
+            for name in dict.fromkeys(peer.headers[HEADER].split()):
+                found.setdefault(name, []).append(peer)
+    return found
+
+
+def _is_node(peer: Peer, host: Host) -> bool:
+    """Whether a peer is a node, here or behind a bridge. Any visitor of a site can set the headers of a page, and must
+    not get the calls of other programs in this way."""
+    if peer.via is None:
+        return True
+    guest = host.machine.guests.table.by_id.get(peer.uuid)  # one lookup, which is safe without the lock
+    return guest is not None and guest.json_mark is None and NO_NODE_HEADER not in peer.headers
+
+
+def describe(node: ServiceNode, peer: object, timeout: float | None = None) -> Offer:
+    """Ask a provider for the signatures and docstrings of its functions, and wait for the reply in this thread. Raises
+    CallError, and PayloadError if the reply is malformed."""
+    runtime = runtime_of(node)
+    seconds = runtime.config.timing.request if timeout is None else timeout
+    reply = request(runtime.calls, PeerId.parse(peer), DESCRIBE, (), seconds, retry=True)
+    offer: Offer = from_plain(reply.json(), Offer, "description")
+    return offer

@@ -1,0 +1,218 @@
+"""The functions that one node offers. Each is a service that converts the arguments, and calls the user's function."""
+
+from __future__ import annotations
+
+import inspect
+import logging
+import threading
+import traceback as tracebacks
+from collections.abc import AsyncGenerator, Callable, Generator, Iterator
+from contextlib import suppress
+from functools import partial
+from typing import Any, Final
+
+from zyre.calls.values import Failure, Request
+from zyre.conversion import from_frames, to_frames
+from zyre.errors import InvalidConfig, InvalidType, PayloadError, UsageError
+from zyre.functions.parameters import Parameters
+from zyre.functions.wire import DESCRIBE, HEADER, WRONG_ARGUMENTS, Description, check_function, unpack_arguments
+from zyre.services.runtime import Runtime
+from zyre.support.plain_text import text_of
+from zyre.support.system.definitions import Definition
+
+__all__ = ["Offers"]
+
+#: A node that stops within this many seconds after its last offer, without any call, has probably not meant to.
+_TOO_SOON: Final = 1.0
+#: Seconds for which a stopping node refuses calls before it says goodbye. A caller can take a refused call to another
+#: provider, but cannot know whether a call has run that crosses the goodbye.
+_DRAIN: Final = 0.1
+#: The node waits in this way only if it had a call from a peer within so many seconds.
+_RECENTLY: Final = 1.0
+
+_log = logging.getLogger("zyre")
+
+
+class _Function:
+    """One function of the program, as a service."""
+
+    def __init__(self, offers: Offers, function: Callable[..., Any], name: str, *, sends_traceback: bool) -> None:
+        self.function, self.name = function, name
+        self.definition = Definition(function)
+        self.parameters = Parameters(function, name)
+        # A plain decorator may pass on the coroutine of an ``async def``, or run it. A Node assumes that it runs it.
+        inner = inspect.unwrap(function) if offers.runtime.is_async else function
+        self.is_async = _is_async(function) or _is_async(inner)
+        self._offers = offers
+        self._sends_traceback = sends_traceback
+
+    def serve(self, request: Request) -> tuple[bytes, ...] | None:
+        args, kwargs = self._arguments(request)
+        try:
+            result = self.function(*args, **kwargs)
+            if isinstance(result, Iterator):
+                from zyre.calls.streams.sending import send_items
+
+                send_items(_as_generator(result), _encode_item)
+                return None
+            return to_frames(result, "result")
+        except Exception as error:
+            self._explain(request, error)
+            raise
+
+    async def serve_in_task(self, request: Request) -> tuple[bytes, ...] | None:
+        args, kwargs = self._arguments(request)
+        try:
+            result = self.function(*args, **kwargs)
+            if inspect.isawaitable(result):
+                result = await result
+            if isinstance(result, (AsyncGenerator, Generator)):
+                from zyre.calls.streams.sending import send_items_in_task
+
+                await send_items_in_task(result, _encode_item)
+                return None
+            return to_frames(result, "result")
+        except Exception as error:
+            self._explain(request, error)
+            raise
+
+    def _arguments(self, request: Request) -> tuple[list[Any], dict[str, Any]]:
+        """The converted arguments of a call. Raises Failure, which is not logged: the mistake is the caller's."""
+        self._offers.on_call(request)
+        try:
+            plain = from_frames(request.content, Any, "the arguments") if request.content else []
+            return self.parameters.convert(*unpack_arguments(plain))
+        except InvalidType:  # a mistake in the annotations, and not of the caller
+            raise
+        except (TypeError, PayloadError) as error:
+            why = error.why if isinstance(error, PayloadError) else str(error)
+            raise Failure(WRONG_ARGUMENTS, f"{why}; the function is {self.name}{self.parameters}") from None
+
+    def _explain(self, request: Request, error: Exception) -> None:
+        """If the program allows it, raise the Failure that has the traceback of an exception."""
+        if self._sends_traceback and not isinstance(error, Failure):
+            with suppress(Exception):  # ``logging`` raises ValueError if the function has closed standard error
+                _log.error("service %r raised an exception, called by %s", self.name, request.name, exc_info=error)
+            frames = error.__traceback__ and error.__traceback__.tb_next  # without the frame of this class
+            lines = tracebacks.format_exception(type(error), error, frames)
+            raise Failure(type(error).__name__, text_of(error), "".join(lines)) from error
+
+    def describe(self, *, hides_texts: bool) -> Description:
+        function = self.function.func if isinstance(self.function, partial) else self.function
+        doc = "" if hides_texts else inspect.getdoc(function) or ""
+        is_stream = _is_generator(inspect.unwrap(function))
+        return Description(self.name, str(self.parameters), doc, is_stream, self.parameters.describe())
+
+
+def _encode_item(item: object) -> tuple[bytes, ...]:
+    return to_frames(item, "item")
+
+
+def _as_generator(items: Iterator[object]) -> Generator[object, None, None]:
+    """A function may also return an iterator that is no generator, such as that of ``map``."""
+    return items if isinstance(items, Generator) else (item for item in items)
+
+
+def _is_async(function: Callable[..., object]) -> bool:
+    forms = (function, type(function).__call__)
+    return any(inspect.iscoroutinefunction(form) or inspect.isasyncgenfunction(form) for form in forms)
+
+
+def _is_generator(function: Callable[..., object]) -> bool:
+    forms = (function, type(function).__call__)
+    return any(inspect.isgeneratorfunction(form) or inspect.isasyncgenfunction(form) for form in forms)
+
+
+class Offers:
+    """The functions of one node."""
+
+    def __init__(self, runtime: Runtime) -> None:
+        self.runtime = runtime
+        self._host = runtime.host
+        self._mutex = threading.RLock()
+        self._functions: dict[str, _Function] = {}
+        self._offered_at = 0.0
+        self._was_called = False
+        self._last_call_of_peer = float("-inf")
+        runtime.calls.offer(DESCRIBE, self._describe, codec="json", replace=True)
+        runtime.last_messages.add(self._before_stop)
+
+    def add(
+        self,
+        function: Callable[..., Any],
+        name: str,
+        announce: Callable[[str, str], None],
+        *,
+        at_once: int | None,
+        sends_traceback: bool,
+        replace: bool,
+    ) -> None:
+        """Offer a function. ``announce`` sets a header of the node. ``Node.function`` explains the rest."""
+        new = _Function(self, function, check_function(name), sends_traceback=sends_traceback)
+        if new.is_async and not self.runtime.is_async:
+            raise UsageError(f"{name!r} is defined with 'async def': use zyre.AsyncNode to run it")
+        if inspect.isfunction(function) and next(iter(new.parameters.signature.parameters), "") == "self":
+            raise InvalidType(
+                f"{name!r} is a method, and needs its object: create the object, and then call "
+                f"node.function(the_object.{function.__name__})"
+            )
+        new.parameters.check_parameters()
+        with self._mutex:
+            if not replace:
+                self._require_free(new)
+            serve = new.serve_in_task if new.is_async else new.serve
+            self.runtime.calls.offer(name, serve, at_once=at_once, in_loop=new.is_async, replace=True)
+            self._functions[name] = new
+            self._offered_at = self._host.now()
+            announce(HEADER, " ".join(self._functions))
+
+    def _require_free(self, new: _Function) -> None:
+        """Raise InvalidConfig if the name is in use, unless the same definition runs again, as in a notebook."""
+        if not self.runtime.calls.offers(new.name):
+            return
+        earlier = self._functions.get(new.name)
+        if earlier is None or not new.definition.repeats(earlier.definition):
+            raise InvalidConfig(
+                f"this node already offers {new.name!r}, which is {earlier.definition if earlier else 'a service'}; "
+                f"give {new.definition} another name with name=, or add replace=True"
+            )
+        if not new.definition.is_distinct:
+            _log.warning(
+                "function %r was defined again: %s replaces %s. If that is intended, add replace=True",
+                new.name,
+                new.definition,
+                earlier.definition,
+            )
+
+    def name_of(self, function: object) -> str | None:
+        """The name under which this node offers a function; None if it does not."""
+        return next((name for name, known in list(self._functions.items()) if known.function == function), None)
+
+    def on_call(self, request: Request) -> None:
+        self._was_called = True
+        if request.peer != self._host.machine.identity:
+            self._last_call_of_peer = self._host.now()
+
+    def _describe(self, request: Request) -> dict[str, object]:
+        functions, hides_texts = dict(self._functions), self.runtime.hides_texts
+        services = [name for name in self.runtime.calls.service_names() if name not in functions]
+        return {
+            "functions": [one.describe(hides_texts=hides_texts)._asdict() for one in functions.values()],
+            "services": [name for name in services if not name.startswith("zyre.")],
+        }
+
+    def _before_stop(self, timeout: float) -> None:
+        """Called after ``Calls.finish``, so the node already refuses new calls."""
+        now = self._host.now()
+        if now < self._last_call_of_peer + _RECENTLY:
+            self._host.remove_header(HEADER)
+            self._host.attend()
+            self._host.new_parker().park(min(timeout, _DRAIN))
+        elif not self._was_called and now < self._offered_at + _TOO_SOON and self.runtime.last_messages.reason is None:
+            _log.warning(
+                "%r stops right after it has offered %s, so no peer can call it. To keep answering calls, end the "
+                "program with %s, inside the node's 'with' block",
+                self._host.machine.name,
+                ", ".join(map(repr, self._functions)),
+                "'await node.run()'" if self.runtime.is_async else "node.run()",
+            )

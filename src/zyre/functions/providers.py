@@ -1,0 +1,187 @@
+"""Chooses the provider for each call of a node, and waits if there is none yet."""
+
+from __future__ import annotations
+
+import itertools
+import logging
+import re
+from collections.abc import Collection, Sequence
+from typing import Final
+
+from zyre.calls.requests import NewParker
+from zyre.core.host import Life, is_name, why_not
+from zyre.core.states import ALIVE
+from zyre.core.timers import NEVER
+from zyre.errors import InvalidPeer, NoSuchFunction
+from zyre.functions.directory import providers_in
+from zyre.functions.wire import HEADER
+from zyre.identity import PeerId
+from zyre.roster import Peer, Roster
+from zyre.services.runtime import ServiceNode, runtime_of
+from zyre.support.light.tuples import NamedTuple
+from zyre.support.spelling import closest
+
+__all__ = ["Providers", "Wanted"]
+
+#: Seconds between two checks whether a provider has appeared.
+_POLL_INTERVAL: Final = 0.02
+#: Seconds after which a name counts as misspelt if a similar one is offered. A provider that was started together with
+#: its caller needs this time to appear.
+_SPELLING_TIMEOUT: Final = 1.5
+#: How similar that name must be, from 0 to 1. "mvoe" and "move" just reach this.
+_SIMILAR: Final = 0.75
+#: Most names of other functions in an error message.
+_MAX_NAMES: Final = 8
+
+_log = logging.getLogger("zyre")
+
+
+class Wanted(NamedTuple):
+    """A function, and the providers that may run it."""
+
+    name: str
+    peer: str | None = None
+    """The name of a peer, or a PeerId."""
+    group: str | None = None
+    may_be_misspelt: bool = True
+    """False if the name comes from a function, or the program has chosen how long to wait for it."""
+
+
+class _Index(NamedTuple):
+    """The providers of all functions, and the roster and the node's own header from which they were read."""
+
+    roster: Roster | None
+    own_header: str
+    providers: dict[str, list[Peer]]
+
+
+class Providers:
+    """What one node knows of the providers of functions. Threads share it without a lock: after a race, one call may
+    go to a provider that is not the best one."""
+
+    def __init__(self, node: ServiceNode) -> None:
+        self._host = runtime_of(node).host
+        self._index = _Index(None, "", {})
+        self._turns: dict[Wanted, itertools.count[int]] = {}
+        self._avoided_until: dict[PeerId, float] = {}
+        self.open_calls: list[PeerId] = []
+        """The provider of each call that waits for its result."""
+        self.called: set[str] = set()
+        """The names for which a call has found a provider."""
+
+    def _all(self) -> dict[str, list[Peer]]:
+        machine, roster, index = self._host.machine, self._host.roster, self._index
+        own_header = machine.headers.get(HEADER, "")
+        if roster is not index.roster or own_header != index.own_header:
+            providers = providers_in(roster, self._host)
+            for name in own_header.split():
+                providers.setdefault(name, []).append(Peer(machine.identity, machine.name, "", {}, frozenset(), ""))
+            self._avoided_until = {peer: end for peer, end in self._avoided_until.copy().items() if peer in roster}
+            index = self._index = _Index(roster, own_header, providers)
+        return index.providers
+
+    def present(self, wanted: Wanted) -> Sequence[Peer]:
+        """The providers that are present now. Raises InvalidPeer if several have the wanted name."""
+        found: Sequence[Peer] = self._all().get(wanted.name, ())
+        if wanted.peer is not None:
+            found = [one for one in found if _is_meant(one, wanted.peer)] or self._guests(wanted.peer)
+            if len(found) > 1:  # the program may have been started again, and its crash is not yet certain
+                found = [one for one in found if not self._seems_gone(one.uuid)] or found
+            if len(found) > 1:
+                which = ", ".join(one.uuid.short for one in found[:_MAX_NAMES])
+                raise InvalidPeer(wanted.peer, f"is the name of {len(found)} providers: {which}; give the uuid of one")
+        if wanted.group is not None:
+            found = [one for one in found if wanted.group in self._groups_of(one)]
+        return found
+
+    def _guests(self, peer: str) -> list[Peer]:
+        """The guests that a program means by ``peer``. They count without the header: a device does not list its
+        services, and a long header does not cross a bridge."""
+        guests = (one for one in self._host.roster if one.via is not None and HEADER not in one.headers)
+        return [one for one in guests if _is_meant(one, peer)]
+
+    def _groups_of(self, provider: Peer) -> Collection[str]:
+        is_own = provider.uuid == self._host.machine.identity
+        return self._host.ask(lambda machine: machine.own_groups) if is_own else provider.groups
+
+    def choose(self, wanted: Wanted, providers: Sequence[Peer]) -> PeerId:
+        """Return the provider for the next call: among those that answer, the one with the fewest open calls of this
+        node. If several are equal, they take turns."""
+        if len(providers) == 1:
+            return providers[0].uuid
+        if (turns := self._turns.get(wanted)) is None:
+            # Callers begin at different providers. Otherwise, short programs would all call the same one.
+            turns = self._turns[wanted] = itertools.count(int(self._host.machine.identity, 16))
+        now = self._host.now()
+        ranks = [(self._doubt(one.uuid, now), self.open_calls.count(one.uuid)) for one in providers]
+        lowest = min(ranks)
+        best = [one for one, rank in zip(providers, ranks, strict=True) if rank == lowest]
+        return best[next(turns) % len(best)].uuid
+
+    def _doubt(self, peer: PeerId, now: float) -> int:
+        """0 for a provider that answers, 1 if it was busy or late, and 2 if it seems to be gone."""
+        return 2 if self._seems_gone(peer) else int(now < self._avoided_until.get(peer, now))
+
+    def _seems_gone(self, peer: PeerId) -> bool:
+        """Whether a peer is silent, or its connection is broken."""
+        record = self._host.machine.directory.by_id.get(peer)  # one lookup, which is safe without the lock
+        return record is not None and (record.phase is not ALIVE or record.doubted or record.verified_at != NEVER)
+
+    def avoid(self, peer: PeerId, seconds: float) -> None:
+        """For some time, choose a provider only if no other one answers."""
+        self._avoided_until[peer] = self._host.now() + seconds
+
+    async def wait(self, wanted: Wanted, deadline: float, new_parker: NewParker) -> Sequence[Peer]:
+        """Wait until there is a provider, and return all that are present. Raises NoSuchFunction, NodeStopped."""
+        host = self._host
+        began, has_checked_spelling = host.now(), False
+        while not (found := self.present(wanted)):
+            if host.life is not Life.RUNNING:
+                raise why_not(host.life, "call")
+            waited = host.now() - began
+            if host.now() >= deadline:
+                raise NoSuchFunction(wanted.name, self._why_none(wanted, waited))
+            if waited >= _SPELLING_TIMEOUT and not has_checked_spelling:
+                has_checked_spelling = True
+                self._check_spelling(wanted, waited)
+            host.attend()
+            await new_parker().park(min(_POLL_INTERVAL, max(0.0, deadline - host.now())))
+        return found
+
+    def _check_spelling(self, wanted: Wanted, waited: float) -> None:
+        names = self._all()
+        # "motor2" is no misspelling of "motor1", and neither is a name that this node has called before.
+        others = [name for name in names if _without_digits(name) != _without_digits(wanted.name)]
+        if wanted.name in names or wanted.name in self.called or closest(wanted.name, others, _SIMILAR) is None:
+            return
+        error = NoSuchFunction(wanted.name, self._why_none(wanted, waited))
+        if wanted.may_be_misspelt:
+            raise error
+        _log.warning("a call still waits for a provider: %s", error)
+
+    def _why_none(self, wanted: Wanted, waited: float) -> str:
+        """The cause and the remedy, for an error message."""
+        names, roster = self._all(), self._host.roster
+        longer = f"If its provider starts later, wait longer than {waited:.2g} s with node.remote(..., timeout=60)"
+        if wanted.name in names:
+            offering = ", ".join(sorted({repr(one.name) for one in names[wanted.name]})[:_MAX_NAMES])
+            peer = repr(wanted.peer) if is_name(wanted.peer) else wanted.peer
+            where = [] if wanted.peer is None else [f"at the peer {peer}"]
+            if wanted.group is not None:
+                where.append(f"in the group {wanted.group!r}")
+            return f"{' '.join(where)}; it is offered by {offering}. {longer}"
+        if (nearest := closest(wanted.name, names, 0.6)) is not None:
+            return f"in the network; did you mean {nearest!r}? {longer}"
+        if names:
+            return f"in the network, which has {', '.join(map(repr, sorted(names)[:_MAX_NAMES]))}. {longer}"
+        if roster:
+            return f"at any of the {len(roster)} peers; a program offers it with @node.function. {longer}"
+        return f"here, and this node has no peers ('zyre doctor' finds out why). {longer}"
+
+
+def _is_meant(provider: Peer, peer: str) -> bool:
+    return provider.uuid == peer if isinstance(peer, PeerId) else provider.name == peer
+
+
+def _without_digits(name: str) -> str:
+    return re.sub(r"\d+", "0", name)

@@ -1,0 +1,78 @@
+"""The header that lists a node's functions, the arguments of a call, and the descriptions of functions.
+
+Specified in docs/reference/protocol/wire-functions.md.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any, Final
+
+from zyre.errors import InvalidName
+from zyre.support.light.tuples import NamedTuple
+from zyre.valid_names import check_text
+
+__all__ = [
+    "DESCRIBE",
+    "HEADER",
+    "WRONG_ARGUMENTS",
+    "Description",
+    "Offer",
+    "check_function",
+    "pack_arguments",
+    "unpack_arguments",
+]
+
+#: Has the names of a node's functions, separated by spaces. It is an ordinary header, so that it crosses bridges.
+HEADER: Final = "X-FUNCTIONS"
+#: The service that describes the functions of a node.
+DESCRIBE: Final = "zyre.functions"
+#: The ``kind`` of a FAULT for a call that was refused because of its arguments. No class can have this name, so it is
+#: not confused with the failure of a call that the function itself has made.
+WRONG_ARGUMENTS: Final = "wrong arguments"
+
+
+class Description(NamedTuple):
+    """A function, as its provider describes it."""
+
+    name: str
+    signature: str
+    """Such as ``(to: Pose, speed: float = 1.0) -> float``."""
+    doc: str
+    is_stream: bool
+    parameters: list[dict[str, str]]
+    """The ``name``, ``kind`` and ``type`` of each parameter. The kinds are the names in ``inspect.Parameter``."""
+
+
+class Offer(NamedTuple):
+    """The functions of a node, and the names of its other services."""
+
+    functions: list[Description]
+    services: list[str]
+
+
+def check_function(name: object) -> str:
+    """Return ``name`` if a function can have it. Raises InvalidName."""
+    text = check_text("function", name)
+    if text.split() != [text] or text == DESCRIBE:
+        raise InvalidName("function", name, f"must have no spaces, and must not be {DESCRIBE!r}")
+    return text
+
+
+def pack_arguments(args: tuple[object, ...], kwargs: Mapping[str, object]) -> object:
+    """Return the one value that stands for the arguments of a call."""
+    if not kwargs:
+        return list(args)
+    return {**{str(position): value for position, value in enumerate(args)}, **kwargs}
+
+
+def unpack_arguments(value: object) -> tuple[list[Any], dict[str, Any]]:
+    """Return the arguments by position and those by name. Raises TypeError."""
+    if type(value) is list:
+        return value, {}
+    if not isinstance(value, dict) or not all(isinstance(key, str) for key in value):
+        raise TypeError('the arguments must be a JSON array such as [1, 2], or an object such as {"x": 1, "y": 2}')
+    args: list[Any] = []
+    while (key := str(len(args))) in value:
+        args.append(value.pop(key))
+    return args, value

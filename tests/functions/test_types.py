@@ -1,0 +1,57 @@
+"""Type checkers reject a wrong call through ``remote``, and accept the right ones."""
+
+import re
+import subprocess
+import sys
+
+import pytest
+
+PROGRAM = """
+from collections.abc import AsyncIterator, Iterator
+from typing import assert_type
+import zyre
+
+node, other = zyre.Node(), zyre.AsyncNode()
+
+@node.function
+def add(x: int, y: int = 0) -> int: return x + y
+@other.function(name="echo", traceback=True)
+async def later(text: str) -> str: return text
+def lines() -> Iterator[str]: yield ""
+async def ticks() -> AsyncIterator[int]: yield 1
+
+assert_type(node.remote(add, peer="arm", timeout=3)(1, y=2), int)
+assert_type(node.remote(later)("a"), str)
+assert_type(node.remote(lines)(), Iterator[str])
+assert_type(node.remote(ticks)(), Iterator[int])
+assert_type(node.remote(add, all=True)(1)["arm"], int)
+node.remote("add")("anything")
+node.remote(add)("1")  # wrong
+node.remote(add)(1, z=2)  # wrong
+node.remote(add)()  # wrong
+node.remote(add)(1).upper()  # wrong
+node.remote(later, all=True)(1)  # wrong
+
+async def main() -> None:
+    assert_type(await other.remote(add)(1), int)
+    assert_type(await other.remote(later)("a"), str)
+    assert_type(other.remote(lines)(), AsyncIterator[str])
+    assert_type(other.remote(ticks)(), AsyncIterator[int])
+    assert_type((await other.remote(later, all=True)("a"))["arm"], str)
+    await other.call("add", 1)
+    async for _ in other.call("lines"): pass
+    await other.remote(add)("1")  # wrong
+"""
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("checker", ["mypy", "pyright"])
+def test_exactly_the_wrong_calls_are_rejected(tmp_path, checker):
+    pytest.importorskip(checker, reason=f"{checker} is not installed")
+    (tmp_path / "program.py").write_text(PROGRAM)
+    options = ["--pythonpath", sys.executable] if checker == "pyright" else []
+    command = [sys.executable, "-m", checker, *options, "program.py"]
+    output = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True).stdout
+    rejected = {int(line) for line in re.findall(r"program\.py:(\d+)(?::\d+ -|:) error", output)}
+    wrong = {number for number, line in enumerate(PROGRAM.splitlines(), 1) if line.endswith("# wrong")}
+    assert rejected == wrong, output
