@@ -173,6 +173,9 @@ if _typing.TYPE_CHECKING:  # many programs never use these names, so ``__getattr
     from zyre.streams import AsyncStream as AsyncStream
     from zyre.streams import Stream as Stream
     from zyre.timeline import Timeline as Timeline
+    from zyre.topics import AsyncSubscription as AsyncSubscription
+    from zyre.topics import Message as Message
+    from zyre.topics import Subscription as Subscription
 
 __all__ = [
     "Node",
@@ -339,6 +342,9 @@ _LATER: _typing.Final = {
     "AsyncStream": "streams",
     "Stream": "streams",
     "Timeline": "timeline",
+    "AsyncSubscription": "topics",
+    "Message": "topics",
+    "Subscription": "topics",
     # errors
     **dict.fromkeys(("JobCancelled", "JobFailed", "JobTimeout"), "jobs.values"),
     **dict.fromkeys(("MapClosed", "StateError"), "state.values"),

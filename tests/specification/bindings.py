@@ -23,6 +23,7 @@ from zyre.services import reach
 from zyre.services.tree import wire as tree
 from zyre.services.tree.machine import BRANCH
 from zyre.state import wire as state
+from zyre.topics import wire as topics
 from zyre.wire import (
     batch,
     bundle,
@@ -217,6 +218,10 @@ def guest(kind):
     return Binding(of(kind), lambda message: list(guests.encode(message)), guests.decode)
 
 
+def retained(make):
+    return Binding(make, lambda message: list(topics.encode(message)), lambda frames: topics.decode(frames[1:]))
+
+
 def shared_state(make_body):
     def encode(head, body):
         return [services.MARK + bytes([services.STATE]), state.encode_head(type(body), head), state.encode_body(body)]
@@ -360,6 +365,8 @@ BINDINGS = {
     "GUESTS-NOTED": guest(guests.Noted),
     "GUEST-WHISPER": with_content(guest(guests.RelayedWhisper), 2),
     "GUEST-SHOUT": with_content(guest(guests.RelayedShout), 2),
+    "RETAINED-ASK": retained(lambda f: topics.Ask(f.pattern)),
+    "RETAINED-VALUE": retained(lambda f: topics.Value(f.age, f.topic, tuple(f.content))),
     "SITE": guest(guests.SiteNews),
     "STATE-CHECK": shared_state(lambda f: state.Check(f.digest, f.flags)),
     "STATE-HAVE": shared_state(lambda f: state.Have(f.life, known(f), f.flags)),

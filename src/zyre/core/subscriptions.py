@@ -8,9 +8,13 @@ from __future__ import annotations
 
 import weakref
 from collections.abc import Sequence
-from typing import Any, Protocol, TypeVar
+from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 
-__all__ = ["Subscriber", "Subscriptions"]
+if TYPE_CHECKING:
+    from zyre.core.host import Interceptor
+    from zyre.events import Event
+
+__all__ = ["Subscriber", "Subscriptions", "chained"]
 
 
 T_contra = TypeVar("T_contra", contravariant=True)
@@ -59,3 +63,25 @@ class Subscriptions:
         for ref in subscribers:
             if (subscriber := ref()) is not None:
                 subscriber.ended(defect)
+
+
+def chained(first: Interceptor | None, second: Interceptor) -> Interceptor:
+    """Return an interceptor that passes events through both."""
+    return second if first is None else _Chain(first, second)
+
+
+class _Chain:
+    def __init__(self, first: Interceptor, second: Interceptor) -> None:
+        self._first, self._second = first, second
+
+    def take(self, events: list[Event]) -> list[Event]:
+        rest = self._first.take(events)
+        return rest and self._second.take(rest)
+
+    def ended(self, defect: BaseException | None) -> None:
+        self._first.ended(defect)
+        self._second.ended(defect)
+
+    def abandon(self) -> None:
+        self._first.abandon()
+        self._second.abandon()

@@ -290,8 +290,8 @@ class AsyncCaller(_Requesting[Coroutine[Any, Any, "Reply"]]):
         """Run services that are coroutine functions in the event loop of ``runner`` from now on."""
         self._node_runtime.runner = runner
         self._node_runtime.tasks = TaskStarter()
-        while self._node_runtime.on_loop:
-            self._node_runtime.on_loop.pop(0)()
+        for function in self._node_runtime.on_loop:
+            function()
         if (calls := self._node_runtime.made_calls) is not None:
             calls.runner = runner
             runner.launch(calls)
@@ -300,7 +300,8 @@ class AsyncCaller(_Requesting[Coroutine[Any, Any, "Reply"]]):
         """Run services in the event loop of the caller if the earlier one has ended: the program may call
         ``asyncio.run`` several times."""
         runtime = self._node_runtime
-        if runtime.made_calls is not None and runtime.runner is not None and runtime.runner.has_ended():
+        is_needed = runtime.made_calls is not None or runtime.on_loop
+        if is_needed and runtime.runner is not None and runtime.runner.has_ended():
             from zyre.calls.async_services import new_runner
 
             self._serve_in(new_runner())

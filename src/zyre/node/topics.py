@@ -2,12 +2,110 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any, TypeAlias, TypeVar, cast, overload
+
+if TYPE_CHECKING:
+    from zyre.services.runtime import ServiceNode
+    from zyre.topics import AsyncSubscription, Subscription
+    from zyre.topics.publishing import Publisher
+    from zyre.waiting.receipts import Receipts
+
 __all__ = ["AsyncTopics", "Topics"]
 
+T = TypeVar("T")
 
-class Topics:
+_Callback: TypeAlias = Callable[[Any], object]
+
+
+class _Publishing:
+    _publisher: Publisher | None = None
+
+    def _load_publisher(self) -> Publisher:
+        from zyre.core.host import Life, why_not
+        from zyre.topics.publishing import Publisher
+
+        node = cast("ServiceNode", self)
+        host = node._node_runtime.host
+        if host.life is not Life.RUNNING:
+            raise why_not(host.life, "publish", host.sending.has_stop_call)
+        self._publisher = Publisher(node)
+        return self._publisher
+
+
+class Topics(_Publishing):
     """The methods of Node that publish values, and subscribe to them."""
 
+    def publish(self, topic: str, value: object, *, retain: bool = False, mode: str | None = None) -> Receipts:
+        """Send a value to all subscribers of a topic, also to those of this node.
 
-class AsyncTopics:
+            node.publish("climate/kitchen", Reading(celsius=21.5))
+
+        The value can be anything that JSON has, a dataclass, a model of pydantic, bytes or an array. The first call of
+        a new node waits until it has met the subscribers that are present, usually for less than a second. Returns the
+        number of other nodes for which the message was accepted, as ``shout`` does.
+
+        Args:
+            retain: True keeps the value for later subscribers, until this node stops or retains another one.
+            mode: ``"reliable"`` sends the message again until each subscriber has it, and waits for slow ones. By
+                default it is sent once.
+
+        Raises InvalidPayload for a value that cannot be sent, InvalidName, NodeNotStarted, NodeStopped.
+        """
+        node: Any = self
+        return (self._publisher or self._load_publisher()).publish(node.shout, topic, value, retain, mode)
+
+    @overload
+    def subscribe(self, pattern: str, type: type[T], callback: _Callback | None = None) -> Subscription[T]: ...
+
+    @overload
+    def subscribe(self, pattern: str, type: Any = ..., callback: _Callback | None = None) -> Subscription[Any]: ...
+
+    def subscribe(self, pattern: str, type: Any = Any, callback: _Callback | None = None) -> Subscription[Any]:
+        """Receive the values that are published to a topic, or to all topics that match a pattern.
+
+            for message in node.subscribe("climate/*", Reading):
+                print(message.topic, message.value.celsius)
+
+            @node.subscribe("climate/*")
+            def show(reading: Reading): ...         # or message: zyre.Message[Reading]
+
+        Values are converted to ``type``, or to the annotation of the callback. One that does not fit is skipped with a
+        warning. Without a type, values are dicts, lists, texts and numbers. Each callback has a thread of its own. If
+        the program has nothing else to do, ``node.run()`` keeps it running.
+
+        This is also possible before the start. Raises InvalidName, UsageError, NodeStopped.
+        """
+        from zyre.topics import Subscription
+
+        return Subscription(cast("ServiceNode", self), pattern, type, callback)
+
+
+class AsyncTopics(_Publishing):
     """The methods of AsyncNode that publish values, and subscribe to them."""
+
+    async def publish(self, topic: str, value: object, *, retain: bool = False, mode: str | None = None) -> Receipts:
+        """Send a value to all subscribers of a topic, also to those of this node. Only this task waits.
+
+        ``Node.publish`` explains the arguments.
+        """
+        node: Any = self
+        return await (self._publisher or self._load_publisher()).publish_in_task(node.shout, topic, value, retain, mode)
+
+    @overload
+    def subscribe(self, pattern: str, type: type[T], callback: _Callback | None = None) -> AsyncSubscription[T]: ...
+
+    @overload
+    def subscribe(self, pattern: str, type: Any = ..., callback: _Callback | None = None) -> AsyncSubscription[Any]: ...
+
+    def subscribe(self, pattern: str, type: Any = Any, callback: _Callback | None = None) -> AsyncSubscription[Any]:
+        """Receive the values that are published to a topic, or to all topics that match a pattern.
+
+            async for message in node.subscribe("climate/*", Reading):
+                print(message.topic, message.value.celsius)
+
+        Each callback has a task of its own, and may be a coroutine function. ``Node.subscribe`` explains the rest.
+        """
+        from zyre.topics import AsyncSubscription
+
+        return AsyncSubscription(cast("ServiceNode", self), pattern, type, callback)

@@ -48,7 +48,8 @@ class Callback(Generic[T]):
         if inspect.iscoroutinefunction(function) and not runtime.is_async:
             raise UsageError(_NEEDS_LOOP.format(self.definition))
         self.function = function
-        self.was_called = False
+        self.before_stop: Callable[[], object] = lambda: None
+        """Called when the node is about to stop, unless the callback was closed."""
         self._runtime, self._host, self._feed, self._what = runtime, runtime.host, feed, what
         self._is_closed = self._is_busy = self._is_known_as_stuck = False
         self._thread = 0
@@ -56,19 +57,24 @@ class Callback(Generic[T]):
         self._called_at: float | None = None
         """The time at which the present call has begun; None between calls."""
         runtime.last_messages.add(self._finish)
-        if runtime.is_async and runtime.tasks is None:  # the items must wait until the node has an event loop
-            runtime.on_loop.append(self._await_first)
-        else:
-            self._await_first()
+        self._is_attended = False
+        """Whether a thread or task runs, or will begin with the next item."""
+        runtime.on_loop.append(self._attend)
+        if runtime.tasks is not None or not runtime.is_async:  # otherwise the items wait for the node's event loop
+            self._attend()
 
-    def _await_first(self) -> None:
-        if not self._feed.park(self._begin):
-            self._begin()
+    def _attend(self) -> None:
+        """Begin with the next item. This is called again for each event loop, as after a second ``asyncio.run``."""
+        if not self._is_attended:
+            self._is_attended = True
+            if not self._feed.park(self._begin):
+                self._begin()
 
     def close(self) -> None:
         """Begin no further call, and close the feed. A call that is running goes on."""
         self._is_closed = True
         self._runtime.last_messages.remove(self._finish)
+        self._runtime.on_loop = [known for known in self._runtime.on_loop if known != self._attend]
         self._feed.close()
 
     def warn_if_stuck(self) -> None:
@@ -91,9 +97,9 @@ class Callback(Generic[T]):
         if tasks is None:
             self._is_busy = self._host.spawn(self._run_in_thread)
         elif not tasks.start(self._run_in_task, f"zyre-callback {self.definition}"):
-            self._is_busy = False
+            self._is_busy = self._is_attended = False
             if not self._host.life.over:
-                text = "the callback %s does not get %s, because the event loop that started its node has ended"
+                text = "the callback %s cannot get %s now, because the event loop that started its node has ended"
                 self._host.spawn(lambda: _log.warning(text, self.definition, self._what))
 
     def _run_in_thread(self) -> None:
@@ -134,7 +140,8 @@ class Callback(Generic[T]):
         except NodeStopped:
             pass
         finally:
-            self._is_busy = False
+            self._is_busy = self._is_attended = False
+            self._called_at = None
 
     def _rests(self, wake: Waker) -> bool:
         """Let the feed call ``wake`` for the next item. Returns False if there may be one already."""
@@ -150,7 +157,7 @@ class Callback(Generic[T]):
         return False
 
     def _call(self, item: T) -> None:
-        self.was_called, self._called_at = True, self._host.now()
+        self._called_at = self._host.now()
         try:
             if type(result := self.function(item)) is CoroutineType:
                 result.close()
@@ -162,7 +169,7 @@ class Callback(Generic[T]):
         self._called_at = None
 
     async def _call_in_task(self, item: T) -> None:
-        self.was_called, self._called_at = True, self._host.now()
+        self._called_at = self._host.now()
         try:
             if (result := self.function(item)) is not None and inspect.isawaitable(result):
                 await result
@@ -180,6 +187,7 @@ class Callback(Generic[T]):
 
     def _finish(self, timeout: float) -> None:
         """Before the node stops, wait until the function has had the items that are left."""
+        self.before_stop()
         if self._thread == threading.get_ident():  # the function itself stops the node
             self.close()
             return

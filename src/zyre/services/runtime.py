@@ -59,7 +59,7 @@ class Runtime:
         self.tasks: TaskStarter | None = None
         """Starts tasks in the same event loop. None until an ``AsyncNode`` has started."""
         self.on_loop: list[Callable[[], object]] = []
-        """Functions that are called once, when ``tasks`` has been set."""
+        """Functions that are called whenever ``tasks`` has been set."""
         self._calls_guard = threading.Lock()
         self._services_guard = threading.RLock()  # reentrant, because a new service may create another one
         host.before_exit = self.last_messages.send

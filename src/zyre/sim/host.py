@@ -22,7 +22,7 @@ from zyre.core.messaging.drops import REPORT_DELAY
 from zyre.core.newest.slots import Slots
 from zyre.core.node import NodeMachine
 from zyre.core.profile import NodeProfile
-from zyre.core.subscriptions import Subscriber
+from zyre.core.subscriptions import Subscriber, chained
 from zyre.errors import NetworkError, NodeNotStarted, NodeStopped
 from zyre.events import DurableShout, DurableWhisper, Event
 from zyre.roster import Roster
@@ -194,7 +194,7 @@ class SimHost(Host):
             self.event_queue.interceptor.ended(defect)
 
     def intercept(self, interceptor: Interceptor) -> None:
-        self.event_queue.interceptor = interceptor
+        self.event_queue.interceptor = chained(self.event_queue.interceptor, interceptor)
 
     def subscribe(self, subscriber: Subscriber[T], question: Callable[[NodeMachine], T]) -> None:
         self.driver.subscribe(subscriber, question)

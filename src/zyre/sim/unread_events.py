@@ -182,6 +182,10 @@ class SimEventQueue:
             self._check_relief()
         return event
 
+    @property
+    def was_read(self) -> bool:
+        return self.read > 0
+
     def at_hand(self) -> Iterator[Event]:
         """Always empty: a simulated program reads each event with a call of its own, never in batches."""
         return iter(())

@@ -25,6 +25,7 @@ __all__ = [
     "MARK",
     "RECORDING",
     "RELAY",
+    "RETAINED",
     "SHARE",
     "STATE",
     "TIMELINE",
@@ -54,6 +55,7 @@ FILES: Final = 14
 CUSTOM: Final = 15  # services that programs define; see zyre.services
 SHARE: Final = 16
 FIRSTS: Final = 17
+RETAINED: Final = 18
 
 
 def is_service_message(content: Sequence[bytes | memoryview]) -> bool:

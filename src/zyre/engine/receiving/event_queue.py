@@ -447,6 +447,10 @@ class EventQueue:
         return self._batches_read, operator.length_hint(self._current[3])
 
     @property
+    def was_read(self) -> bool:
+        return self._batches_read > 0
+
+    @property
     def reserve_used(self) -> float:
         """Used fraction of the reserve for messages beyond the limits: 0 if nothing is used, 1 if all is used, and more
         than 1 if the queue exceeds the reserve.

@@ -11,7 +11,7 @@ from typing import Any, TypeVar
 from zyre.core.driver import Driver
 from zyre.core.host import Interceptor
 from zyre.core.node import NodeMachine
-from zyre.core.subscriptions import Subscriber
+from zyre.core.subscriptions import Subscriber, chained
 from zyre.engine.receiving.event_queue import EventQueue
 from zyre.engine.receiving.inbox_reader import InboxReader
 
@@ -30,6 +30,7 @@ class Subscribers:
         self._driver = driver
         self._inbox_reader = inbox_reader
         self._event_queue = event_queue
+        self._adding = threading.Lock()
         self._over = False
         self._defect: BaseException | None = None
 
@@ -37,7 +38,8 @@ class Subscribers:
         """Let ``interceptor`` take the events that are meant for it, such as requests of peers. The program gets only
         the other events. From now on, messages are read even while the program does not wait for events.
         """
-        self._event_queue.interceptor = interceptor
+        with self._adding:
+            self._event_queue.interceptor = chained(self._event_queue.interceptor, interceptor)
         self._inbox_reader.share()
 
     def subscribe(self, subscriber: Subscriber[T], question: Callable[[NodeMachine], T]) -> None:

@@ -1,0 +1,92 @@
+"""The bounded queue of one subscription. It holds shouts as they have arrived, before their values are decoded."""
+
+from __future__ import annotations
+
+from collections import deque
+from typing import Final, NamedTuple
+
+from zyre.config import Limits
+from zyre.events import Shout
+
+__all__ = ["Backlog", "Batch"]
+
+#: If a queue is fuller than this, senders are asked to wait. They go on when it has fallen below ``_LOW``.
+_HIGH: Final = 0.5
+_LOW: Final = 0.25
+
+
+class Batch(NamedTuple):
+    """Shouts of one sender to one topic that have arrived together."""
+
+    shouts: list[Shout]
+    octets: int
+    is_reliable: bool = False
+    is_retained: bool = False
+
+
+class _Load:
+    """Counts messages and bytes."""
+
+    def __init__(self, limits: Limits) -> None:
+        self._limits = limits
+        self.messages = self.octets = 0
+
+    def count(self, batch: Batch, sign: int) -> None:
+        self.messages += sign * len(batch.shouts)
+        self.octets += sign * batch.octets
+
+    def exceeds(self, share: float) -> bool:
+        limits = self._limits
+        return self.messages > share * limits.mailbox_messages or self.octets > share * limits.mailbox_bytes
+
+
+class Backlog:
+    """A queue with the limits of a node's event queue. It is not thread-safe."""
+
+    def __init__(self, limits: Limits) -> None:
+        self.batches: deque[Batch] = deque()
+        self.load, self._reliable_load = _Load(limits), _Load(limits)
+        self.pressed_at: float | None = None
+        """The time at which the queue became half full. None if it has emptied since."""
+
+    def add(self, batch: Batch, now: float) -> int:
+        """Add a batch. Returns the number of best-effort messages that were dropped to stay within the limits."""
+        self.batches.append(batch)
+        self.load.count(batch, 1)
+        if batch.is_reliable:
+            self._reliable_load.count(batch, 1)
+        if not self.load.exceeds(_HIGH):
+            return 0
+        if self.pressed_at is None:
+            self.pressed_at = now
+        return self._trim()
+
+    def _trim(self) -> int:
+        """Drop the oldest messages or, if those are reliable, the newest. A single batch always has room."""
+        batches, dropped = self.batches, 0
+        while len(batches) > 1 and self.load.exceeds(1) and not (batches[0].is_reliable and batches[-1].is_reliable):
+            batch = batches.pop() if batches[0].is_reliable else batches.popleft()
+            self.load.count(batch, -1)
+            dropped += len(batch.shouts)
+        return dropped
+
+    def take(self) -> Batch | None:
+        """Remove the oldest batch, and return it."""
+        if not self.batches:
+            return None
+        batch = self.batches.popleft()
+        self.load.count(batch, -1)
+        if batch.is_reliable:
+            self._reliable_load.count(batch, -1)
+        if self.pressed_at is not None and not self.load.exceeds(_LOW):
+            self.pressed_at = None
+        return batch
+
+    @property
+    def holds_reliable_back(self) -> bool:
+        """Whether so many reliable messages wait that their senders must wait, too."""
+        return self.pressed_at is not None and self._reliable_load.exceeds(_LOW)
+
+    @property
+    def is_full_of_reliable(self) -> bool:
+        return len(self.batches) > 1 and self._reliable_load.exceeds(1)

@@ -1,0 +1,63 @@
+"""Slows senders down while the queue of a subscription is more than half full.
+
+A node can only slow all of its peers together. So best-effort senders wait just for a reader that catches up within
+``Limits.mailbox_patience``; a slower one loses messages instead. Reliable senders wait as long as it takes.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from typing import Any, Final, cast
+
+from zyre.core.effects import Pressure
+from zyre.core.timers import NEVER
+from zyre.services.runtime import Runtime
+from zyre.services.work_thread import WorkThread
+from zyre.topics.reader import Reader
+
+__all__ = ["Brake"]
+
+#: Seconds between two checks whether the senders may go on.
+_POLL_INTERVAL: Final = 0.02
+#: Seconds after which the log tells why reliable messages do not arrive.
+_WARN_AFTER: Final = 10.0
+_HOLDS_BACK: Final = (
+    "all reliable messages to this node wait, because the program reads its subscription to %r too slowly. Read it "
+    "faster, or close it if it is not needed"
+)
+
+
+class Brake:
+    """Tells the protocol of a node whether its subscriptions keep up."""
+
+    def __init__(self, runtime: Runtime, readers: Callable[[], Iterable[Reader]]) -> None:
+        self._host, self._patience, self._readers = runtime.host, runtime.limits.mailbox_patience, readers
+        self._thread = WorkThread(self._host, self._advance, self._host.now)
+        self._told: tuple[Pressure, bool] | None = None
+
+    def check(self, reader: Reader) -> None:
+        """Begin to brake if a queue needs it. The caller may hold the node's lock."""
+        if self._told is None and (self._is_catching_up(reader) or reader.backlog.holds_reliable_back):
+            self._thread.wake()
+
+    def _is_catching_up(self, reader: Reader) -> bool:
+        pressed_at = reader.backlog.pressed_at
+        return pressed_at is not None and self._host.now() < pressed_at + self._patience
+
+    def _advance(self) -> float:
+        readers, now = self._readers(), self._host.now()
+        holding = [reader for reader in readers if reader.backlog.holds_reliable_back]
+        for reader in holding:
+            if now > (reader.backlog.pressed_at or now) + _WARN_AFTER:
+                reader.warn_soon(_HOLDS_BACK, reader.pattern)
+        slows_all = any(map(self._is_catching_up, readers))
+        is_needed = slows_all or bool(holding)
+        with self._host.calling("subscribe") as driver:
+            # The event queue makes the same report. If its state has changed, it has replaced the one from here.
+            are_events_pressed = cast("Any", self._host.event_queue).pressed
+            is_high = is_needed or are_events_pressed
+            report = Pressure(is_high, asleep=is_high and not slows_all)
+            if self._told != (report, are_events_pressed) and (is_needed or self._told is not None):
+                driver.on_report(report)
+            self._told = (report, are_events_pressed) if is_needed else None
+        return now + _POLL_INTERVAL if is_needed or any(map(self._is_catching_up, self._readers())) else NEVER

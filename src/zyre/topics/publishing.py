@@ -1,0 +1,100 @@
+"""Publishes a value: shouts it, keeps it if asked to, and gives it to the node's own subscriptions."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Awaitable, Callable
+from typing import Final, TypeAlias
+
+from zyre.conversion import to_frames
+from zyre.core.host import Life, why_not
+from zyre.errors import InvalidType, UsageError
+from zyre.services.runtime import ServiceNode
+from zyre.topics.router import router_of
+from zyre.valid_names import check_text
+from zyre.waiting.receipts import Receipts
+
+__all__ = ["Publisher"]
+
+_Shout: TypeAlias = Callable[..., Receipts]
+_AsyncShout: TypeAlias = Callable[..., Awaitable[Receipts]]
+
+#: A constant of this module, because an attribute of an Enum would take measurable time for every message.
+_RUNNING: Final = Life.RUNNING
+#: Most topics that are remembered as valid.
+_MAX_CHECKED: Final = 10_000
+_DURABLE: Final = (
+    "publish() has no mode 'durable', because a subscription confirms nothing. Use mode='reliable', or an event log "
+    "for values that must outlive a restart"
+)
+
+_log = logging.getLogger("zyre")
+
+
+class Publisher:
+    """Implements ``publish``. It gets the node's method ``shout`` with each call, so that it keeps no node alive."""
+
+    def __init__(self, node: ServiceNode) -> None:
+        self._router = router_of(node)
+        self._host, config = self._router.runtime.host, self._router.runtime.config
+        self._default_mode, self._group_modes = config.mode, dict(config.group_modes)
+        self._modes: dict[str, str] = {}
+        """The default mode of each topic that has been checked."""
+        self._has_warned = False
+
+    def publish(self, shout: _Shout, topic: str, value: object, retain: bool, mode: str | None) -> Receipts:
+        is_reliable, frames = self._check(topic, retain, mode), to_frames(value)
+        if not retain:
+            receipts = shout(topic, *frames, mode=mode)
+            if self._router.routes.readers:
+                self._router.deliver_own(topic, frames, is_reliable=is_reliable)
+            return receipts
+        sent = None
+        self._router.retained.begin(topic)
+        try:
+            sent = shout(topic, *frames, mode=mode)
+            return sent
+        finally:
+            self._router.end_retaining(topic, frames, sent, is_reliable=is_reliable)
+
+    async def publish_in_task(
+        self, shout: _AsyncShout, topic: str, value: object, retain: bool, mode: str | None
+    ) -> Receipts:
+        is_reliable, frames = self._check(topic, retain, mode), to_frames(value)
+        if not retain:
+            receipts = await shout(topic, *frames, mode=mode)
+            if self._router.routes.readers:
+                self._router.deliver_own(topic, frames, is_reliable=is_reliable)
+            return receipts
+        sent = None
+        self._router.retained.begin(topic)
+        try:
+            sent = await shout(topic, *frames, mode=mode)
+            return sent
+        finally:
+            self._router.end_retaining(topic, frames, sent, is_reliable=is_reliable)
+
+    def _check(self, topic: str, retain: bool, mode: str | None) -> bool:
+        """Raise an error if the node cannot publish with these arguments. Returns whether the message is reliable."""
+        if self._host.life is not _RUNNING:
+            raise why_not(self._host.life, "publish", self._host.sending.has_stop_call)
+        if retain is not False and retain is not True:
+            raise InvalidType(f"retain is {retain!r}; it must be True or False")
+        default = (self._modes.get(topic) if type(topic) is str else None) or self._check_topic(topic)
+        if (mode := mode or default) == "durable":
+            raise UsageError(_DURABLE)
+        if mode != "reliable":
+            return False
+        self._router.require_room(topic)
+        return True
+
+    def _check_topic(self, topic: str) -> str:
+        """Return the default mode of a new topic. Raises InvalidName."""
+        check_text("topic", topic)
+        if "*" in topic and not self._has_warned:
+            self._has_warned = True
+            _log.warning("publish() takes %r as the name of one topic. Only subscribe() knows patterns", topic)
+        if len(self._modes) >= _MAX_CHECKED:
+            self._modes.clear()
+        mode = self._modes[topic] = self._group_modes.get(topic, self._default_mode)
+        return mode

@@ -1,0 +1,178 @@
+"""Gives late subscribers the last value of each topic.
+
+A node with retained values has a header, and subscribers ask it for those that match their patterns. An answer never
+overtakes the shout of the same value. So the subscriber can drop it if it has had that shout; see ``Reader``.
+"""
+
+from __future__ import annotations
+
+from collections import Counter, deque
+from collections.abc import Callable, Iterable, Sequence
+from functools import partial
+from itertools import islice
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from zyre.core.peers.groups import permits
+from zyre.core.timers import NEVER
+from zyre.events import Shout
+from zyre.identity import PeerId
+from zyre.roster import Peer
+from zyre.services.runtime import Runtime
+from zyre.services.sending import EXTENSION, send_to
+from zyre.services.work_thread import WorkThread
+from zyre.support.patterns import selects_group
+from zyre.topics.backlog import Batch
+from zyre.topics.reader import Reader
+from zyre.topics.wire import HEADER, Ask, Value, decode, encode
+from zyre.waiting.receipts import Receipts
+from zyre.wire.services import RETAINED
+
+if TYPE_CHECKING:
+    from zyre.core.node import NodeMachine
+
+__all__ = ["Retained"]
+
+#: Seconds until a message that had to wait is tried again.
+_POLL_INTERVAL: Final = 0.01
+#: Most messages of peers that wait to be handled. Further ones are dropped.
+_MAX_PENDING: Final = 100_000
+#: Most values that are sent to one peer, and most messages that are handled, while ``publish`` waits for the lock.
+_MAX_STEP: Final = 200
+
+
+class _Kept(NamedTuple):
+    frames: tuple[bytes, ...]
+    published_at: float
+    receipts: Receipts
+
+
+def _is_permitted(peer: PeerId, topic: str, machine: NodeMachine) -> bool:
+    """Whether the certificate of a peer allows a group."""
+    record = machine.directory.by_id.get(peer)
+    return record is not None and (record.permitted is None or permits(record.permitted, topic))
+
+
+class Retained:
+    """The retained values of one node, and its questions for those of its peers. ``readers_of`` returns the
+    subscriptions that match a topic."""
+
+    def __init__(self, runtime: Runtime, readers_of: Callable[[str], Iterable[Reader]]) -> None:
+        self._host, self._last_messages, self._readers_of = runtime.host, runtime.last_messages, readers_of
+        self._thread = WorkThread(self._host, self._advance, self._host.now)
+        self.lock = self._thread.lock
+        """Protects the values. A thread that holds it may take the node's lock."""
+        self._values: dict[str, _Kept] = {}
+        self._sending: Counter[str] = Counter()
+        """For each topic, the number of calls of ``publish`` that have not returned yet."""
+        self._owed: dict[PeerId, dict[str, None]] = {}
+        """For each peer, the topics that it has asked for and not got yet."""
+        self._inbox: deque[tuple[PeerId, Sequence[bytes], float]] = deque()
+        self._questions: deque[tuple[PeerId, str]] = deque()
+        self._has_header = False
+        self.met_at: dict[PeerId, float] = {}
+        """For peers with retained values, the last time at which this node may have missed some of their messages."""
+        with self._host.calling("publish") as driver:
+            driver.pass_service(RETAINED, self._receive)
+
+    # -- the publisher -----------------------------------------------------------------------------------------------
+
+    def begin(self, topic: str) -> None:
+        """Hold back the answers for a topic, because its next value is being sent. ``end`` must follow."""
+        if not self._has_header and EXTENSION in self._host.machine.extensions:
+            self._host.set_header(HEADER, "1")
+            self._has_header = True
+        with self.lock:
+            self._sending[topic] += 1
+
+    def end(self, topic: str, frames: tuple[bytes, ...], receipts: Receipts | None) -> None:
+        """Keep a value if it was sent. The caller holds ``lock``."""
+        self._sending[topic] -= 1
+        if not self._sending[topic]:
+            del self._sending[topic]
+        if receipts is not None:
+            self._values[topic] = _Kept(frames, self._host.now(), receipts)
+
+    def give_own(self, reader: Reader) -> None:
+        """Give a new subscription the values of its own node. The caller holds ``lock``."""
+        machine = self._host.machine
+        for topic, value in self._values.items():
+            if selects_group(reader.pattern, topic):
+                batch = _batch_of(Shout(machine.identity, machine.name, topic, value.frames))
+                reader.add_retained(batch, value.published_at, 0.0)
+                self._last_messages.count_receivers(topic, 1)
+
+    def _on_ask(self, peer: PeerId, pattern: str) -> None:
+        topics = [topic for topic in (*self._values, *self._sending) if selects_group(pattern, topic)]
+        self._owed.setdefault(peer, {}).update(dict.fromkeys(topics))
+
+    def _answer(self, peer: PeerId, topics: dict[str, None]) -> None:
+        """Send a peer some of the values that it has asked for, and remove their ``topics``."""
+        ready = (topic for topic in topics if not self._is_on_its_way(topic, peer))
+        for topic in list(islice(ready, _MAX_STEP)):
+            # ``ask`` also sends the batched shouts, which the answer must not overtake.
+            if (value := self._values.get(topic)) and self._host.ask(partial(_is_permitted, peer, topic)):
+                age = int((self._host.now() - value.published_at) * 1e6)
+                if not send_to(self._host, peer, encode(Value(age, topic, value.frames))):
+                    return
+                self._last_messages.count_receivers(topic, 1)
+            del topics[topic]
+
+    def _is_on_its_way(self, topic: str, peer: PeerId) -> bool:
+        """Whether an answer could overtake the shout of a topic's last value."""
+        if topic in self._sending or self._last_messages.has_queued:
+            return True
+        receipt = self._values[topic].receipts.receipts.get(peer) if topic in self._values else None
+        return receipt is not None and receipt.fate is None
+
+    # -- the subscriber ----------------------------------------------------------------------------------------------
+
+    def ask(self, peer: PeerId, patterns: Iterable[str]) -> None:
+        """Ask a peer for its values, in the background. The caller may hold the node's lock."""
+        self._questions.extend((peer, pattern) for pattern in patterns)
+        self._thread.wake()
+
+    def _send_questions(self) -> None:
+        roster = self._host.roster
+        for peer, pattern in dict.fromkeys(self._questions.popleft() for _ in range(len(self._questions))):
+            if _retains(roster.get(peer)) and not send_to(self._host, peer, encode(Ask(pattern))):
+                self._questions.append((peer, pattern))
+
+    def _on_value(self, sender: Peer, topic: str, frames: tuple[bytes, ...], published_at: float) -> None:
+        # ``ask`` waits for the node's lock. So the shouts that arrived before this value are in their queues by now.
+        if self._host.ask(partial(_is_permitted, sender.uuid, topic)):
+            batch = _batch_of(Shout(sender.uuid, sender.name, topic, frames))
+            for reader in self._readers_of(topic):
+                reader.add_retained(batch, published_at, self.met_at.get(sender.uuid, 0.0))
+
+    # -- both --------------------------------------------------------------------------------------------------------
+
+    def _receive(self, peer: PeerId, frames: Sequence[bytes]) -> None:
+        if len(self._inbox) < _MAX_PENDING:
+            self._inbox.append((peer, frames, self._host.now()))
+            self._thread.wake()
+
+    def _handle(self, peer: PeerId, frames: Sequence[bytes], arrived_at: float) -> None:
+        message = decode(frames)
+        if isinstance(message, Ask):
+            self._on_ask(peer, message.pattern)
+        elif message is not None and (sender := self._host.roster.get(peer)) is not None:
+            self._on_value(sender, message.topic, message.content, arrived_at - message.age / 1e6)
+
+    def _advance(self) -> float:
+        for _ in range(min(len(self._inbox), _MAX_STEP)):
+            self._handle(*self._inbox.popleft())
+        self._send_questions()
+        roster = self._host.roster
+        for peer, topics in self._owed.items():
+            self._answer(peer, topics)
+        self._owed = {peer: topics for peer, topics in self._owed.items() if topics and roster.get(peer) is not None}
+        return self._host.now() + _POLL_INTERVAL if self._inbox or self._questions or self._owed else NEVER
+
+
+def _retains(peer: Peer | None) -> bool:
+    """Whether a peer answers questions. One behind a bridge has the header, too, but services do not reach it."""
+    return peer is not None and HEADER in peer.headers and peer.via is None and EXTENSION in peer.extensions
+
+
+def _batch_of(shout: Shout) -> Batch:
+    return Batch([shout], sum(map(len, shout.content)), is_retained=True)

@@ -1,0 +1,63 @@
+"""The messages for retained values. Specified in docs/reference/protocol/wire-services.md."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Final, NamedTuple
+
+from zyre.errors import InvalidName
+from zyre.valid_names import check_group
+from zyre.wire.services import MARK, RETAINED
+
+__all__ = ["HEADER", "Ask", "Value", "decode", "encode"]
+
+#: A node has this header if it has retained values.
+HEADER: Final = "zyre-retains"
+
+_ENVELOPE: Final = MARK + bytes([RETAINED])
+_ASK: Final = b"\x01"
+_VALUE: Final = b"\x02"
+_AGE_BYTES: Final = 8
+
+
+class Ask(NamedTuple):
+    pattern: str
+
+
+class Value(NamedTuple):
+    age: int
+    """Microseconds since the value was published."""
+    topic: str
+    content: tuple[bytes, ...]
+
+
+def encode(message: Ask | Value) -> tuple[bytes, ...]:
+    """Return the frames of a whisper."""
+    if isinstance(message, Ask):
+        return _ENVELOPE, _ASK + _string(message.pattern)
+    return _ENVELOPE, _VALUE + message.age.to_bytes(_AGE_BYTES) + _string(message.topic), *message.content
+
+
+def decode(frames: Sequence[bytes]) -> Ask | Value | None:
+    """Read the frames that follow the envelope. Returns None if the message is invalid, or of an unknown kind."""
+    kind, fields = frames[0][:1], bytes(frames[0][1:])
+    if kind == _ASK and (pattern := _read_string(fields)):
+        return Ask(pattern)
+    if kind == _VALUE and (topic := _read_string(fields[_AGE_BYTES:])):
+        return Value(int.from_bytes(fields[:_AGE_BYTES]), topic, tuple(map(bytes, frames[1:])))
+    return None
+
+
+def _string(text: str) -> bytes:
+    encoded = text.encode()
+    return bytes([len(encoded)]) + encoded
+
+
+def _read_string(fields: bytes) -> str:
+    """Return the topic or pattern with which the fields begin; "" if there is no valid one."""
+    if not fields or len(fields) <= fields[0]:
+        return ""
+    try:
+        return check_group(fields[1 : 1 + fields[0]].decode())
+    except (UnicodeDecodeError, InvalidName):
+        return ""
