@@ -160,6 +160,19 @@ class TestCredit:
         assert len(list(itertools.islice(read(desk, robot), 100))) == 100
         assert all(map(next, unread))
 
+    @pytest.mark.parametrize(("size", "count"), [(1, 3000), (3_000_000, 5)])
+    def test_items_arrive_although_the_program_reads_no_events(self, lan, size, count):
+        desk, robot = nodes(lan, mailbox_messages=200)
+        for _ in range(150):
+            robot.whisper(desk, "unread")
+        lan.run_for(5)
+        assert desk._host.machine.reliable.is_pressed
+        offer(robot, lambda: (bytes(size) for _ in range(count)))
+        task = lan.spawn(lambda: len(list(read(desk, robot))), on=desk)
+        lan.run_for(30)
+        assert task.finished
+        assert task.result == count
+
     def test_long_pauses_are_neither_a_timeout_nor_stuck(self, lan, caplog):
         desk, robot = nodes(lan)
         offer(robot, Counting(pause=lambda: lan.sleep(60)))

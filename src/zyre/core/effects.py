@@ -49,6 +49,7 @@ __all__ = [
     "LinkRefused",
     "LinkWritable",
     "KeysComing",
+    "Intercepted",
     "ListProven",
     "Rebind",
     "ReportRefusal",
@@ -506,6 +507,14 @@ class Pressure(NamedTuple):
     asleep: bool = False
 
 
+class Intercepted(NamedTuple):
+    """Reliable messages of a peer were handled by the node itself, so they take no room in the event queue."""
+
+    peer: PeerId
+    messages: int
+    octets: int
+
+
 class Dropped(NamedTuple):
     """The full event queue has dropped messages of a peer."""
 
@@ -590,6 +599,7 @@ Report: TypeAlias = (
     | PeerJudged
     | PeerRefused
     | Pressure
+    | Intercepted
     | Dropped
     | Restored
     | RouteFound

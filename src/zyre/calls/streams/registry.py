@@ -10,8 +10,10 @@ from weakref import WeakValueDictionary
 
 from zyre.calls.streams.incoming import REPEAT_INTERVAL, IncomingStream, broken
 from zyre.calls.wire import Credit, End, Fault, Item, encode_cancel, encode_fault
+from zyre.core.effects import Intercepted
 from zyre.core.messaging.outcome import Outcome
 from zyre.errors import PeerGone, ZyreError
+from zyre.events import ReliableWhisper
 from zyre.fates import Fate
 from zyre.identity import PeerId
 
@@ -40,6 +42,8 @@ class Streams:
         self._lock = threading.Lock()
         self._incoming: WeakValueDictionary[tuple[PeerId, int], IncomingStream] = WeakValueDictionary()
         self._outgoing: dict[tuple[PeerId, int], OutgoingStream] = {}
+        self._unreported: dict[PeerId, Intercepted] = {}
+        """Guarded by the node's lock."""
         self._last_unwanted: object = None
         """The stream and the time of the last item that was answered with a CANCEL."""
 
@@ -94,6 +98,20 @@ class Streams:
         else:  # if the stream has ended properly, its last message arrives before this one
             fault = broken(credit.id, "the provider has ended the stream, because it had lost contact with the caller")
             self._calls.host.call_soon(partial(self._post_or_drop, peer, (encode_fault(fault),)))
+
+    def on_reliable(self, event: ReliableWhisper) -> None:
+        """Let the sender of a reliable message go on, even if the program's event queue is full."""
+        if self._calls.host.machine.reliable.is_pressed:
+            if not self._unreported:
+                self._calls.host.call_soon(self._report_intercepted)
+            peer, messages, octets = self._unreported.get(event.peer, (event.peer, 0, 0))
+            self._unreported[peer] = Intercepted(peer, messages + 1, octets + sum(map(len, event.content)))
+
+    def _report_intercepted(self) -> None:
+        with suppress(ZyreError), self._calls.host.calling("call") as driver:  # the node may have stopped
+            reports, self._unreported = self._unreported, {}
+            for report in reports.values():
+                driver.on_report(report)
 
     def on_gone(self, peer: PeerId) -> None:
         """End the streams from and to a peer. Unlike a request, a stream does not wait for a silent peer, because it

@@ -25,6 +25,7 @@ from zyre.core.effects import (
     FewDescriptors,
     HelloFrom,
     KeysChanged,
+    Intercepted,
     KeysComing,
     LinkAnswered,
     LinkBlocked,
@@ -250,7 +251,7 @@ def _pack_report(report: Report) -> bytes:
         return _json(["PeerJudged", list(report)])
     if isinstance(report, PeerRefused):
         return _json(["PeerRefused", list(report)])
-    if isinstance(report, (Pressure, Dropped, WayTried)):
+    if isinstance(report, (Pressure, Dropped, Intercepted, WayTried)):
         return _json([type(report).__name__, list(report)])
     if isinstance(report, Restored):
         return _json(["Restored", [list(map(_pack_letter, report.letters)), report.streams, report.taken]])
@@ -321,6 +322,7 @@ _REPORTS: Final[Mapping[str, Callable[[Any], Report]]] = {
     "RouteFound": lambda value: RouteFound(*value),
     "NotPersisted": lambda value: NotPersisted(*value),
     "Dropped": lambda value: Dropped(PeerId.parse(value[0]), value[1]),
+    "Intercepted": lambda value: Intercepted(PeerId.parse(value[0]), *value[1:]),
     "Taken": lambda value: Taken(PeerId.parse(value[0]), *value[1:]),
     "DirectAccepted": lambda value: DirectAccepted(value[0], value[1], b""),
     "DirectWritten": lambda value: DirectWritten(*value),

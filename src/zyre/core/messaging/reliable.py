@@ -16,7 +16,7 @@ from collections.abc import Callable, Mapping, Sequence
 from enum import Enum
 from typing import Final
 
-from zyre.core.effects import Pressure
+from zyre.core.effects import Intercepted, Pressure
 from zyre.core.messaging.absences import Absences
 from zyre.core.messaging.outcome import Outcome
 from zyre.core.messaging.reliable_stream import IncomingStream, OutgoingStream, UnackedMessage, longer_wait
@@ -100,6 +100,9 @@ class Reliable(Part):
 
     def handlers(self) -> Mapping[int, Handler]:
         return {batch.BATCH: self._on_batch, reliable.OPEN: self._on_open, reliable.ACK: self._on_ack}
+
+    def report_handlers(self) -> Mapping[type, ReportHandler]:
+        return {Intercepted: self._on_intercepted}
 
     def timer_handlers(self) -> Mapping[type, ReportHandler]:
         return {_Due: self._on_due}
@@ -369,6 +372,23 @@ class Reliable(Part):
         flow.acked_at = now
         ack = Ack(flags, flow.stream, self._life, flow.expected, flow.allowed, flow.credit)
         self._delivery.send(record, reliable.ACK, reliable.encode_ack(ack))
+
+    @property
+    def is_pressed(self) -> bool:
+        """Whether senders get no further room, because the application reads too slowly."""
+        return self._pressed
+
+    def _on_intercepted(self, report: Intercepted, now: float) -> None:
+        """Give a sender back the room of messages that the application does not have to read. Otherwise a program
+        with a full event queue would wait forever for the items of a remote generator."""
+        record, flow = self._directory.by_id.get(report.peer), self._incoming.get(report.peer)
+        if record is not None and record.state is PeerState.READY and flow is not None:
+            messages, octets = self._window()
+            flow.grant(
+                min(messages, flow.allowed - flow.expected + report.messages),
+                min(octets, flow.credit - flow.octets + report.octets),
+            )
+            self._acknowledge(record, flow, now)
 
     def on_pressure(self, report: Pressure, now: float) -> None:
         self._pressed = report.high
