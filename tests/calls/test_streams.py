@@ -227,6 +227,61 @@ class TestLostMessages:
         assert (counting.made, robot.statistics().calls) == (0, {"cancelled": 1})
 
 
+def cut_one_way(lan, source, target, seconds):
+    lan.one_way(source, target)
+    lan.run_for(seconds)
+    lan.heal()
+
+
+FAULTS = {
+    "reset": lambda lan, one, other, seconds: lan.reset(one, other),
+    "unplug": lambda lan, one, other, seconds: lan.unplug(one, seconds),
+    "stall": lambda lan, one, other, seconds: lan.stall(one, seconds),
+    "one way": cut_one_way,
+}
+
+
+class TestNetwork:
+    @pytest.mark.parametrize("hits_provider", [False, True])
+    @pytest.mark.parametrize("seconds", [2, 100])
+    @pytest.mark.parametrize("fault", FAULTS)
+    def test_a_short_fault_loses_nothing_and_a_long_one_ends_both_sides(self, lan, fault, seconds, hits_provider):
+        desk, robot = nodes(lan, window_messages=16)
+        got, ended = [], []
+
+        def generate():
+            try:
+                for number in range(100):
+                    yield b"%d" % number
+                    lan.sleep(0.1)
+            finally:
+                ended.append(True)
+
+        def reader():
+            with suppress(zyre.CallError):
+                for item in read(desk, robot):
+                    got.append(int(item))
+                return "complete"
+            return "error"
+
+        offer(robot, generate)
+        task = lan.spawn(reader, on=desk)
+        lan.run_for(1)
+        FAULTS[fault](lan, *((robot, desk) if hits_provider else (desk, robot)), seconds)
+        lan.run_until(lambda: task.finished and ended, within=150)
+        assert got == list(range(len(got)))
+        assert task.result == ("complete" if len(got) == 100 else "error")
+        assert task.result == "complete" or (seconds == 100 and fault != "reset")
+
+    def test_a_relay_carries_a_stream(self, lan):
+        desk, _, robot = (lan.node(name, config=zyre.NodeConfig(relay=True)) for name in ("desk", "relay", "robot"))
+        lan.out_of_range(desk, robot)
+        lan.run_until(lambda: robot in desk.peers and desk in robot.peers)
+        sizes = [1, 3_000_000, *range(2000)]
+        offer(robot, lambda: (bytes(size) for size in sizes))
+        assert list(map(len, read(desk, robot))) == sizes
+
+
 class TestEnds:
     @pytest.mark.parametrize("is_own", [False, True])
     @pytest.mark.parametrize("way", ["break", "close", "drop"])
