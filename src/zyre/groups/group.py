@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import logging
+from collections.abc import Callable
 from numbers import Real
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 from zyre.core.elections.lease_voting import FEATURE, LEADER
 from zyre.core.host import require_own_process
@@ -36,6 +37,8 @@ _SHORTEST: Final = 0.1
 _LONGEST: Final = 3600.0
 
 __all__ = ["AsyncGroup", "BaseGroup", "Group"]
+
+_OnLeader = TypeVar("_OnLeader", bound=Callable[[bool], object])
 
 #: Seconds after which a wait for a leader says so. A first election with a size takes a lease, by default 10 s.
 _LEADER_SILENCE: Final = 15.0
@@ -82,6 +85,24 @@ class BaseGroup:
         if FEATURE not in runtime_of(self._node).host.machine.extensions:
             _log.warning("%s cannot become the leader of %r: %s", self._node.name, self.name, NO_VOTE)
         runtime_of(self._node).host.claim(self.name, LEADER, lease, size)
+
+    def on_leader(self, function: _OnLeader) -> _OnLeader:
+        """Decorate a function that gets True when this node becomes the leader, and False when it ceases to be.
+
+            @group.on_leader
+            def switch(is_leader):
+                print("leading" if is_leader else "standing by")
+
+            group.contest()
+
+        The function runs in a thread of its own, so the program need not call ``run``. On an ``AsyncNode`` it runs in a
+        task, and may be a coroutine function. It must return before it can get the next call. If it raises an
+        exception, that is logged.
+        """
+        from zyre.groups.leader_callbacks import LeaderCallbacks
+
+        service_of(self._node, "on_leader", LeaderCallbacks).add(self.name, function)
+        return function
 
     @property
     def _lock_table(self) -> LockTable:

@@ -35,6 +35,8 @@ from zyre.state.wrong_clocks import SECOND
 from zyre.support.signals import ShieldedLock
 
 if TYPE_CHECKING:
+    from zyre.services.callbacks import Callback
+    from zyre.services.runtime import Runtime
     from zyre.services.storage.content_file import ContentFile
 
 __all__ = ["Content", "Watch"]
@@ -65,6 +67,7 @@ class Watch(Generic[T]):
         stored instead, because the counter's value may change before the reader takes it."""
         self._taken: Iterator[Any] = iter(())
         self.feed: Feed[T] = Feed(host, self._take)
+        self.callback: Callback[T] | None = None
 
     def add(self, updates: Iterable[Update]) -> None:
         """Record changes for the reader. Keys are ordered by the time of their last change. The caller must hold the
@@ -112,7 +115,7 @@ class Content:
 
     def __init__(
         self,
-        host: Host,
+        runtime: Runtime,
         runner: Runner[StateMachine],
         sync: GroupSync,
         clock: Callable[[], float],
@@ -120,6 +123,8 @@ class Content:
         require_room: Callable[[str], None],
         handover: Handover,
     ) -> None:
+        host = runtime.host
+        self._runtime = runtime
         self.group = sync.group
         self.owner = host.owner
         self._subject = sync.subject
@@ -402,6 +407,30 @@ class Content:
 
     def watch(self, section: str, convert: Callable[[Replica, Update], T]) -> Feed[T]:
         """Return a feed with one item for each key that the section has now, and then one for each change."""
+        from zyre.services.handles import Handle  # many programs do not watch
+
+        return Handle.of(self._new_watch(section, convert).feed, self._host)
+
+    def call_on_change(
+        self, section: str, convert: Callable[[Replica, Update], T], function: Callable[[T], object]
+    ) -> None:
+        """Call a function with each item that ``watch`` would give, until the state is closed."""
+        from zyre.services.callbacks import Callback
+        from zyre.support.system.signatures import require_one_argument
+
+        require_one_argument(function, "on_change", "change")
+        watch = self._new_watch(section, convert)
+        # The node's runtime keeps the callback, and that keeps the watch.
+        callback = Callback(self._runtime, watch.feed, function, f"the changes of {self._subject}")
+        with self._runner.use():
+            earlier = [other.callback for other in self._watches if other.section == section and other.callback]
+            watch.callback = callback
+        for other in earlier:
+            if callback.definition.is_distinct and callback.definition.repeats(other.definition):
+                other.close()
+        watch.feed.put()  # for the present content
+
+    def _new_watch(self, section: str, convert: Callable[[Replica, Update], T]) -> Watch[T]:
         with self._runner.use():
             replica = self._sync.replica
             watch = Watch(self._host, section, partial(convert, replica))
@@ -410,9 +439,7 @@ class Content:
             self._watches.add(watch)  # type: ignore[arg-type]
         if self._runner.over:
             watch.feed.close()
-        from zyre.services.handles import Handle  # many programs do not watch
-
-        return Handle.of(watch.feed, self._host)
+        return watch
 
     def agreement(self) -> Feed[int]:
         """Return a queue that gets one item as soon as this node and all other members have the same writes. The item
@@ -460,6 +487,8 @@ class Content:
                         replica.untold.pop(update.slot, None)
                     watch.add(found)
                     watch.feed.put()
+                    if watch.callback is not None:
+                        watch.callback.warn_if_stuck()
         if self._waits and self._sync.is_agreed:
             self.first_copy.is_known = True
             for wait in self._waits:

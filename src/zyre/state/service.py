@@ -38,6 +38,7 @@ class States:
         seed = f"{node.uuid} {clock()!r}".encode()
         life = int.from_bytes(blake2b(seed, digest_size=8).digest())
         self._host = host
+        self._runtime = runtime_of(node)
         self._clock = clock
         self._contents: dict[str, Content] = {}
         self._guard = ShieldedLock()
@@ -76,7 +77,13 @@ class States:
                 if content is None:
                     sync = machine.open(group, self._host.unadjusted_time())
                     content = Content(
-                        self._host, self._runner, sync, self._clock, self._remove, machine.require_room, self._handover
+                        self._runtime,
+                        self._runner,
+                        sync,
+                        self._clock,
+                        self._remove,
+                        machine.require_room,
+                        self._handover,
                     )
                     self._contents[group] = content
         if store is not None:

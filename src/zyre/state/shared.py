@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import json
-from collections.abc import ItemsView, Iterable, Iterator, KeysView, Mapping, MutableMapping, ValuesView
+from collections.abc import Callable, ItemsView, Iterable, Iterator, KeysView, Mapping, MutableMapping, ValuesView
 from contextlib import AbstractContextManager, suppress
 from functools import partial
-from typing import Any, Final
+from typing import Any, Final, TypeVar
 
 from zyre.errors import ObjectClosed, RecvTimeout
 from zyre.services.feed import Feed
@@ -19,6 +19,8 @@ from zyre.state.returned_values import ALL_COUNTERS, ReturnedValues
 from zyre.state.values import Change, MapClosed, StateError, check_key, check_name, decode_value, encode_value
 
 __all__ = ["Counter", "State", "StateMap"]
+
+_OnChange = TypeVar("_OnChange", bound=Callable[[Change], object])
 
 #: Default of an argument for which None is a valid value.
 _MISSING: Final[Any] = object()
@@ -134,6 +136,19 @@ class _Section(MutableMapping[str, Any]):
         """Iterate with ``for`` or ``async for`` over the present content, one change for each key, and then over each
         later change. The iteration ends when the node stops. A slow reader gets only the last change of each key."""
         return self._content.watch(self._section, partial(_change, self._content.returned))
+
+    def on_change(self, function: _OnChange) -> _OnChange:
+        """Decorate a function that is called with each item of ``changes``, until the state is closed.
+
+            @show.on_change
+            def report(change):
+                print(change.key, change.value)
+
+        The function runs in a thread of its own, so the program need not call ``run``. On an ``AsyncNode`` it runs in a
+        task, and may be a coroutine function. If it raises an exception, that is logged, and it gets the next change.
+        """
+        self._content.call_on_change(self._section, partial(_change, self._content.returned), function)
+        return function
 
     def _check_open(self, key: str) -> None:
         """Raise MapClosed if this is a map that may not be changed any more, see ``State.map``."""
@@ -273,6 +288,11 @@ class Counter:
         """Iterate over the present value, and then over each new one; see ``State.changes``."""
         # not a bound method: the feed's reference cycle would then hold this object, and so the node
         return self._content.watch(COUNTER + self.name, partial(self._change, self.name))
+
+    def on_change(self, function: _OnChange) -> _OnChange:
+        """Decorate a function that is called with each item of ``changes``; see ``State.on_change``."""
+        self._content.call_on_change(COUNTER + self.name, partial(self._change, self.name), function)
+        return function
 
     @staticmethod
     def _change(name: str, replica: Replica, update: Update) -> Change:

@@ -10,7 +10,9 @@ import inspect
 import sys
 from collections.abc import Callable
 
-__all__ = ["annotated_name", "annotations_as_text", "signature_of"]
+from zyre.errors import InvalidType
+
+__all__ = ["annotated_name", "annotations_as_text", "require_one_argument", "signature_of"]
 
 
 def signature_of(function: Callable[..., object]) -> inspect.Signature:
@@ -21,6 +23,17 @@ def signature_of(function: Callable[..., object]) -> inspect.Signature:
         return inspect.signature(function, annotation_format=Format.FORWARDREF)
     else:
         return inspect.signature(function)
+
+
+def require_one_argument(function: Callable[..., object], decorator: str, argument: str) -> None:
+    """Raise InvalidType unless a function can be called with one argument, which ``argument`` describes."""
+    try:
+        signature_of(function).bind(None)
+    except ValueError:  # some built-in functions have no signature
+        pass
+    except TypeError:
+        name = getattr(function, "__name__", "callback")
+        raise InvalidType(f"{decorator} needs a function with one parameter, as in def {name}({argument})") from None
 
 
 def annotations_as_text(function: Callable[..., object]) -> dict[str, object]:
