@@ -189,15 +189,18 @@ class InvalidEndpoint(UsageError, ValueError):
 class InvalidFrame(UsageError, TypeError):
     """Frame number ``index`` of a message has a type that cannot be sent."""
 
-    def __init__(self, index: int, value: object, remedy: str = "codec='json'") -> None:
-        super().__init__(index, value, remedy)
+    def __init__(self, index: int, value: object, remedy: str = "codec='json'", is_plain: bool = False) -> None:
+        super().__init__(index, value, remedy, is_plain)
         self.index = index
         self.value = value
         self._remedy = remedy
+        self._is_plain = is_plain
 
     def __str__(self) -> str:
-        # Plain sockets, which name another remedy, take neither codecs nor arrays.
-        kinds = "bytes, str, arrays or dicts" if self._remedy.startswith("codec") else "bytes or str"
+        if isinstance(self.value, bytes):
+            return f"a reliable or durable message has at most {self.index:,} frames: send several messages"
+        # Plain sockets take neither codecs nor arrays.
+        kinds = "bytes or str" if self._is_plain else "bytes, str, arrays or dicts"
         return (
             f"frame {self.index} is {type(self.value).__name__}, but frames must be {kinds}: "
             f"encode it, for instance with {self._remedy}"

@@ -152,7 +152,9 @@ def encode_objects(codec: str | Codec, values: Sequence[object]) -> tuple[bytes,
         try:
             frames.append(made.encode(value))
         except Exception as error:
-            raise InvalidPayload(made.name, index, f"{error}{_sending_advice(value)}") from error
+            from zyre.conversion.advice import advice_for_codec
+
+            raise InvalidPayload(made.name, index, f"{error}{advice_for_codec(value, made.encode)}") from error
     return tuple(frames)
 
 
@@ -260,9 +262,14 @@ def _encode_frame(index: int, frame: object, join: Join) -> Any:
     try:
         parts = _load_pack()(frame)
     except Exception as error:  # the __array__ of a program's object may raise anything
-        raise InvalidPayload(_ARRAYS, index, str(error)) from error
+        from zyre.conversion.advice import conversion_for
+
+        conversion = conversion_for(frame, _load_pack()) if isinstance(frame, Mapping) else ""
+        raise InvalidPayload(_ARRAYS, index, f"{error}{conversion and f'; use {conversion} instead'}") from error
     if parts is None:
-        raise InvalidFrame(index, frame)
+        from zyre.conversion.advice import remedy_for_frame
+
+        raise InvalidFrame(index, frame, remedy_for_frame(frame))
     return join(parts)
 
 
@@ -279,15 +286,6 @@ def _load_unpack() -> Callable[[memoryview, bool], Any]:
     from zyre.arrays.unpacking import unpack
 
     return unpack
-
-
-def _sending_advice(value: object) -> str:
-    """Advice for a value that a codec has refused, if it has arrays or bytes and needs no codec."""
-    try:
-        has_data = len(_load_pack()({"": value}) or ()) > 1
-    except Exception:
-        return ""
-    return "; send arrays, alone or in a dict, without codec=, and read them with unpack()" if has_data else ""
 
 
 def _why_invalid(frame: bytes, error: Exception) -> str:

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
-from typing import Final, TypeAlias
+from typing import TypeAlias
 
 from zyre.errors import InvalidFrame
 from zyre.sockets.errors import Fault, InvalidMessage, UnexpectedMessage
@@ -24,8 +24,6 @@ FrameLike: TypeAlias = bytes | str | bytearray | memoryview
 
 #: Types that are accepted as a message: one frame, or several.
 Content: TypeAlias = FrameLike | Iterable[FrameLike]
-
-_REMEDY: Final = "json.dumps(...)"
 
 
 class Message(tuple[bytes, ...]):
@@ -70,7 +68,7 @@ def encode(content: Content) -> tuple[bytes, ...]:
     if isinstance(content, (bytes, str, bytearray, memoryview)):
         return (as_frame(0, content),)
     if not isinstance(content, Iterable) or isinstance(content, Mapping):  # a mapping would send only its keys
-        raise InvalidFrame(0, content, _REMEDY)
+        raise _invalid_frame(0, content)
     frames = tuple(as_frame(index, frame) for index, frame in enumerate(content))
     if not frames:
         raise InvalidMessage(Fault("Message", strerror="a message has at least one frame"))
@@ -85,7 +83,13 @@ def as_frame(index: int, frame: object) -> bytes:
         return frame.encode("utf-8", "surrogateescape")  # as nodes do: text may have bytes that are not UTF-8
     if isinstance(frame, (bytearray, memoryview)):
         return bytes(frame)
-    raise InvalidFrame(index, frame, _REMEDY)
+    raise _invalid_frame(index, frame)
+
+
+def _invalid_frame(index: int, frame: object) -> InvalidFrame:
+    from zyre.conversion.advice import remedy_for_socket
+
+    return InvalidFrame(index, frame, remedy_for_socket(frame), True)
 
 
 def as_text(message: tuple[bytes, ...], fault: Fault) -> str:

@@ -78,13 +78,15 @@ def encode_value(key: str, value: object) -> bytes:
         encoded = _BYTES + bytes(value)
     else:
         try:
-            _check_names(value)
-            encoded = _json.encode(value)
+            encoded = _encode_json(value)
         except (TypeError, ValueError, RecursionError, InvalidPayload) as error:
+            from zyre.conversion.advice import conversion_for
+
+            conversion = conversion_for(value, _encode_json)
             raise StateError(
                 key,
                 f"{error}; a value is bytes, or what JSON can express: None, True, False, numbers, text, lists, and "
-                "dicts with text as keys",
+                f"dicts with text as keys{conversion and f'; use {conversion} instead'}",
             ) from None
     if len(encoded) > _LONGEST_VALUE:
         raise StateError(
@@ -92,6 +94,11 @@ def encode_value(key: str, value: object) -> bytes:
             f"the value has {len(encoded):,} bytes; the limit is {_LONGEST_VALUE:,}: send larger data with node.files",
         )
     return encoded
+
+
+def _encode_json(value: object) -> bytes:
+    _check_names(value)
+    return _json.encode(value)
 
 
 def _check_names(value: object) -> None:
