@@ -282,7 +282,7 @@ def test_a_list_of_numbers_becomes_an_array():
         ({"a": 1}, set[str], "value must be a list"),
         ([[1]], set, "cannot be in a set"),
         ([1], tuple[int, int], "value must be a list of length 2"),
-        ([], dict, "value must be a dict"),
+        ([], dict[str, int], "value must be a dict"),
         ({"x": 1}, dict[int, int], "value has a wrong key: it must be int"),
         ([], Tally, "value must be a dict with the fields of Tally"),
         ({}, Reading, "value.celsius is missing"),

@@ -21,7 +21,10 @@ def from_plain(data: object, annotation: Any = Any, name: str = "value") -> Any:
     WrongValue: if the data does not fit. In its text, the value has this ``name``.
     InvalidType: if no value can have this annotation.
     """
-    hook, annotation = _prepare(annotation, name)
+    try:
+        hook = _hook_for(annotation)  # the usual case, with one call less
+    except Exception:
+        hook, annotation = _prepare(annotation, name)
     try:
         return hook(data, annotation)
     except Fault as fault:

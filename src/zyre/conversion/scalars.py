@@ -142,6 +142,8 @@ SCALAR_HOOKS: Final[dict[Any, Hook]] = {
     complex: _read_complex,
     str: _read_exactly,
     bytes: _read_exactly,
+    list: _read_exactly,
+    dict: _read_exactly,
     bytearray: _read_buffer,
     memoryview: _read_buffer,
     datetime: _read_moment,

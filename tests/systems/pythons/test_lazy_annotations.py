@@ -17,6 +17,8 @@ ALLOWED = {
     "support.system.signatures": "tolerates undefined names",
     "support.light.dataclasses": "reads only zyre's classes",
     "support.light.tuples": "the types of a message's fields define its bytes, so they must exist",
+    "conversion.records": "builds the types of a class's fields, so they must exist; an error says so",
+    "conversion.unions": "reads the same fields",
     "wire.codec": "likewise",
 }
 NAMES = """

@@ -22,6 +22,7 @@ from starlette.responses import Response
 from starlette.routing import Route
 
 from zyre.arrays.large_integers import has_long_number, warn_of_value
+from zyre.conversion import WrongValue, from_plain, to_plain
 from zyre.support.system.signatures import annotated_name, signature_of
 from zyre.web.access.gate import entry_of
 from zyre.web.access.link_validity import Grant, NotAdmitted
@@ -39,6 +40,7 @@ __all__ = ["ProgramCalls"]
 #: Size limit of the arguments in bytes. It has room for a large picture of a camera; files are uploaded.
 _LONGEST: Final = 8 << 20
 _FOREIGN: Final = "This belongs to the owner of another computer. Wait until your host is back."
+#: Only these annotations are checked. With any other, programs expect the plain JSON that the page has sent.
 _TYPES: Final = {"str": str, "int": int, "float": float, "bool": bool, "list": list, "dict": dict, "bytes": bytes}
 
 
@@ -108,7 +110,10 @@ class ProgramCalls:
         return self._threads[name]
 
     def _json_answer(self, name: str, result: object) -> Response:
-        body = json_text(result).encode()
+        try:
+            body = json_text(result).encode()
+        except TypeError:  # it has dataclasses, dates or the like
+            body = json_text(result := to_plain(result, f"the result of {name}")).encode()
         if isinstance(result, int) or has_long_number(body):
             warn_of_value(result, self._page.node.uuid, f"the result of the call {name!r}")
         return Response(body, media_type="application/json", headers={"Cache-Control": "no-store"})
@@ -138,7 +143,11 @@ def _checked(function: Callable[..., Any], arguments: Mapping[str, Any], texts: 
         if kind is None or name not in given:
             continue
         value = json.loads(with_stand_ins(given[name])) if name in texts and kind is not str else given[name]
-        given[name] = value = float(value) if kind is float and type(value) is int else value
-        if type(value) is not kind or (isinstance(value, float) and not math.isfinite(value)):
+        try:
+            given[name] = from_plain(value, kind, name)
+            is_valid = kind is not float or math.isfinite(given[name])
+        except WrongValue:
+            is_valid = False
+        if not is_valid:
             raise TypeError(f"{name} must be of the type {kind.__name__}")
     return given
