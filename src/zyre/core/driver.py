@@ -553,9 +553,14 @@ class Driver:
         if self.machine.overlay.is_running:
             self.machine.overlay.relay.now = self._clock.now()
 
+    def receivers(self, group: str) -> Roster:
+        """The peers that get the shouts to a group: its members, and the peers with a pattern that matches it."""
+        followers = set(self.machine.followers(group))
+        return Roster({peer.uuid: peer for peer in self.roster if group in peer.groups or peer.uuid in followers})
+
     def miss_shouts(self, group: str, shouts: int) -> None:
         """Count shouts that are sent to the members of a group one by one, for members that may return."""
-        if self.machine.gaps.absences.members(group):
+        if self.machine.gaps.absences.may_miss(group):
             self._record("change", "miss_shouts", (group, shouts))
             self.machine.gaps.absences.miss(group, shouts)
 
@@ -600,9 +605,9 @@ class Driver:
         """
         if group in self._outgoing.live and all(map(is_skippable, contents)):
             return sum(self.shout(group, content)[0] for content in contents), []
-        able, others = self._bundles.members(group)
+        able, others = self._bundles.members(group, contents)
         sent, behind = 0, []
-        if able and (len(contents) > 1 or self._directory.listed_in(group)):
+        if able and (len(contents) > 1 or self._directory.listed_receivers(group, contents)):
             members, blocked = self.shout_bundle(group, contents, join)
             sent = members * len(contents)
             behind = [(peer, 0) for peer in blocked]

@@ -663,17 +663,23 @@ class Host(ABC):
         with self.calling("gossip_connect") as driver:
             driver.on_gossip(key, contact)
 
+    def receivers(self, group: str) -> Roster:
+        """The peers that get the shouts to a group: its members, and the peers with a pattern that matches it."""
+        if not self.machine.may_have_followers:
+            return self.roster.in_group(group)
+        return self.ask(lambda machine: self.driver.receivers(group))
+
     def begin_shout(self, group: str) -> Roster:
-        """Return the members of a group, to each of which the caller sends one shout. Members that are taken for gone
-        get a Gap event for it when they return."""
-        if self.machine.gaps.absences.members(group):  # one lookup, which is safe without the lock
+        """Return the ``receivers`` of a group, to each of which the caller sends one shout. Those that are taken for
+        gone get a Gap event for it when they return."""
+        if self.machine.gaps.absences.may_miss(group):
             with self.calling("shout") as driver:
                 driver.miss_shouts(group, 1)
-        return self.roster.in_group(group)
+        return self.receivers(group)
 
     def cut_off_members(self, group: str, mode: str, keep: float) -> list[PeerId]:
         """Return the members of a group that fell silent in the last ``keep`` seconds, and support a mode."""
-        if not self.machine.gaps.absences.members(group):  # one lookup, which is safe without the lock
+        if not self.machine.gaps.absences.may_miss(group):
             return []
         return self.ask(lambda machine: machine.gaps.absences.awaited(group, mode, self.protocol_time() - keep))
 

@@ -8,7 +8,7 @@ lists.
 from __future__ import annotations
 
 import struct
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import Final
 
 from zyre.config import Timing
@@ -119,6 +119,8 @@ class NodeMachine:
         self.counters = Counters()
         self.deadlines = self._timers = Deadlines[object]()
         self.directory = Directory(profile.config.limits.peers, proven=profile.proven)
+        if "news" not in profile.extensions:
+            self.ignore_patterns()
         self._own_hello = OwnHello(profile, groups)
         self._delivery = Delivery(profile.config.limits, self.counters, self.asides, is_timed=profile.has_new_rules)
         shared = Shared(
@@ -219,6 +221,11 @@ class NodeMachine:
             self.roll_calls,
         )
 
+    def ignore_patterns(self) -> None:
+        """Treat the header with patterns like any other, as version 1.0 does."""
+        for followers in (self._groups.followers, self._groups.own_patterns, self.directory.listed_followers):
+            followers.is_enabled = False
+
     def _on_ways(self, record: PeerRecord, message: LinkMessage, now: float) -> None:
         self._ways.receive(record, message, now)
 
@@ -283,7 +290,11 @@ class NodeMachine:
         """Create the components for groups, headers, leaders and locks."""
         membership, overlay = self._membership, self.overlay
         self.state_sync = StateSync(
-            shared, everyone=membership.everyone, peer_updates=membership.peer_updates, publish=overlay.on_change
+            shared,
+            everyone=membership.everyone,
+            peer_updates=membership.peer_updates,
+            publish=overlay.on_change,
+            await_entries=membership.await_entries,
         )
         large = LargeGroups(shared, overlay.is_too_large, self.is_sparse, is_strained)
         self._elections = Elections(shared, reach, large)
@@ -436,6 +447,11 @@ class NodeMachine:
         return self._own_hello.public_headers
 
     @property
+    def version(self) -> str:
+        """The version that this node tells its peers; see ``NodeProfile.version``."""
+        return self._profile.version
+
+    @property
     def timing(self) -> Timing:
         """The timeouts and intervals of this node."""
         return self._timing
@@ -455,6 +471,21 @@ class NodeMachine:
         """Groups in which this node knows another member."""
         listed = (peer.groups for peer in self.directory.listed_peers())
         return self._groups.all_known().union(self.guests.table.by_group, *listed)
+
+    @property
+    def may_have_followers(self) -> bool:
+        """False if ``followers`` is empty for each group. Can be read without the node's lock."""
+        return bool(self._groups.followers.by_id or self.directory.listed)
+
+    @property
+    def connected_followers(self) -> Collection[PeerId]:
+        """The connected peers with patterns. It is always the same object."""
+        return self._groups.followers.by_id
+
+    def followers(self, group: str) -> tuple[PeerId, ...]:
+        """The present peers with a pattern that matches a group. They may also be members of it."""
+        listed = self.directory.listed_receivers(group)
+        return self._groups.followers.of(group) + (self.directory.listed_followers.of(group) if listed else ())
 
     def group_snapshot(self, group: str) -> GroupSnapshot:
         """The present members of a group, including guests."""

@@ -41,6 +41,7 @@ if TYPE_CHECKING:
     from zyre.engine.gossip.endpoint_publisher import NodeGossip
     from zyre.engine.network.interfaces import Selection
     from zyre.engine.security.curve_protection import Protection
+    from zyre.node.silent_groups import UnjoinedGroups
     from zyre.security.access_rules import Access
     from zyre.security.certificate import Certificate
     from zyre.streams.pipeline import NodeSource
@@ -53,6 +54,8 @@ _log = logging.getLogger("zyre")
 
 #: Matches a duration that was passed as text. Text with more digits may be a uuid.
 _NUMBER: Final = re.compile(r"[0-9]{1,6}(\.[0-9]*)?")
+#: Patterns of MQTT and NATS end with these wildcards.
+_FOREIGN_ENDINGS: Final = ("/#", "/+", ".>", "/>")
 #: ``private=True`` sounds like the command ``zyre private``, but keeps no peer out.
 _PRIVATE_BUT_OPEN: Final = (
     "%r is open to every computer in this network: private=True only hides its log lines and recordings. To keep "
@@ -93,6 +96,8 @@ class BaseNode(Offering, Registering, Sends, Services):
     _blueprint: Blueprint | None = None
     #: Whether the node's ``with`` block is ending. That calls ``stop``, but the program has not.
     _is_block_ending = False
+    _unjoined: UnjoinedGroups | None = None
+    _joined_patterns: frozenset[str] = frozenset()
 
     if not TYPE_CHECKING:  # type checkers shall go on reporting these mistakes
         # Each subclass overrides its own half. Python's errors for the other half would not name the right class.
@@ -178,6 +183,8 @@ class BaseNode(Offering, Registering, Sends, Services):
                 node._set_privacy(privacy, hides_texts=private)
 
             build(self, profile)
+            for group in profile.groups:
+                self._check_wildcard(group)
             if uuid is None and life.kept is None and journal is None:
                 self._blueprint = Blueprint(lambda node: build(node, _with_new_identity(profile, name)))
             self._begin_gossip(gossip_bind, gossip_connect)
@@ -219,12 +226,28 @@ class BaseNode(Offering, Registering, Sends, Services):
         self._finalizer.detach()
         if not self._is_block_ending and not self._host.life.over:
             self._host.sending.has_stop_call = True
+        if self._unjoined is not None and self._unjoined.is_running:
+            self._unjoined.check(is_last=True)
 
     def _watch_handlers(self) -> None:
-        if self._host.life is Life.RUNNING and self._node_runtime.privacy is not Privacy.SIMULATED:
+        if self._host.life is not Life.RUNNING:
+            return
+        if self._unjoined is None:
+            from zyre.node.silent_groups import UnjoinedGroups  # only programs with handlers need it
+
+            self._unjoined = UnjoinedGroups(self._host, self._handlers)
+        if self._node_runtime.privacy is not Privacy.SIMULATED:
             from zyre.node.stuck_handlers import watch_handlers
 
-            watch_handlers()
+            watch_handlers(self._unjoined)
+
+    def _check_wildcard(self, group: str) -> None:
+        """Warn once if the program joins a name that looks like a pattern."""
+        if ("*" in group or group.endswith(_FOREIGN_ENDINGS) or "/+/" in group) and group not in self._joined_patterns:
+            from zyre.node.silent_groups import warn_of_wildcard
+
+            self._joined_patterns |= {group}
+            warn_of_wildcard(group)
 
     def _note(self, step: Callable[[BaseNode], object]) -> None:
         if (blueprint := self._blueprint) is not None:
@@ -265,6 +288,8 @@ class BaseNode(Offering, Registering, Sends, Services):
     def join(self, group: str, *, newest: bool | None = None) -> None:
         """Join a group. This has no effect if the node is already a member. It is also possible before the start.
 
+        The name has no wildcards. ``subscribe`` takes patterns, such as ``"sensors/*"``.
+
         With ``newest=True``, the program gets only the newest best-effort shout of each sender, such as the latest
         frame of a camera. ``statistics().skipped`` counts the others. This lasts until ``leave`` or ``newest=False``.
 
@@ -272,7 +297,7 @@ class BaseNode(Offering, Registering, Sends, Services):
         InvalidName: if the group's name is empty, contains a NUL, or takes more than 255 bytes in UTF-8.
         InvalidConfig: if the node would have more groups than peers accept (``Limits.groups``).
         """
-        self._node_runtime.joinable(group)
+        self._check_wildcard(self._node_runtime.joinable(group))
         if newest is not None and not isinstance(newest, bool):
             raise InvalidType(f"newest is {newest!r}; it must be True or False")
         if newest:  # before the JOIN, so that senders know it from their first shout on
@@ -303,6 +328,8 @@ class BaseNode(Offering, Registering, Sends, Services):
     def leave(self, group: str) -> None:
         """Leave a group. This has no effect if the node is not a member. Raises InvalidName."""
         self._host.leave(check_group(group))
+        if self._unjoined is not None:
+            self._unjoined.note_leave(group)
         self._note(lambda node: node.leave(group))
         self._end_wish(group)
 

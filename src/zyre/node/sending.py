@@ -162,7 +162,7 @@ class Sends:
         nodes = members.nodes
         able = [peer.uuid for peer in nodes if mode in peer.extensions]
         if len(able) != len(nodes):
-            if not able:
+            if not able and nodes.in_group(group):  # a mere follower, such as a recorder, must not break the sender
                 raise PlainPeer(f"each member of the group {group!r}", mode)
             self._host.refuse(len(nodes) - len(able))
         if len(nodes) != len(members):
@@ -337,7 +337,7 @@ class EarlySends:
 
     def keep_shout(self, message: _Message) -> Receipts:
         """Implements ``shout_nowait``. Raises WouldBlock."""
-        members = self._host.roster.in_group(message.group)
+        members = self._host.receivers(message.group)
         is_live = self.is_live(message.group, message.mode)
         while not self._first.has_room() and is_live and self._first.drop_oldest(message.group):
             pass

@@ -9,10 +9,11 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable
 from typing import Final
-from weakref import WeakSet
+from weakref import WeakSet, WeakValueDictionary
 
 from zyre.engine import clock
 from zyre.engine.background_thread import Engine, EngineAlarm, shared_engine
+from zyre.node.silent_groups import UnjoinedGroups
 from zyre.support.system.stuck_functions import STUCK_AFTER, place_of_task, place_of_thread
 from zyre.waiting.handlers import name_of, running
 
@@ -21,10 +22,13 @@ __all__ = ["watch_handlers"]
 _log = logging.getLogger("zyre")
 
 _watched: Final[WeakSet[Engine]] = WeakSet()
+_unjoined: Final[WeakValueDictionary[int, UnjoinedGroups]] = WeakValueDictionary()
 
 
-def watch_handlers() -> None:
-    """Let the engine of this process check the running functions from now on. Further calls do nothing."""
+def watch_handlers(unjoined: UnjoinedGroups | None = None) -> None:
+    """Let the engine of this process check the running functions from now on, and also a node's ``unjoined`` groups."""
+    if unjoined is not None:
+        _unjoined[id(unjoined)] = unjoined
     if (engine := shared_engine()) not in _watched:
         _watched.add(engine)
         _Watchdog(engine)
@@ -50,6 +54,9 @@ class _Watchdog:
             if self._calls.get(runner) is call and not was_paused:
                 self._warn(runner, call[0])
         self._calls = dict(calls)
+        for reference in _unjoined.valuerefs():  # a copy, because other threads add nodes
+            if (unjoined := reference()) is not None and unjoined.is_running:
+                unjoined.check()
         self._plan(now)
 
     def _plan(self, now: float) -> None:

@@ -94,7 +94,7 @@ class LastMessages:
         ``was_new``, the node may be older by now, because the message has waited for members."""
         if self._too_early is None or (may_be_kept and group in self.kept_groups):
             return
-        if self._host.roster.in_group(group):
+        if self._host.receivers(group):
             self._too_early = None
         elif not self._too_early and self._host.life is Life.RUNNING:
             self._too_early = group if was_new or self._host.is_new else None

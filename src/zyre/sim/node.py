@@ -158,7 +158,7 @@ class SimNode:
         return sent
 
     def _note_empty(self, group: str, messages: int, sent: int) -> None:
-        if not sent and not self.peers.in_group(group):
+        if not sent and not self.host.receivers(group):
             self.not_taken["empty_group"] += messages
 
     def post(self, peer: object, *frames: Frame) -> Receipt:

@@ -97,6 +97,8 @@ class Replay:
     def _new_driver(self, machine: NodeMachine) -> Driver:
         host, direct = self._host, self._direct_links
         machine.gaps.counts_across_exits = "gaps_across_exits" in self.about
+        if "patterns" not in self.about:
+            machine.ignore_patterns()
         return Driver(
             machine, links=host, transport=host, clock=host, alarm=host, deliver=host.deliver, direct_links=direct
         )

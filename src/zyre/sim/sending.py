@@ -10,6 +10,7 @@ from typing import Final
 from zyre.core.driver import Driver, Sink
 from zyre.core.host import GroupSendBatch, SendBatch, Waker
 from zyre.core.messaging.outcome import Outcome
+from zyre.core.peers.followers import is_for_followers
 from zyre.errors import NodeStopped
 from zyre.identity import PeerId
 from zyre.sim.tasks import TaskScheduler
@@ -82,10 +83,14 @@ class SimSending:
     def shout_nowait(self, group: str, content: tuple[bytes, ...]) -> tuple[int, tuple[PeerId, ...]]:
         self._require_running("shout")
         sent, blocked = self._driver.shout(group, content)
-        self.given += len(self._driver.roster.in_group(group)) - len(blocked)
+        self.given += self._count_receivers(group, (content,)) - len(blocked)
         for peer in blocked:
             self.on_blocked(peer)
         return sent, blocked
+
+    def _count_receivers(self, group: str, contents: Sequence[Content]) -> int:
+        driver = self._driver
+        return len(driver.receivers(group) if is_for_followers(contents) else driver.roster.in_group(group))
 
     def shout_to_nowait(self, peer: PeerId, group: str, content: tuple[bytes, ...]) -> Outcome:
         self._require_running("shout")
@@ -109,7 +114,7 @@ class SimSending:
         self._require_running("shout")
         sent, behind = self._driver.shout_many(group, contents)
         left = sum(len(contents) - handled for _, handled in behind)
-        self.given += len(self._driver.roster.in_group(group)) * len(contents) - left
+        self.given += self._count_receivers(group, contents) * len(contents) - left
         for peer, _ in behind:
             self.on_blocked(peer)
         return sent, behind

@@ -26,6 +26,7 @@ __all__ = [
     "Change",
     "Check",
     "Confirm",
+    "ConfirmPatterns",
     "Tell",
     "digest_of",
 ]
@@ -62,6 +63,13 @@ class Confirm(NamedTuple):
     """Confirms that the sender knows the receiver's groups and headers, up to the change ``version``."""
 
     version: Number8
+
+
+class ConfirmPatterns(NamedTuple):
+    """A CONFIRM to a node with patterns. It also tells whether the sender matches them, which earlier versions omit."""
+
+    version: Number8
+    matches: bool = False
 
 
 class Tell(NamedTuple):

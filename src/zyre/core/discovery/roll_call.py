@@ -72,7 +72,8 @@ class RollCalls(Part):
         group = decode_extension(RollCall, frames[1]).group
         if _EXTENSION not in record.extensions:
             return
-        others = (one for one in self._directory.ready() if one is not record and (not group or group in one.groups))
+        peers = (one for one in self._directory.ready() if one is not record)
+        others = (one for one in peers if not group or self._groups.reaches(one, group))
         members = [
             Member(one.peer.octets, one.name[:_LONGEST_TEXT], host[:_LONGEST_TEXT])
             for one in others

@@ -260,7 +260,7 @@ class Elections(Part):
         if self._by_group:  # most nodes hold no elections
             for change in changes:
                 election = self._by_group.get(change.group)
-                if election is not None:
+                if election is not None and isinstance(change, Arrival | Departure):
                     self._on_change(change, election, now)
         changes.clear()
 

@@ -24,6 +24,7 @@ from zyre.errors import DecodeError
 from zyre.events import Event, new_shout, new_whisper
 from zyre.identity import PeerId
 from zyre.wire import zre
+from zyre.wire.bundle import Content
 from zyre.wire.guests import SENDER, RelayedShout, RelayedWhisper, encode
 from zyre.wire.services import is_service_message, stays_in_network
 
@@ -75,7 +76,7 @@ class GuestMessages(Component):
         If a guest's node is a member of the group, that node gets the shout as a member, and passes it on to its
         guests. Returns the number of guests that are reached, and the nodes with full queues.
         """
-        members, reached, blocked = self._groups.connected(group), 0, []
+        members, reached, blocked = self._groups.receivers(group, (content,)), 0, []
         for gateway, guests in list(self._table.gateways(group).items()):
             outcome = Outcome.SENT if gateway in members else self.shout_to(gateway, group, content)
             reached += len(guests) if outcome is Outcome.SENT else 0
@@ -90,7 +91,7 @@ class GuestMessages(Component):
             return self._absent()
         bridges = self._table.bridges(group)
         # A bridge that is a member gets an ordinary shout, without a number. The other copies must be equal to it.
-        has_number = gateway in bridges and self._groups.connected(group).keys().isdisjoint(bridges)
+        has_number = gateway in bridges and self._groups.receivers(group, (content,)).keys().isdisjoint(bridges)
         number = self._shout_numbers.number_of(group, content, gateway) if has_number else 0
         if gateway == self._identity:
             self._give_now(None, new_shout(self._identity, self._name, group, content), number)
@@ -145,7 +146,7 @@ class GuestMessages(Component):
         self._recent.age()
         self._shout_numbers.age()
         self._table.firsts.age()
-        self._table.order.age(self._groups.own)
+        self._table.order.age(self._groups.is_wanted)
         self._ask_for_firsts()
 
     def _ask_for_firsts(self) -> None:
@@ -179,10 +180,10 @@ class GuestMessages(Component):
         number, self.next_number = self.next_number, 0
         return number
 
-    def gateways(self, group: str) -> list[PeerId]:
+    def gateways(self, group: str, contents: Sequence[Content] = ()) -> list[PeerId]:
         """The nodes that are not members of a group themselves, but represent guests in it. This node is included even
         if it is a member, because it does not receive its own shouts."""
-        members = self._reach.members(group)
+        members = self._reach.receivers(group, contents)
         return [gateway for gateway in self._table.gateways(group) if gateway not in members]
 
     def count_at(self, gateway: PeerId, group: str) -> int:
@@ -197,8 +198,8 @@ class GuestMessages(Component):
         return is_alone and gateway in self._table.gateways(group) and self._ready(gateway) is not None
 
     def members(self, group: str) -> set[PeerId]:
-        """The other nodes in a group."""
-        return set(self._reach.members(group))
+        """The other nodes that get the shouts to a group."""
+        return set(self._reach.receivers(group))
 
     def gateway_of(self, guest: PeerId) -> PeerRecord | None:
         """The connected node that represents a guest; None if there is none."""
@@ -258,7 +259,7 @@ class GuestMessages(Component):
         sender, number = self._own(guest), self._take_number()
         if sender is None:
             return 0
-        members, gateways = self._reach.members(group), self._table.gateways(group)
+        members, gateways = self._reach.receivers(group, (content,)), self._table.gateways(group)
         if not sender.is_far and self._table.bridges(group):
             number = self._numbers.next((guest, group), content)
         message = RelayedShout(sender.peer.octets, group, number)
@@ -279,7 +280,8 @@ class GuestMessages(Component):
             if self._drop_if_full(self._send_safely(gateway, message, content)):
                 reached.add(gateway)
         guests = sum(len(here) for gateway, here in gateways.items() if gateway in reached)
-        return guests - (group in sender.groups) + len(reached.intersection(members)) + (group in self._groups.own)
+        nodes = len(reached.intersection(members)) + self._groups.is_wanted(group, (content,))
+        return guests - (group in sender.groups) + nodes
 
     def _give_now(self, guest: PeerId | None, event: Event, number: int = 0) -> None:
         """Deliver an event at once, to one guest that this node represents, or to all its guests in the event's group.
@@ -320,7 +322,7 @@ class GuestMessages(Component):
         guests here, because shouts from nodes reach it as ordinary messages. Returns False for a duplicate."""
         _, group, number, edition = shout
         is_new = is_for_guests = self._is_new(sender.peer, group, number)
-        if is_new and isinstance(sender, GuestRecord) and group in self._groups.own:
+        if is_new and isinstance(sender, GuestRecord) and self._groups.is_wanted(group, (tuple(content),)):
             self._arrive((sender.peer, group), number, content)
             is_for_guests = False
         if self._identity in self._table.gateways(group):

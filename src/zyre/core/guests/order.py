@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Container, Sequence
+from collections.abc import Callable, Sequence
 from heapq import heappop, heappush
 from typing import Final
 
@@ -119,11 +119,11 @@ class Order:
             self._streams[stream].has_detour = not has_left
             self._release(stream, self._streams[stream])
 
-    def age(self, groups: Container[str]) -> None:
-        """Called every second, with the groups of this node. Messages to other groups are not missed."""
+    def age(self, is_wanted: Callable[[str], bool]) -> None:
+        """Called every second, with a test for the groups that this node receives. Other messages are not missed."""
         self._second += 1
         for stream, progress in list(self._streams.items()):
-            if stream[1] and stream[1] not in groups:
+            if stream[1] and not is_wanted(stream[1]):
                 del self._streams[stream]
             else:
                 self._release(stream, progress)

@@ -121,6 +121,7 @@ def encode_profile(profile: NodeProfile, **about: object) -> bytes:
         "certificate": profile.certificate,
         "told_version": profile.version,
         "gaps_across_exits": True,
+        "patterns": True,
     }
     return json.dumps(about, ensure_ascii=False).encode()
 

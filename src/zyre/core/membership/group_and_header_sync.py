@@ -8,6 +8,9 @@ traffic.
 
 Changed headers are sent as a difference (CHANGE), at most once in ``Timing.news`` seconds. Plain 36/ZRE nodes only get
 headers with HELLO.
+
+One header has the node's patterns; see ``peers.followers``. A node with patterns asks each peer for a CONFIRM at once,
+because that message also tells whether the peer matches them.
 """
 
 from __future__ import annotations
@@ -18,14 +21,17 @@ from typing import Final
 
 from zyre.core.membership.received_groups_and_headers import PeerUpdates
 from zyre.core.part import Handler, Part, ReportHandler, Shared
+from zyre.core.peers.followers import PATTERNS_HEADER
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.states import PeerState, Violation
 from zyre.events import Gap
+from zyre.identity import PeerId
+from zyre.support.light.dataclasses import dataclass
 from zyre.wire import state_sync
 from zyre.wire.extensions import decode_extension, encode_extension
 from zyre.wire.roster import USES_HEADER
 
-__all__ = ["StateSync"]
+__all__ = ["PatternsIgnored", "StateSync"]
 
 _FEATURE: Final = "news"
 #: If a peer does not confirm a change of this node's groups or headers, it is asked again after 1, 2, 4, 8, 16, 24, ...
@@ -40,6 +46,13 @@ class _Timer(Enum):
     """It is time to ask those peers that have not confirmed the last change of this node's groups or headers."""
 
 
+@dataclass(frozen=True, slots=True)
+class PatternsIgnored:
+    """An event for services: a peer has confirmed this node's patterns, but does not match them."""
+
+    peer: PeerId
+
+
 class StateSync(Part):
     """Sends changes of this node's groups and headers to its peers, and applies the changes of peers."""
 
@@ -50,6 +63,7 @@ class StateSync(Part):
         everyone: Callable[[], Iterator[PeerRecord]],
         peer_updates: PeerUpdates,
         publish: Callable[[float], None],
+        await_entries: Callable[[Part], None],
     ) -> None:
         super().__init__(shared)
         profile = shared.profile
@@ -63,6 +77,10 @@ class StateSync(Part):
         self._confirm_timed = False
         self._publish = publish
         """Tells the members of a large cluster about a change of this node's groups or headers."""
+        self._await_entries = await_entries
+        self._identity = profile.identity
+        self._patterns_version = 0
+        """The version of this node's groups and headers in which its patterns have last changed."""
 
     def handlers(self) -> Mapping[int, Handler]:
         if not self._wanted:
@@ -95,13 +113,35 @@ class StateSync(Part):
             self._change(name, None, now)
 
     def _change(self, name: str, value: str | None, now: float) -> None:
+        is_urgent = name == PATTERNS_HEADER and self._groups.own_patterns.is_enabled  # like a JOIN
+        is_first = is_urgent and not self._groups.own_patterns.by_id
+        if is_urgent:
+            self._groups.own_patterns.put(self._identity, value or "", None)
+            self._patterns_version = self._own_hello.version
+            self._await_entries(self)
         if not self._wanted or self._own_hello.locality is None:
             return  # the node has not started, and its first HELLO will contain the header
         self._changed[name] = value
+        if is_urgent and self._tell_timed:
+            self._send_changes()
         if not self._tell_timed:
             self._send_changes()
             self._time_next_changes(now)
         self.on_change(now)
+        for record in self._supporting_peers() if is_first else ():
+            self._delivery.send(record, state_sync.CHECK, self._check_fields())
+
+    def entered(self, record: PeerRecord, now: float) -> None:
+        """Let a new peer confirm this node's patterns. If the HELLO to it is outdated, send what has changed."""
+        if _FEATURE not in record.extensions:
+            return
+        has_patterns = bool(self._groups.own_patterns.by_id)
+        if record.confirmed < (self._own_hello.version if has_patterns else self._patterns_version):
+            self._tell(record)
+        elif has_patterns and not record.awaits_hello:
+            self._delivery.send(record, state_sync.CHECK, self._check_fields())
+            record.confirmed = self._patterns_version - 1  # so that a lost CHECK is repeated
+            self._time_check(now)
 
     def take_leave(self, record: PeerRecord) -> None:
         if self._changed:  # the timer for these headers would expire too late: send them to all peers now
@@ -125,6 +165,9 @@ class StateSync(Part):
         for record in self._directory:
             record.unconfirmed = 0
         self._publish(now)
+        self._time_check(now)
+
+    def _time_check(self, now: float) -> None:
         if self._wanted and not self._confirm_timed:
             self._confirm_timed = True
             self._timers.add(now + self._timing.confirm, _Timer.CONFIRM)
@@ -150,14 +193,17 @@ class StateSync(Part):
         if not waiting:
             return
         self._timers.add(now + self._timing.confirm, _Timer.CONFIRM)
-        digest = state_sync.digest_of(self._groups.own, self._own_hello.public_headers)
-        fields = encode_extension(state_sync.Check(version, digest))
+        fields = self._check_fields()
         for record in waiting:
             if record.state is not PeerState.READY:
                 continue  # the peer has not sent HELLO, so it is unknown whether it supports CHECK
             record.unconfirmed += 1
             if record.unconfirmed in (1, 2, 4) or record.unconfirmed % _LONGEST_INTERVAL == 0:
                 self._delivery.send(record, state_sync.CHECK, fields)
+
+    def _check_fields(self) -> bytes:
+        digest = state_sync.digest_of(self._groups.own, self._own_hello.public_headers)
+        return encode_extension(state_sync.Check(self._own_hello.version, digest))
 
     @staticmethod
     def _may_not_know(record: PeerRecord, version: int) -> bool:
@@ -195,23 +241,36 @@ class StateSync(Part):
     def _on_check(self, record: PeerRecord, frames: Sequence[bytes], now: float) -> None:
         check = decode_extension(state_sync.Check, frames[1])
         if state_sync.digest_of(record.groups, record.headers) == check.digest:
-            self._delivery.send(record, state_sync.CONFIRM, encode_extension(state_sync.Confirm(check.version)))
+            self._confirm(record, check.version)
         else:
             self._delivery.send(record, state_sync.ASK)
 
+    def _confirm(self, record: PeerRecord, version: int) -> None:
+        is_follower = record.peer in self._groups.followers.by_id
+        confirm = state_sync.ConfirmPatterns(version, matches=True) if is_follower else state_sync.Confirm(version)
+        self._delivery.send(record, state_sync.CONFIRM, encode_extension(confirm))
+
     def _on_confirm(self, record: PeerRecord, frames: Sequence[bytes], now: float) -> None:
-        version = decode_extension(state_sync.Confirm, frames[1]).version
+        if self._groups.own_patterns.by_id:
+            version, matches = decode_extension(state_sync.ConfirmPatterns, frames[1])
+            if not matches and version >= self._patterns_version:
+                self._delivery.asides.append(PatternsIgnored(record.peer))
+        else:
+            version = decode_extension(state_sync.Confirm, frames[1]).version
         if version <= self._own_hello.version:
             record.confirmed = max(record.confirmed, version)
 
     def _on_ask(self, record: PeerRecord, frames: Sequence[bytes], now: float) -> None:
         """Send all groups and headers to a peer that asks for them. The peer may also have missed election messages, so
         the elections treat it as a new member."""
+        self._tell(record)
+        self._delivery.on_missed_by(record)
+        self._groups.repeat_arrivals(record, record.groups)
+
+    def _tell(self, record: PeerRecord) -> None:
         own_hello, groups = self._own_hello, self._groups
         tell = state_sync.Tell(own_hello.version, groups.status, tuple(groups.own), own_hello.public_headers)
         self._delivery.send(record, state_sync.TELL, encode_extension(tell))
-        self._delivery.on_missed_by(record)
-        groups.repeat_arrivals(record, record.groups)
 
     def _on_tell(self, record: PeerRecord, frames: Sequence[bytes], now: float) -> None:
         """Apply all groups and headers of a peer. If some exceed a limit, they are ignored but confirmed; otherwise the
@@ -219,4 +278,4 @@ class StateSync(Part):
         tell = decode_extension(state_sync.Tell, frames[1])
         self._peer_updates.take_groups(record, tuple(dict.fromkeys(tell.groups)), tell.status)
         self._peer_updates.take_headers(record, tell.headers)
-        self._delivery.send(record, state_sync.CONFIRM, encode_extension(state_sync.Confirm(tell.version)))
+        self._confirm(record, tell.version)

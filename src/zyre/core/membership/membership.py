@@ -564,6 +564,7 @@ class Membership(Part):
             record.count_replacement(previous, now)
         record.entered_again_at = now + SOON
         self._groups.set_groups(record, hello_fields.groups)
+        self.peer_updates.check_patterns(record)
         self.failure_detector.presence.heard(record, now)
         self._directory.changed = True
         self._events.append(new_enter(record.peer, record.name, record.address, record.headers, record.groups))

@@ -9,6 +9,7 @@ from zyre.core.admission.access import AccessControl
 from zyre.core.admission.hello import is_group
 from zyre.core.admission.own_hello import PUBLIC_KEY_HEADER
 from zyre.core.part import Component, Shared
+from zyre.core.peers.followers import PATTERNS_HEADER, read_patterns
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.states import Violation
 from zyre.events import Join, Leave, Updated
@@ -46,6 +47,14 @@ class PeerUpdates(Component):
             self._remove_group(record, group)
         for group in groups:
             self._add_group(record, group)
+        self._groups.read_patterns(record)  # its permissions may have changed
+
+    def check_patterns(self, record: PeerRecord) -> None:
+        """Warn if this node ignores the patterns of a peer. Nodes of this package never send such a header."""
+        text = record.headers.get(PATTERNS_HEADER)
+        if text and self._groups.followers.is_enabled and read_patterns(text) is None:
+            problem = f"the header {PATTERNS_HEADER} of {record.name!r} is too long, or too expensive to match"
+            self._delivery.warn(record, PATTERNS_HEADER, f"{problem}: this peer gets only the shouts of its own groups")
 
     def _add_group(self, record: PeerRecord, group: str) -> None:
         if group in record.groups:
@@ -84,5 +93,8 @@ class PeerUpdates(Component):
             return
         record.headers = FrozenDict(headers)
         record.snapshot = None
+        if PATTERNS_HEADER in changed or PATTERNS_HEADER in removed:
+            self._groups.read_patterns(record)
+            self.check_patterns(record)
         self._directory.changed = True
         self._events.append(Updated(record.peer, record.name, FrozenDict(changed), removed))

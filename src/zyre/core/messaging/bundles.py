@@ -73,9 +73,9 @@ class Bundles(Part):
         """Whether ``bundle`` can send these messages to a peer: the peer is connected and, for messages to a ``group``,
         a member of it."""
         if (entry := self._directory.listed.get(peer)) is not None and entry.public is not None:
-            return not group or group in entry.public.groups
+            return not group or group in entry.public.groups or peer in self._directory.listed_receivers(group)
         record = self._directory.by_id.get(peer)
-        if record is None or record.state is not READY or (group and group not in record.groups):
+        if record is None or record.state is not READY or (group and not self._groups.reaches(record, group)):
             return False
         return _understands(record) or (bool(contents[0]) and self._delivery.takes_series(record, len(contents)))
 
@@ -84,7 +84,7 @@ class Bundles(Part):
         sent as one frame if the peer supports that. The caller must have checked with ``takes`` that the peer can get
         them. All messages must have equal numbers of frames."""
         record = self._reach.receiver(peer)
-        if record is None or (group and group not in record.groups):
+        if record is None or (group and not self._groups.reaches(record, group)):
             self._counters.dropped["absent"] += len(contents)
             self._counters.ledger.refuse(len(contents))
             self._delivery.losses.skip_listed(peer, len(contents))
@@ -97,15 +97,14 @@ class Bundles(Part):
         message_id, fields = (zre.SHOUT, zre.encode_shout(group)) if group else (zre.WHISPER, b"")
         return self._delivery.offer_series(record, message_id, fields, contents)
 
-    def members(self, group: str) -> tuple[tuple[PeerId, ...], tuple[PeerId, ...]]:
-        """The members of a group that support bundles, and all others. The others include nodes that are not members
-        themselves, but represent members without a node (guests)."""
-        members = self._groups.connected(group)
-        able = tuple(peer for peer, record in members.items() if _understands(record)) + self._directory.listed_in(
-            group
-        )
+    def members(self, group: str, contents: Sequence[Content] = ()) -> tuple[tuple[PeerId, ...], tuple[PeerId, ...]]:
+        """The receivers of shouts to a group that support bundles, and all others. The others include nodes that are
+        not members themselves, but represent members without a node (guests)."""
+        members = self._groups.receivers(group, contents)
+        able = tuple(peer for peer, record in members.items() if _understands(record))
+        able += self._directory.listed_receivers(group, contents)
         others = (peer for peer, record in members.items() if not _understands(record))
-        return able, (*others, *self._guests.gateways(group))
+        return able, (*others, *self._guests.gateways(group, contents))
 
     def shout_bundle(
         self, group: str, contents: Sequence[Content], join: Join = b"".join
@@ -118,7 +117,7 @@ class Bundles(Part):
     def _shout_to_connected(self, join: Join, group: str, contents: Sequence[Content]) -> tuple[int, list[PeerId]]:
         fields, body = bundle.encode_bundle(group, contents, join)
         sent, blocked = 0, []
-        for record in self._groups.connected(group).values():
+        for record in self._groups.receivers(group, contents).values():
             if _understands(record):
                 is_held = self._newest.takes(record.peer, group, contents)
                 outcome = Outcome.SENT if is_held else self._delivery.offer_bundle(record, len(contents), fields, body)

@@ -108,6 +108,8 @@ class Gaps(Part, LossCounter):
                 self._forget(oldest)
             if reason in ("expired", "unreachable") and quiet_at != -NEVER:
                 self.absences.cut_off[peer.uuid] = CutOff(peer, quiet_at)
+                if (subscription := self._groups.followers.by_id.get(peer.uuid)) is not None:
+                    self.absences.add_follower(peer.uuid, subscription)
 
     def on_return(self, peer: Peer, incarnation: int) -> None:
         """Handle the Enter event of a peer that is in ``absences``."""

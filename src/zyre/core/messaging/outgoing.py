@@ -122,12 +122,12 @@ class Outgoing(Component):
         self.live_groups.note_shout(group, content)
         sent, _ = self._relay(group, (content,), self._hold_for_connected)
         for gateway in list(self._guest_groups.get(group, ())):
-            if gateway in self._groups.connected(group) or self._shout_live_to_guests(gateway, group, content):
+            if gateway in self._groups.receivers(group) or self._shout_live_to_guests(gateway, group, content):
                 sent += self._guests.count_at(gateway, group)
         return sent
 
     def _hold_for_connected(self, group: str, contents: Sequence[Content]) -> tuple[int, list[PeerId]]:
-        return sum(self._newest.takes(peer, group, contents) for peer in self._groups.connected(group)), []
+        return sum(self._newest.takes(peer, group, contents) for peer in self._groups.receivers(group)), []
 
     def _shout_live_to_guests(self, gateway: PeerId, group: str, content: tuple[bytes, ...]) -> bool:
         if self._guests.may_delay(gateway, group):
@@ -138,11 +138,11 @@ class Outgoing(Component):
         return outcome is Outcome.SENT
 
     def members(self, group: str) -> Iterable[PeerRecord]:
-        """The connected members of a group."""
-        return self._groups.connected(group).values()
+        """The connected members and followers of a group."""
+        return self._groups.receivers(group).values()
 
     def _shout_to_connected(self, group: str, contents: Sequence[Content]) -> tuple[int, list[PeerId]]:
-        members = self._groups.connected(group).values()
+        members = self._groups.receivers(group, contents).values()
         if group not in self.paced:
             return self._delivery.offer_to_all(members, zre.SHOUT, zre.encode_shout(group), contents[0])
         others = [record for record in members if not self._newest.takes(record.peer, group, contents)]
@@ -152,7 +152,7 @@ class Outgoing(Component):
     def shout_to(self, peer: PeerId, group: str, content: tuple[bytes, ...]) -> Outcome:
         """Send a shout to one member of the group, after ``shout`` has reported that the member's queue is full."""
         record = self._reach.receiver(peer)
-        if record is None or group not in record.groups:
+        if record is None or not self._groups.reaches(record, group, (content,)):
             self._delivery.losses.skip_listed(peer, 1)
             return self._guests.shout_to(peer, group, content)
         if self._newest.takes(peer, group, (content,)):

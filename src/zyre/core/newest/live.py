@@ -46,5 +46,5 @@ class LiveGroups(Component):
                 self._sender.on_leave(peer, group)
             elif group in self._last and (content := self._last[group].content) is not None:
                 record = self._reach.receiver(peer)
-                if record is not None and group in record.groups:
+                if record is not None and self._groups.reaches(record, group):
                     self._sender.repeat(peer, group, content)

@@ -232,7 +232,7 @@ class NewestSender(Part):
             return True
         if flow.is_stamped:
             outcome = self._delivery.offer(record, zre.WHISPER, stamp, content)
-        elif flow.group in record.groups:
+        elif self._groups.reaches(record, flow.group):
             outcome = self._delivery.offer(record, zre.SHOUT, zre.encode_shout(flow.group), content)
         else:
             outcome = self._guests.shout_to(flow.peer, flow.group, content)
@@ -289,7 +289,7 @@ class NewestSender(Part):
             if flow.group in self._groups.live:
                 flow.is_wished = False
             elif flow.group not in groups:
-                if not flow.group or flow.group in record.groups:
+                if not flow.group or self._groups.reaches(record, flow.group):
                     self._send_held(flow)
                 self._end(flow, Fate.EXPIRED)
         self._begin(record, groups)

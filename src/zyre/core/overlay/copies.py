@@ -147,7 +147,7 @@ class Copies(Component):
         return record.to_public() if owner is None or owner.key == record.endpoint.key else None
 
     def events_of(self, stream: Stream, sender: Peer, copy: Relayed) -> list[Event]:
-        if copy.group not in self._groups.own:
+        if not self._groups.is_wanted(copy.group, copy.contents):
             return []
         stream.shown = copy.number
         return [new_shout(stream.peer, sender.name, copy.group, content) for content in copy.contents]

@@ -5,7 +5,7 @@ Messages wait until the peer has answered, because another process may have its 
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Final
 
 from zyre.core.admission.hello import HelloFields
@@ -25,6 +25,7 @@ from zyre.identity import PeerId
 from zyre.support.frozen_dict import FrozenDict
 from zyre.support.light.dataclasses import replace
 from zyre.wire import roster, zre
+from zyre.wire.bundle import Content
 
 __all__ = ["Opening"]
 
@@ -55,11 +56,20 @@ class Opening(Component):
         now = self._connections.now
         for peer in self._directory.listed_in(group):
             self.open(peer, now)
-        members = self._groups.connected(group)
-        for record in members.values() if self._connections.links else ():
+        return self._keep_open(self._groups.connected(group), now)
+
+    def receivers(self, group: str, contents: Sequence[Content] = ()) -> Mapping[PeerId, PeerRecord]:
+        """Like ``members``, with the followers that get shouts with these contents."""
+        now = self._connections.now
+        for peer in self._directory.listed_receivers(group, contents):
+            self.open(peer, now)
+        return self._keep_open(self._groups.receivers(group, contents), now)
+
+    def _keep_open(self, peers: Mapping[PeerId, PeerRecord], now: float) -> Mapping[PeerId, PeerRecord]:
+        for record in peers.values() if self._connections.links else ():
             if record.overlay is not None:
                 record.overlay.used_at = now
-        return members
+        return peers
 
     def reach(self, peer: PeerId) -> PeerRecord | None:
         """Connect to a listed peer, because something is sent to it. None if that is impossible."""

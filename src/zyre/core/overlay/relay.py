@@ -22,6 +22,7 @@ from zyre.core.overlay.members import Members
 from zyre.core.overlay.stream import Stream, stream_of
 from zyre.core.overlay.upkeep import Upkeep
 from zyre.core.part import Component, Handler, Shared
+from zyre.core.peers.followers import is_for_followers
 from zyre.core.peers.overlay_link import Link
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.states import ALIVE
@@ -99,12 +100,14 @@ class Relay(Component):
 
     def shout(self, group: str, contents: Sequence[Content], serve: ShoutToConnected) -> tuple[int, list[PeerId]]:
         """Send shouts to all members of a group. Returns how many get them, and the members with full queues."""
-        if not (self._directory.listed or self._connections.links or group in self._absences.groups):
+        absences = self._absences
+        has_absent = group in absences.groups or absences.follower_misses
+        if not (self._directory.listed or self._connections.links or has_absent):
             return serve(group, contents)
-        listed = self._directory.listed_in(group)
+        listed = self._directory.listed_receivers(group, contents)
         if not self._is_relayed(group, len(listed), contents):
             self._connect_to(listed, len(contents))
-            self._absences.miss(group, len(contents))
+            absences.miss(group, len(contents), by_followers=is_for_followers(contents))
             return serve(group, contents)
         accepted = self._gaps.accepted
         before = [(link.record, accepted(link.record)) for link in self._connections.links.values()]
@@ -117,7 +120,7 @@ class Relay(Component):
 
     def _is_relayed(self, group: str, members: int, contents: Sequence[Content]) -> bool:
         if self._table.lived < self._table.doubted_at + STORED:  # members behind a cut can fetch the copies later
-            records = (one for one in self._groups.connected(group).values() if one.overlay is not None)
+            records = (one for one in self._groups.receivers(group).values() if one.overlay is not None)
             members += self._absences.members(group) + sum(
                 one.awaits_hello or one.phase is not ALIVE for one in records
             )

@@ -2,17 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import lru_cache
 from typing import TYPE_CHECKING, Final, Protocol
 
 from zyre.core.own_addresses import is_reachable_address
+from zyre.core.peers.followers import PATTERNS_HEADER, Followers, is_for_followers
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.states import ABSENT, ALIVE, READY, WITHOUT_A_WORD, PeerState
 from zyre.endpoint import Endpoint
 from zyre.events import ExitReason
 from zyre.identity import PeerId
 from zyre.roster import Peer, Roster
+from zyre.wire.bundle import Content
 from zyre.wire.zre import identity_frame
 
 if TYPE_CHECKING:
@@ -66,6 +68,8 @@ class Directory:
         "circuits",
         "listed",
         "_listed_in",
+        "listed_followers",
+        "_knows_followers",
         "owners",
     )
 
@@ -92,6 +96,9 @@ class Directory:
         self.listed: dict[PeerId, Entry] = {}
         """The peers of a large cluster that are present without a connection. Call ``on_listed`` after a change."""
         self._listed_in: dict[str, tuple[PeerId, ...]] = {}
+        self.listed_followers = Followers()
+        self._knows_followers = False
+        """Whether ``listed_followers`` is up to date. It is filled at the first shout after a change."""
         self.owners: dict[PeerId, Owner] = {}
         """In a large cluster with an authority: the certificate in the latest entry of each uuid."""
 
@@ -102,6 +109,7 @@ class Directory:
     def on_listed(self) -> None:
         self.changed = True
         self._listed_in.clear()
+        self._knows_followers = False
 
     def listed_in(self, group: str) -> tuple[PeerId, ...]:
         """The listed peers in a group."""
@@ -112,6 +120,22 @@ class Directory:
             found = [peer for peer, entry in self.listed.items() if entry.public and group in entry.public.groups]
             members = self._listed_in[group] = tuple(found)
         return members
+
+    def listed_receivers(self, group: str, contents: Sequence[Content] = ()) -> tuple[PeerId, ...]:
+        """The listed peers that get shouts with these contents: the members of the group, and its followers."""
+        if not self.listed:
+            return ()
+        if not self._knows_followers:
+            self._find_listed_followers()
+        members, followers = self.listed_in(group), self.listed_followers.of(group)
+        return tuple(dict.fromkeys(members + followers)) if followers and is_for_followers(contents) else members
+
+    def _find_listed_followers(self) -> None:
+        self._knows_followers = True
+        self.listed_followers.clear()
+        for peer, entry in self.listed.items():
+            if entry.public is not None and (text := entry.public.headers.get(PATTERNS_HEADER)):
+                self.listed_followers.put(peer, text, None if entry.owner is None else entry.owner.groups)
 
     def listed_peers(self) -> Iterator[Peer]:
         return (entry.public for entry in self.listed.values() if entry.public is not None)

@@ -7,18 +7,18 @@ counted in the statistics.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
-from fnmatch import fnmatchcase
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from functools import lru_cache
 from types import MappingProxyType
 from typing import Final
 
+from zyre.core.peers.followers import PATTERNS_HEADER, Followers, is_for_followers, permits
 from zyre.core.peers.peer import PeerRecord
 from zyre.identity import PeerId
 from zyre.support.light.tuples import NamedTuple
-from zyre.valid_names import ROLE_PREFIXES
+from zyre.wire.bundle import Content
 
-__all__ = ["Arrival", "Departure", "Groups", "permits"]
+__all__ = ["Arrival", "Departure", "Groups", "NewFollower", "permits"]
 
 _STATUS_MODULUS: Final = 256
 _UNKNOWN: Final = -1
@@ -43,13 +43,22 @@ class Departure(NamedTuple):
     peer: PeerId
 
 
+class NewFollower(NamedTuple):
+    """A peer has a new pattern that matches a live group."""
+
+    group: str
+    peer: PeerId
+
+
 class Groups:
     """The groups that this node has joined, in order, and the peers in each group."""
 
-    __slots__ = ("_members", "changes", "live", "own", "status", "watched")
+    __slots__ = (
+        "_follower_records", "_members", "changes", "followers", "live", "own", "own_patterns", "status", "watched"
+    )  # fmt: skip
 
     def __init__(self) -> None:
-        self.changes: list[Arrival | Departure] = []
+        self.changes: list[Arrival | Departure | NewFollower] = []
         """Members that have joined or left during the present input. ``Elections.follow`` handles them after all other
         components."""
         self.own: dict[str, None] = {}
@@ -59,6 +68,11 @@ class Groups:
         self._members: dict[str, dict[PeerId, PeerRecord]] = {}
         self.watched: Collection[str] = ()
         """The groups with elections, for which ``changes`` matters; set by Elections."""
+        self.followers = Followers()
+        """The connected peers with patterns."""
+        self._follower_records: dict[PeerId, PeerRecord] = {}
+        self.own_patterns = Followers()
+        """This node, if it has patterns."""
 
     def join(self, group: str) -> bool:
         """Add this node to a group. Returns False if it was already a member."""
@@ -91,6 +105,36 @@ class Groups:
         """The peers in a group to which this node is connected."""
         return self._members.get(group, _NO_MEMBERS)
 
+    def receivers(self, group: str, contents: Sequence[Content] = ()) -> Mapping[PeerId, PeerRecord]:
+        """The connected peers that get shouts with these contents: the members of the group, and its followers."""
+        members = self._members.get(group, _NO_MEMBERS)
+        if not self._follower_records or not (followers := self.followers.of(group)) or not is_for_followers(contents):
+            return members
+        receivers = dict(members)
+        for peer in followers:
+            receivers[peer] = self._follower_records[peer]
+        return receivers
+
+    def reaches(self, record: PeerRecord, group: str, contents: Sequence[Content] = ()) -> bool:
+        """Whether a peer is one of the ``receivers``."""
+        return group in record.groups or (record.peer in self.followers.of(group) and is_for_followers(contents))
+
+    def is_wanted(self, group: str, contents: Sequence[Content] = ()) -> bool:
+        """Whether this node's program gets shouts with these contents."""
+        return group in self.own or (bool(self.own_patterns.of(group)) and is_for_followers(contents))
+
+    def read_patterns(self, record: PeerRecord) -> None:
+        """Apply the patterns of a connected peer, after a change of its headers or permissions."""
+        text, peer = record.headers.get(PATTERNS_HEADER, ""), record.peer
+        if not text and peer not in self._follower_records:
+            return
+        unreached = [group for group in sorted(self.live) if not self.reaches(record, group)]
+        if self.followers.put(peer, text, record.permitted):
+            self._follower_records[peer] = record
+            self.changes += [NewFollower(group, peer) for group in unreached if self.reaches(record, group)]
+        else:
+            self._follower_records.pop(peer, None)
+
     def enter(self, record: PeerRecord, group: str) -> bool:
         """Add a peer to a group. Returns False if it was already a member."""
         if group in record.groups:
@@ -115,6 +159,7 @@ class Groups:
             if members is None:
                 members = self._members[group] = {}
             members[record.peer] = record
+        self.read_patterns(record)
 
     def detach(self, record: PeerRecord) -> None:
         """Forget a peer that stays in its groups without a connection."""
@@ -139,6 +184,9 @@ class Groups:
         """Remove a peer from all groups."""
         for group in sorted(record.groups):  # a fixed order, because the order of a set differs between processes
             self.exit(record, group)
+        if self._follower_records.get(record.peer) is record:
+            del self._follower_records[record.peer]
+            self.followers.discard(record.peer)
 
     def repeat_arrivals(self, record: PeerRecord, groups: frozenset[str]) -> None:
         """Let the elections treat a peer as a new member of ``groups``, because it may have missed their messages."""
@@ -157,10 +205,3 @@ class Groups:
     def accept_any_status(self, record: PeerRecord) -> None:
         """Accept any status in the peer's next JOIN or LEAVE, because a previous JOIN or LEAVE may be missing."""
         record.status = _UNKNOWN
-
-
-def permits(permitted: tuple[str, ...], group: str) -> bool:
-    """Whether a group's name equals one of the patterns, or matches one, for example ``lab-*``."""
-    if group.startswith(ROLE_PREFIXES):  # the right to a group includes its roles
-        group = group.partition("/")[2]
-    return group in permitted or any(fnmatchcase(group, pattern) for pattern in permitted)

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Protocol
 
 from zyre.core.peers.peer import PeerRecord
 from zyre.identity import PeerId
+from zyre.wire.bundle import Content
 
 __all__ = ["Reach"]
 
@@ -19,3 +20,6 @@ class Reach(Protocol):
 
     def members(self, group: str) -> Mapping[PeerId, PeerRecord]:
         """All peers in a group, for a caller that sends to each."""
+
+    def receivers(self, group: str, contents: Sequence[Content] = ()) -> Mapping[PeerId, PeerRecord]:
+        """Like ``members``, with the followers that get shouts with these contents."""

@@ -209,7 +209,7 @@ def _shout_past(
     """
     driver.miss_shouts(group, len(contents))
     sent, behind = 0, []
-    for members in driver.machine.bundles.members(group):
+    for members in driver.machine.bundles.members(group, contents):
         for peer in members:
             settled, sent_here = (0, 0) if peer in waiting else driver.bundle(peer, group, contents)
             sent += sent_here

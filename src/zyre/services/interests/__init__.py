@@ -1,4 +1,8 @@
-"""Lets a node receive the shouts to all groups that match a pattern."""
+"""Lets a node receive the shouts to all groups that match a pattern.
+
+Senders match the patterns; see ``zyre.core.peers.followers``. For senders that cannot, ``joins`` joins the matching
+groups that can be seen.
+"""
 
 from __future__ import annotations
 
@@ -7,37 +11,57 @@ from collections import Counter
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING
 
 from zyre.config import require_room
-from zyre.errors import InvalidConfig, NodeStopped
-from zyre.events import Join, Leave
+from zyre.core.peers.followers import (
+    MAX_HEADER_BYTES,
+    MAX_PATTERNS,
+    PATTERNS_HEADER,
+    format_patterns,
+    read_patterns,
+)
+from zyre.errors import NodeStopped
+from zyre.roster import Peer, Roster
+from zyre.services.interests.joins import Joins
 from zyre.services.runtime import ServiceNode, runtime_of, service_of
-from zyre.support.patterns import has_wildcard, selects_group
-from zyre.valid_names import check_text
+from zyre.support.patterns import has_wildcard, with_our_wildcards
+from zyre.valid_names import check_group, check_text
 
 if TYPE_CHECKING:
     from zyre.core.driver import Driver
 
-__all__ = ["follow"]
-
-#: Name under which groups are joined here; see ``Host.join``.
-_USER: Final = "interests"
+__all__ = ["PATTERNS_HEADER", "follow", "patterns_of", "receivers"]
 
 _log = logging.getLogger("zyre")
 
 
-def follow(node: ServiceNode, pattern: str) -> Callable[[], None]:
+def follow(node: ServiceNode, pattern: str, *, as_member: bool = False) -> Callable[[], None]:
     """Receive the shouts to all groups that match ``pattern``, until the returned function is called.
 
     A pattern without a wildcard joins its group. Calls are counted, and a group that the program or a service has
     joined is never left. This also works before the node's start. The returned function may be called again, and after
-    the node's stop, but not with the node's lock held.
+    the node's stop, but not with the node's lock held. With ``as_member``, the node also joins each matching group
+    that it can see, for example to learn of its leaders.
 
-    Raises InvalidName, NodeStopped, and InvalidConfig if the node would have too many groups or patterns.
+    Raises InvalidName, NodeStopped, and InvalidConfig if the node would have too many groups or headers.
     """
     check_text("pattern", pattern)
-    return service_of(node, "interests", _Interests).add(pattern)
+    if (corrected := with_our_wildcards(pattern)) != pattern:
+        _log.warning("'+', '#' and '>' are no wildcards in zyre: instead of %r, write %r", pattern, corrected)
+    return service_of(node, "interests", _Interests).add(pattern, as_member)
+
+
+def patterns_of(peer: Peer) -> tuple[str, ...]:
+    """The patterns with wildcards that a peer follows. Its other subscriptions are among its ``groups``. If they
+    change, the node gets an Updated event for ``PATTERNS_HEADER``."""
+    return read_patterns(peer.headers.get(PATTERNS_HEADER, "")) or ()
+
+
+def receivers(node: ServiceNode, group: str) -> Roster:
+    """The peers that would get a shout to a group: its members, and the peers with a pattern that matches it. Must not
+    be called with the node's lock held. Raises InvalidName."""
+    return runtime_of(node).host.receivers(check_group(group))
 
 
 class _Interests:
@@ -46,70 +70,59 @@ class _Interests:
     def __init__(self, node: ServiceNode) -> None:
         runtime = runtime_of(node)
         self._host, self._limits = runtime.host, runtime.limits
-        self._patterns: dict[object, str] = {}
+        self._calls: dict[object, str] = {}
         """The pattern of each call of ``follow``."""
         self._counts: Counter[str] = Counter()
-        self._joined: set[str] = set()
-        self._is_update_due = False
-        self._has_warned = False
-        self._host.subscribe(self, lambda machine: None)
+        self._announced: list[str] = []
+        self._can_announce = "news" in runtime.host.machine.extensions
+        self._joins = Joins(runtime.host, runtime.limits)
 
-    def add(self, pattern: str) -> Callable[[], None]:
+    def add(self, pattern: str, as_member: bool) -> Callable[[], None]:
         with self._host.calling("subscribe") as driver:
-            if not has_wildcard(pattern):
-                require_room({*driver.machine.own_groups, pattern}, driver.machine.headers, self._limits)
-            self._patterns[token := object()] = pattern
+            is_refused = pattern not in self._counts and not self._begin(driver, pattern)
+            if as_member:
+                self._joins.add(driver, pattern, is_announced=False)
+            self._calls[call := object()] = pattern
             self._counts[pattern] += 1
-            self._update(driver)
-        return partial(self._remove, token)
+        if is_refused:
+            _log.warning(
+                "the pattern %r gets only the groups that some peer has joined. Senders match up to %d simple patterns "
+                "of a node, with %d bytes together: use fewer or simpler ones",
+                pattern,
+                MAX_PATTERNS,
+                MAX_HEADER_BYTES,
+            )
+        return partial(self._remove, call)
 
-    def _remove(self, token: object) -> None:
-        with suppress(NodeStopped), self._host.calling("close") as driver:
-            if (pattern := self._patterns.pop(token, None)) is not None:
-                self._counts -= Counter((pattern,))
-                self._update(driver)
-
-    def _update(self, driver: Driver) -> None:
-        """Join the groups that the patterns need now, and leave the others."""
+    def _begin(self, driver: Driver, pattern: str) -> bool:
+        """Follow a new pattern. Returns False if senders would refuse to match it."""
         machine = driver.machine
-        names = {pattern for pattern in self._counts if not has_wildcard(pattern)}
-        wildcards = self._counts.keys() - names
-        known = machine.peer_groups | self._joined if wildcards else ()
-        matching = {group for group in known if any(selects_group(pattern, group) for pattern in wildcards)}
-        for group in sorted(self._joined - names - matching):
-            self._joined.remove(group)
-            driver.release_group(group, _USER)
-        present = self._joined & machine.own_groups  # the program may have left some
-        for group in sorted((names | matching) - present):
-            if group in names or self._has_room(driver, group):
-                self._joined.add(group)
-                driver.join(group, _USER)
+        if not has_wildcard(pattern):
+            require_room({*machine.own_groups, pattern}, machine.headers, self._limits)
+            self._joins.add(driver, pattern, is_announced=False)
+            return True
+        text = format_patterns([*self._announced, pattern])
+        fits = len(text.encode()) <= self._limits.header_value and read_patterns(text) is not None
+        if fits and self._can_announce:
+            require_room(machine.own_groups, {**machine.headers, PATTERNS_HEADER: text}, self._limits)
+            self._announced.append(pattern)
+            driver.set_header(PATTERNS_HEADER, text)
+        self._joins.add(driver, pattern, is_announced=pattern in self._announced)
+        return fits
 
-    def _has_room(self, driver: Driver, group: str) -> bool:
-        try:
-            require_room({*driver.machine.own_groups, group}, driver.machine.headers, self._limits)
-        except InvalidConfig as error:
-            if not self._has_warned:
-                self._has_warned = True
-                self._host.spawn(partial(_log.warning, "a pattern misses the group %r and others: %s", group, error))
-            return False
-        return True
+    def _remove(self, call: object) -> None:
+        with suppress(NodeStopped), self._host.calling("close") as driver:
+            if (pattern := self._calls.pop(call, None)) is not None:
+                self._counts[pattern] -= 1
+                if not self._counts[pattern]:
+                    del self._counts[pattern]
+                    self._end(driver, pattern)
 
-    # -- events of the node ------------------------------------------------------------------------------------------
-
-    def begin(self, answer: None) -> None:
-        """Do nothing. Each subscriber must have this method."""
-
-    def hear(self, events: list[Any]) -> None:
-        for event in events:
-            if type(event) in (Join, Leave) and not self._is_update_due:
-                self._is_update_due = True
-                self._host.call_soon(self._update_later)
-
-    def _update_later(self) -> None:
-        with suppress(NodeStopped), self._host.calling("subscribe") as driver:
-            self._is_update_due = False
-            self._update(driver)
-
-    def ended(self, defect: BaseException | None) -> None:
-        """Do nothing: a stopped node has left its groups."""
+    def _end(self, driver: Driver, pattern: str) -> None:
+        self._joins.remove(driver, pattern)
+        if pattern in self._announced:
+            self._announced.remove(pattern)
+            if self._announced:
+                driver.set_header(PATTERNS_HEADER, format_patterns(self._announced))
+            else:
+                driver.remove_header(PATTERNS_HEADER)

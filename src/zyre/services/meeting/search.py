@@ -187,7 +187,7 @@ class FirstPeers:
 
     def _has_found(self, group: str, name: str) -> bool:
         peers = self._host.roster
-        return bool(peers.in_group(group) if group else peers.named(name) if name else peers)
+        return bool(self._host.receivers(group) if group else peers.named(name) if name else peers)
 
     def _unmet(self, driver: Driver, group: str) -> list[Member] | None:
         """The members that other peers have named, and that this node has not met. None until a peer has answered."""

@@ -249,8 +249,8 @@ _GIVEN: Final[dict[str, Callable[..., tuple[Iterable[PeerId], str, Sequence[Cont
 
 
 def _members(node: SimNode, group: str) -> list[PeerId]:
-    """The known members of a group, and NOBODY for the group as a whole."""
-    return [NOBODY, *(peer.uuid for peer in node.peers.in_group(group))]
+    """The known receivers of a group, and NOBODY for the group as a whole."""
+    return [NOBODY, *(peer.uuid for peer in node.host.receivers(group))]
 
 
 def _lives_at(world: World, node: SimNode) -> Iterator[PeerId]:

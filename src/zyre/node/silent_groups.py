@@ -1,0 +1,76 @@
+"""Warns if a program waits for shouts that cannot arrive: it has joined a pattern as if it were a subscription, or has
+registered a function for a group that it does not join."""
+
+from __future__ import annotations
+
+import logging
+
+from zyre.core.host import Host, Life
+from zyre.core.peers.followers import PATTERNS_HEADER, Subscription
+from zyre.events import Shout
+from zyre.support.patterns import with_our_wildcards
+from zyre.waiting.handlers import Handlers, name_of
+
+__all__ = ["UnjoinedGroups", "warn_of_wildcard"]
+
+_log = logging.getLogger("zyre")
+
+
+def warn_of_wildcard(group: str) -> None:
+    """Warn of a name that the program joins, although it looks like a pattern."""
+    _log.warning(
+        "the group %r is joined by this very name, because groups have no wildcards. To get the messages of all groups "
+        "that match, use node.subscribe(%r)",
+        group,
+        with_our_wildcards(group),
+    )
+
+
+class UnjoinedGroups:
+    """Finds the functions that are registered for the shouts to a group that the node has never joined."""
+
+    def __init__(self, host: Host, handlers: Handlers) -> None:
+        self._host, self._handlers = host, handlers
+        self._settled: set[str] = set()
+        """The groups that the node has been in, and those that were reported."""
+        self._suspects: set[str] = set()
+
+    @property
+    def is_running(self) -> bool:
+        return self._host.life is Life.RUNNING
+
+    def check(self, *, is_last: bool = False) -> None:
+        """Warn of the groups that were missing at the previous check, too. The program may be just about to join the
+        others. At the node's stop, warn of all."""
+        suspects = set()
+        for handler, kinds, group, _, _ in self._handlers.registered:
+            if group is None or group in self._settled or not all(map(_is_shout, kinds)):
+                continue
+            if self._receives(group):
+                self._settled.add(group)
+            elif is_last or group in self._suspects:
+                self._settled.add(group)
+                _log.warning(
+                    "%s is registered with node.on() for the group %r, but gets no shouts, because %r has not joined "
+                    "it: call node.join(%r), or use node.subscribe(%r), which also takes patterns",
+                    *(name_of(handler), group, self._host.machine.name, group, group),
+                )
+            else:
+                suspects.add(group)
+        self._suspects = suspects
+
+    def note_leave(self, group: str) -> None:
+        """Note that the program has left a group, so it expects no further shouts."""
+        if any(registration.group == group for registration in self._handlers.registered):
+            self._settled.add(group)
+
+    def _receives(self, group: str) -> bool:
+        machine = self._host.machine
+        patterns = Subscription(machine.headers.get(PATTERNS_HEADER, ""), None)
+        # ``on`` compares names, so a pattern as its group selects nothing, even if the node subscribes to it.
+        return group in machine.own_groups or ("*" not in group and patterns.selects(group))
+
+
+def _is_shout(kind: object) -> bool:
+    """Whether a class of events needs membership. Join and Leave events arrive without it."""
+    return isinstance(kind, type) and issubclass(kind, Shout)

@@ -1,0 +1,132 @@
+"""Joins groups for patterns: names without a wildcard, and the visible groups for senders that match no patterns.
+
+Such senders are other implementations, earlier versions, and the peers behind a bridge. A group that was joined for
+them stays joined until its pattern ends, because a sender that runs only for a moment may come back.
+"""
+
+from __future__ import annotations
+
+import logging
+from contextlib import suppress
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final
+
+from zyre.config import Limits, require_room
+from zyre.core.host import Host
+from zyre.core.membership.group_and_header_sync import PatternsIgnored
+from zyre.errors import InvalidConfig, NodeStopped
+from zyre.events import Enter, Exit, Join, Leave
+from zyre.identity import PeerId
+from zyre.roster import Peer
+from zyre.support.patterns import has_wildcard, selects_group
+from zyre.wire.guests import is_far
+
+if TYPE_CHECKING:
+    from zyre.core.driver import Driver
+
+__all__ = ["Joins"]
+
+#: Name under which groups are joined here; see ``Host.join``.
+_USER: Final = "interests"
+#: The share of ``Limits.groups`` up to which wildcards join groups. The rest is left for the program.
+_MAX_SHARE: Final = 0.9
+_RELEVANT: Final = frozenset({Enter, Exit, Join, Leave, PatternsIgnored})
+
+_log = logging.getLogger("zyre")
+
+
+class Joins:
+    """The groups that one node has joined for its patterns. The node's lock guards all attributes."""
+
+    def __init__(self, host: Host, limits: Limits) -> None:
+        self._host, self._limits = host, limits
+        self._names: set[str] = set()
+        self._wildcards: dict[str, bool] = {}
+        """The patterns with wildcards, each with whether senders were told of it."""
+        self._joined: set[str] = set()
+        self._ignoring: set[PeerId] = set()
+        """The present peers that have answered this node's patterns as earlier versions do."""
+        self._is_update_due = False
+        self._has_warned = False
+        host.subscribe(self, lambda machine: None)
+
+    def add(self, driver: Driver, pattern: str, *, is_announced: bool) -> None:
+        if has_wildcard(pattern):
+            self._wildcards[pattern] = is_announced
+            self._join_visible(driver)
+        else:
+            self._names.add(pattern)
+            self._join(driver, pattern)
+
+    def remove(self, driver: Driver, pattern: str) -> None:
+        self._names.discard(pattern)
+        self._wildcards.pop(pattern, None)
+        for group in sorted(self._joined - self._names):
+            if not any(selects_group(other, group) for other in self._wildcards):
+                self._joined.remove(group)
+                driver.release_group(group, _USER)
+
+    def _join(self, driver: Driver, group: str) -> None:
+        self._joined.add(group)
+        driver.join(group, _USER)
+
+    def _join_visible(self, driver: Driver) -> None:
+        needs_all = bool(self._wildcards) and any(map(self._ignores_patterns, driver.roster))
+        patterns = [pattern for pattern, is_announced in self._wildcards.items() if needs_all or not is_announced]
+        for group in sorted(driver.machine.peer_groups - self._joined) if patterns else ():
+            if any(selects_group(pattern, group) for pattern in patterns):
+                if not self._has_room(driver, group):
+                    self._warn_of_limit(group)
+                    return
+                self._join(driver, group)
+
+    def _ignores_patterns(self, peer: Peer) -> bool:
+        if peer.via is not None:  # otherwise its gateway matches for a guest
+            return is_far(peer.headers)
+        # In a large cluster, a peer without a connection has confirmed nothing. Its version is the only hint.
+        is_doubtful = peer.link == "on demand" and peer.version != self._host.machine.version
+        return is_doubtful or "news" not in peer.extensions or peer.uuid in self._ignoring
+
+    def _has_room(self, driver: Driver, group: str) -> bool:
+        groups = {*driver.machine.own_groups, group}
+        try:
+            require_room(groups, driver.machine.headers, self._limits)
+        except InvalidConfig:
+            return False
+        return len(groups) <= max(1, _MAX_SHARE * self._limits.groups)
+
+    def _warn_of_limit(self, group: str) -> None:
+        if not self._has_warned:
+            self._has_warned = True
+            text = (
+                "a pattern may miss shouts to %r and further groups: some senders reach only members, and this node "
+                "cannot join more groups. Use a narrower pattern, or raise Limits.groups on all nodes"
+            )
+            self._host.spawn(partial(_log.warning, text, group))  # a log handler may need the node's lock
+
+    # -- events of the node ------------------------------------------------------------------------------------------
+
+    def begin(self, answer: None) -> None:
+        """Do nothing. Each subscriber must have this method."""
+
+    def hear(self, events: list[Any]) -> None:
+        if _RELEVANT.isdisjoint(map(type, events)):
+            return
+        for event in events:
+            if type(event) is PatternsIgnored:
+                self._ignoring.add(event.peer)
+            elif type(event) is Exit:
+                self._ignoring.discard(event.peer)
+        if not self._is_update_due and (self._names or self._wildcards):
+            self._is_update_due = True
+            self._host.call_soon(self._update)
+
+    def _update(self) -> None:
+        with suppress(NodeStopped), self._host.calling("subscribe") as driver:
+            self._is_update_due = False
+            for group in sorted(self._joined - driver.machine.own_groups):  # the program has left it
+                self._join(driver, group)
+            self._join_visible(driver)
+
+    def ended(self, defect: BaseException | None) -> None:
+        """Do nothing: a stopped node has left its groups."""
