@@ -294,6 +294,10 @@ class Driver:
         if all(other != group for other, _ in self._group_users):
             self.leave(group)
 
+    def has_program_joined(self, group: str) -> bool:
+        """Whether the program itself has joined a group, and not only a service."""
+        return (group, "") in self._group_users
+
     def contest(self, group: str) -> None:
         """Join a group and become a candidate for its leadership."""
         self._group_users.add((group, ""))

@@ -200,6 +200,12 @@ class EventReader(Protocol):
 class Inbox(Protocol):
     newest: Slots | None
     """None until the program first wants only the newest of some messages."""
+    pressed: bool
+    """Whether so many events are unread that senders are asked to slow down."""
+
+    @property
+    def was_read(self) -> bool:
+        """Whether the program has read an event."""
 
     def poll(self) -> Event | None:
         """Return the next event, or None if there is none. Raises Closed."""
@@ -505,8 +511,8 @@ class Host(ABC):
 
     @abstractmethod
     def intercept(self, interceptor: Interceptor) -> None:
-        """Pass all new events to an interceptor before the application gets them. A node has at most one
-        interceptor."""
+        """Pass all new events to an interceptor before the application gets them. Several interceptors get them
+        in the order in which they were added."""
 
     @abstractmethod
     def subscribe(self, subscriber: Subscriber[T], question: Callable[[NodeMachine], T]) -> None:

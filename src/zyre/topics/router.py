@@ -169,9 +169,9 @@ class Router:
 
     def _is_event(self, batch: Batch, *, is_subscribed: bool) -> bool:
         """Whether the program has joined the group itself, and may read its events."""
-        if (batch.shouts[0].group, "") not in self._host.driver._group_users:
+        if not self._host.driver.has_program_joined(batch.shouts[0].group):
             return False
-        event_queue: Any = self._host.event_queue
+        event_queue = self._host.event_queue
         if event_queue.was_read or not is_subscribed:
             return True
         # A program may call both ``join`` and ``subscribe``, and read only the subscription.

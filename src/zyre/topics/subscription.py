@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import logging
-import re
 import weakref
 from collections.abc import Callable, Generator
 from functools import partial
@@ -25,16 +23,12 @@ __all__ = ["AsyncSubscription", "Subscription"]
 T = TypeVar("T")
 F = TypeVar("F", bound=Callable[[Any], object])
 
-#: Matches a wildcard of MQTT or NATS that is a whole level of a pattern.
-_FOREIGN_WILDCARD: Final = re.compile(r"(?<![^/.])[+#>](?![^/.])")
 #: If a program drops a subscription within this many seconds without reading it, it has ignored the result.
 _AT_ONCE: Final = 0.1
 _IGNORED: Final = (
     "the result of node.subscribe(%r) was not used, so the subscription has ended. Write 'for message in "
     "node.subscribe(...):', or use it as a decorator"
 )
-
-_log = logging.getLogger("zyre")
 
 
 def _on_dropped(router: Router, reader: Reader) -> None:
@@ -59,8 +53,6 @@ class _BaseSubscription(Generic[T]):
             annotation, callback = Any, annotation
         elif annotation is None:
             annotation = Any
-        if (ours := _FOREIGN_WILDCARD.sub("*", pattern)) != pattern:
-            _log.warning("%r matches only a topic with this very name. The wildcard is *, as in %r", pattern, ours)
         self._kept_node, self._router = node, router_of(node)
         self._host = self._router.runtime.host
         self._reader = Reader(self._router.runtime, pattern, annotation)

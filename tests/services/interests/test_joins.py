@@ -53,7 +53,7 @@ def test_a_follower_can_ask_to_be_a_member_too(lan):
 @pytest.mark.parametrize(("pattern", "ours"), [("a/+/b", "a/*/b"), ("a/#", "a/*"), ("a.>", "a.*"), ("c++/#1", None)])
 def test_wildcards_of_other_libraries_get_a_warning(lan, caplog, pattern, ours):
     follow(lan.node("display"), pattern)
-    assert [message.endswith(f"write {ours!r}") for message in caplog.messages] == ([True] if ours else [])
+    assert [message.endswith(f"as in {ours!r}") for message in caplog.messages] == ([True] if ours else [])
 
 
 def test_a_joined_pattern_is_a_name_and_gets_one_warning(caplog):

@@ -146,7 +146,7 @@ class GuestMessages(Component):
         self._recent.age()
         self._shout_numbers.age()
         self._table.firsts.age()
-        self._table.order.age(self._groups.is_wanted)
+        self._table.order.age(self._groups.own, self._groups.own_patterns)
         self._ask_for_firsts()
 
     def _ask_for_firsts(self) -> None:

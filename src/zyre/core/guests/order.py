@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Container, Sequence
 from heapq import heappop, heappush
 from typing import Final
 
 from zyre.core.guests.firsts import Answer, Question
 from zyre.core.guests.numbers import MOST_STREAMS, Stream, missed_between, place_of, process_of
+from zyre.core.peers.followers import Followers
 from zyre.identity import PeerId
 from zyre.support.light.tuples import NamedTuple
 
@@ -119,11 +120,11 @@ class Order:
             self._streams[stream].has_detour = not has_left
             self._release(stream, self._streams[stream])
 
-    def age(self, is_wanted: Callable[[str], bool]) -> None:
-        """Called every second, with a test for the groups that this node receives. Other messages are not missed."""
+    def age(self, groups: Container[str], patterns: Followers | None = None) -> None:
+        """Called every second, with the groups and patterns of this node. Messages to other groups are not missed."""
         self._second += 1
         for stream, progress in list(self._streams.items()):
-            if stream[1] and not is_wanted(stream[1]):
+            if stream[1] and stream[1] not in groups and not (patterns and patterns.of(stream[1])):
                 del self._streams[stream]
             else:
                 self._release(stream, progress)

@@ -48,7 +48,7 @@ def follow(node: ServiceNode, pattern: str, *, as_member: bool = False) -> Calla
     """
     check_text("pattern", pattern)
     if (corrected := with_our_wildcards(pattern)) != pattern:
-        _log.warning("'+', '#' and '>' are no wildcards in zyre: instead of %r, write %r", pattern, corrected)
+        _log.warning("%r matches only a topic with this very name. The wildcard is *, as in %r", pattern, corrected)
     return service_of(node, "interests", _Interests).add(pattern, as_member)
 
 
