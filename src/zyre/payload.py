@@ -269,7 +269,7 @@ def _encode_frame(index: int, frame: object, join: Join) -> Any:
     if parts is None:
         from zyre.conversion.advice import remedy_for_frame
 
-        raise InvalidFrame(index, frame, remedy_for_frame(frame))
+        raise InvalidFrame(index, frame, remedy_for_frame(frame, codec_of("json").encode))
     return join(parts)
 
 

@@ -84,6 +84,8 @@ BANNED_MODULES = {
 }  # fmt: skip
 #: Standard modules that some of the supported versions lack.
 OF_SOME_PYTHONS = {"_sha2", "_sha256", "annotationlib"}
+#: The only third-party package of the lower layers. It is loaded when a value with a type is first received.
+ON_FIRST_USE = {"conversion": "cattrs"}
 BANNED_CALLS = {"open", "print", "input", "eval", "exec", "__import__", "breakpoint", "hash"}
 
 LONGEST_FUNCTION = 70
@@ -187,6 +189,8 @@ def impurities(module, source):
         top = name.split(".")[0]
         if layer in PURE_LAYERS and top in BANNED_MODULES:
             found.append(f"layer {layer} imports {top}")
+        elif top == ON_FIRST_USE.get(package(module)):
+            continue
         elif top != "zyre" and top not in sys.stdlib_module_names and top not in OF_SOME_PYTHONS:
             found.append(f"layer {layer} imports the third-party package {top}")
     if layer in PURE_LAYERS:

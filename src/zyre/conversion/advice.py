@@ -6,13 +6,13 @@ A remedy is named only after it has been tried on that value, so that following 
 from __future__ import annotations
 
 import dataclasses
+import json
 from collections.abc import Callable
 from typing import Any, Final
 
 from zyre.arrays.packing import pack
 from zyre.conversion.faults import UnsendableValue
 from zyre.conversion.writing import to_plain
-from zyre.payload import codec_of
 
 __all__ = ["advice_for_codec", "conversion_for", "remedy_for_frame", "remedy_for_socket"]
 
@@ -45,17 +45,15 @@ def advice_for_codec(value: object, encode: Callable[[Any], object]) -> str:
     return ""
 
 
-def remedy_for_frame(value: object) -> str:
+def remedy_for_frame(value: object, encode_json: Callable[[Any], object]) -> str:
     """Return the remedy of InvalidFrame for a method that takes ``codec=``."""
-    if _works(codec_of("json").encode, _unchanged, value):
+    if _works(encode_json, _unchanged, value):
         return "codec='json'"
     return conversion_for(value, _pack_frame) or "codec='json' and a dict of its data"
 
 
 def remedy_for_socket(value: object) -> str:
     """Return the remedy of InvalidFrame for a plain socket, which takes neither codecs nor arrays."""
-    import json
-
     if _works(json.dumps, _unchanged, value):
         return "json.dumps(...)"
     if _works(bytes, lambda array: array.tobytes(), value):

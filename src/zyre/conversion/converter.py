@@ -33,10 +33,6 @@ def _refuse(annotation: Any) -> Hook:
     )
 
 
-def _is_enum(annotation: object) -> bool:
-    return isinstance(annotation, type) and issubclass(annotation, Enum)
-
-
 def _read_built_in(data: object, kind: type) -> object:
     if type(data) is kind:
         return data
@@ -57,7 +53,7 @@ def _read_built_in(data: object, kind: type) -> object:
 def _make_converter() -> Converter:
     converter = Converter(structure_fallback_factory=_refuse)
     # cattrs has lenient hooks for these classes and their subclasses, and asks them before any factory.
-    for kind in (*_BUILT_INS, Path):
+    for kind in (*_BUILT_INS, Path, Enum):
         converter.register_structure_hook(kind, _read_built_in)
     # A later factory takes precedence over an earlier one.
     register = converter.register_structure_hook_factory
@@ -71,7 +67,6 @@ def _make_converter() -> Converter:
     register(lambda annotation: is_array(get_origin(annotation) or annotation), libraries.array_hook)
     register(is_model, libraries.model_hook)
     register(is_written_as_text, lambda kind: lambda data, _: read_from_text(data, kind))
-    register(_is_enum, lambda kind: lambda data, _: read_enum(data, kind))
     register(lambda annotation: annotation in SCALAR_HOOKS, lambda annotation: SCALAR_HOOKS[annotation])
     return converter
 
