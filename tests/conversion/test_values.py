@@ -136,6 +136,11 @@ class Song(TypedDict):
     released: NotRequired[date]
 
 
+class Shelf(TypedDict, Generic[T]):
+    first: T
+    rest: list[T]
+
+
 class Pair(NamedTuple):
     name: str
     at: Point | None = None
@@ -168,6 +173,7 @@ AS_JSON = [
     (Motor(2.0), Motor),
     ({"title": "a", "released": date(2020, 1, 2)}, Song),
     ({"title": "a"}, Song),
+    ({"first": Point(1, 2), "rest": [Point(3, 4)]}, Shelf[Point]),
     (Pair("a", Point(1, 2)), Pair),
     (Chain(Chain(None)), Chain),
     (Colour.RED, Colour),

@@ -147,9 +147,9 @@ def test_a_slow_function_is_not_told_of_a_leadership_that_has_ended(lan):
 def test_a_node_that_does_not_contest_gets_a_warning(lan, caplog):
     contestants(lan, 1)
     assert "no candidate" not in caplog.text
-    lan.node("ann").group("H").on_leader(lambda is_leader: None)
+    lan.node("ann", groups=["G"]).group("G").on_leader(lambda is_leader: None)
     lan.run_for(15)
-    assert "no candidate in 'H': call group.contest()" in caplog.text
+    assert "no candidate in 'G': call group.contest()" in caplog.text
 
 
 def test_real_nodes_need_no_run_and_are_not_kept_by_their_callbacks(port):

@@ -33,7 +33,15 @@ def _refuse(annotation: Any) -> Hook:
     )
 
 
-def _read_built_in(data: object, kind: type) -> object:
+def _is_literal(annotation: Any) -> bool:
+    return get_origin(annotation) is Literal
+
+
+def _is_array(annotation: Any) -> bool:
+    return is_array(get_origin(annotation) or annotation)
+
+
+def _read_built_in(data: object, kind: Any) -> object:
     if type(data) is kind:
         return data
     if kind in SCALAR_HOOKS:
@@ -63,8 +71,8 @@ def _make_converter() -> Converter:
     register(records.is_record, records.record_hook)
     register(records.is_named_tuple, records.named_tuple_hook)
     register(unions.is_union, unions.union_hook)
-    register(lambda annotation: get_origin(annotation) is Literal, choice_hook)
-    register(lambda annotation: is_array(get_origin(annotation) or annotation), libraries.array_hook)
+    register(_is_literal, choice_hook)
+    register(_is_array, libraries.array_hook)
     register(is_model, libraries.model_hook)
     register(is_written_as_text, lambda kind: lambda data, _: read_from_text(data, kind))
     register(lambda annotation: annotation in SCALAR_HOOKS, lambda annotation: SCALAR_HOOKS[annotation])

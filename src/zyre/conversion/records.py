@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import dataclasses
 from collections.abc import Callable, Set
-from typing import Any, NotRequired, Required, TypeAlias, get_origin, get_type_hints
+from typing import Any, NotRequired, Required, TypeAlias, TypeVar, get_args, get_origin, get_type_hints
 
 from cattrs import AttributeValidationNote, ClassValidationError, Converter
 
@@ -26,9 +26,10 @@ def is_record(annotation: Any) -> bool:
 def record_hook(annotation: Any, converter: Converter) -> Hook:
     kind = get_origin(annotation) or annotation
     if hasattr(kind, "__required_keys__"):
-        return _typed_dict_hook(kind, converter)
-    if annotation is kind and getattr(kind, "__parameters__", ()):  # a generic class without arguments
-        annotation = kind[(Any,) * len(kind.__parameters__)]
+        return _typed_dict_hook(annotation, converter)
+    variables = getattr(annotation, "__parameters__", ())
+    if variables:  # a generic class without arguments, which cattrs would refuse
+        annotation = annotation[(Any,) * len(variables)]
     build: Callable[..., Any] = converter.gen_structure_attrs_fromdict(annotation)
     late_hints = _late_hints(kind)
     read_late_fields = _fields_reader(late_hints, frozenset(), converter)
@@ -52,6 +53,19 @@ def _late_hints(kind: type) -> dict[str, Any]:
     """The fields of a dataclass with ``init=False``. cattrs leaves them out, so they would lose the sender's values."""
     fields = dataclasses.fields(kind) if dataclasses.is_dataclass(kind) else ()
     return {field.name: get_type_hints(kind)[field.name] for field in fields if not field.init}
+
+
+def _hints_of(annotation: Any) -> dict[str, Any]:
+    """The types of a class's fields. For a generic class, its arguments replace the type variables."""
+    kind = get_origin(annotation) or annotation
+    arguments = dict(zip(getattr(kind, "__parameters__", ()), get_args(annotation), strict=False))
+    hints = get_type_hints(kind)
+    for name, hint in hints.items():
+        if isinstance(hint, TypeVar):
+            hints[name] = arguments.get(hint, Any)
+        elif get_origin(hint) and (variables := getattr(hint, "__parameters__", ())):
+            hints[name] = hint[tuple(arguments.get(variable, Any) for variable in variables)]
+    return hints
 
 
 def _first_fault(error: Exception, kind: type) -> Exception:
@@ -87,15 +101,16 @@ def _fields_reader(hints: dict[str, Any], required: Set[str], converter: Convert
     return read_fields
 
 
-def _typed_dict_hook(kind: Any, converter: Converter) -> Hook:
+def _typed_dict_hook(annotation: Any, converter: Converter) -> Hook:
     """cattrs trusts ``__required_keys__``, which misses NotRequired under ``from __future__ import annotations``."""
+    kind = get_origin(annotation) or annotation
     marks = {name: get_origin(hint) for name, hint in get_type_hints(kind, include_extras=True).items()}
     required = {
         name
         for name, mark in marks.items()
         if mark is Required or (mark is not NotRequired and name in kind.__required_keys__)
     }
-    read_fields = _fields_reader(get_type_hints(kind), required, converter)
+    read_fields = _fields_reader(_hints_of(annotation), required, converter)
 
     def read_typed_dict(data: object, _: object) -> object:
         if type(data) is not dict:
@@ -113,7 +128,7 @@ def is_named_tuple(annotation: Any) -> bool:
 def named_tuple_hook(annotation: Any, converter: Converter) -> Hook:
     """A named tuple is sent as a list. A dict is accepted too, because people write that in a page or in the shell."""
     kind = get_origin(annotation) or annotation
-    hints = dict.fromkeys(kind._fields, Any) | get_type_hints(kind)
+    hints = dict.fromkeys(kind._fields, Any) | _hints_of(annotation)
     read_fields = _fields_reader(hints, hints.keys() - kind._field_defaults.keys(), converter)
 
     def read_named_tuple(data: object, _: object) -> object:

@@ -33,7 +33,7 @@ def to_plain(value: object, name: str = "value") -> Any:
         raise UnsendableValue(name, TOO_DEEP) from None
 
 
-def simplify(value: object) -> Any:
+def simplify(value: Any) -> Any:
     """Replace an object that JSON lacks by a simpler one, such as a dataclass by a dict of its unchanged fields.
     Raises TypeError if there is none, as the hook of ``json`` must."""
     simplifier = _simplifier_of(value.__class__)

@@ -380,6 +380,10 @@ class NodeMachine:
         self.state_sync.on_change(now)
         return True
 
+    def is_candidate(self, group: str) -> bool:
+        """Whether ``contest`` was called for a group."""
+        return self._elections.is_candidate(group)
+
     def contest(self, group: str, now: float) -> bool:
         """Join a group and become a candidate for its leadership, like libzyre's set_contest_in_group. Returns False if
         this node was already a member."""

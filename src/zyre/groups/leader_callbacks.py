@@ -72,7 +72,7 @@ class _LeadershipWatch:
         self._feed.put()
 
     def _is_candidate(self, machine: NodeMachine) -> bool:
-        return bool(machine.leases.claim_of(self.group, LEADER) or machine.leases.leader(self.group))
+        return machine.is_candidate(self.group) or machine.leases.claim_of(self.group, LEADER) is not None
 
     def _warn_unless_candidate(self) -> None:
         """A program may call ``contest`` after ``on_leader``, so wait a while."""
