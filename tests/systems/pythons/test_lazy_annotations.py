@@ -17,9 +17,11 @@ ALLOWED = {
     "support.system.signatures": "tolerates undefined names",
     "support.light.dataclasses": "reads only zyre's classes",
     "support.light.tuples": "the types of a message's fields define its bytes, so they must exist",
+    "wire.codec": "likewise",
+    "functions.parameters": "converts arguments to their annotated types",
+    "topics.callback": "converts values to the type of a callback's parameter",
     "conversion.records": "builds the types of a class's fields, so they must exist; an error says so",
     "conversion.unions": "reads the same fields",
-    "wire.codec": "likewise",
 }
 NAMES = """
 import os
