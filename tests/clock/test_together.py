@@ -189,7 +189,7 @@ def test_simulated_nodes_start_together(lan):
 @pytest.mark.parametrize(("size", "notes"), [(3, []), (4, ["refused"])])
 def test_a_broken_barrier_names_the_missing(lan, monkeypatch, size, notes):
     """A refused node is mentioned only if the group has too few members."""
-    monkeypatch.setattr("zyre.services.absence.why_absent", lambda violations: "refused")
+    monkeypatch.setattr("zyre.services.meeting.absence.why_absent", lambda violations: "refused")
     nodes = [lan.node(name, groups=["WALL"]) for name in ("alice", "bob", "carol")]
     lan.settle()
 

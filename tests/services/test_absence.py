@@ -12,7 +12,7 @@ from tests.cli.command import Command, run
 from tests.support.nodes import until, unused_port
 from tests.support.patience import patience
 from zyre.jobs import JobTimeout
-from zyre.services.absence import why_absent
+from zyre.services.meeting.absence import why_absent
 
 SECRET, OTHER = "4fjx-k2wq-ngt7-uzqa", "daln-jytl-zbd6-aeyp"
 

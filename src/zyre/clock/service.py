@@ -24,9 +24,9 @@ from zyre.engine.receiving.event_queue import EventQueue
 from zyre.engine.receiving.held_events import HeldEvents
 from zyre.errors import BarrierBroken, InvalidConfig, NodeStopped, RecvTimeout, UsageError
 from zyre.identity import PeerId
-from zyre.services.absence import add_refusal
 from zyre.services.feed import Feed
 from zyre.services.group_limit import GroupLimit
+from zyre.services.meeting.absence import add_refusal
 from zyre.services.runner import Runner
 from zyre.services.runtime import ServiceNode, runtime_of, service_of
 from zyre.services.tree.uses import uses_of

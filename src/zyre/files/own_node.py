@@ -20,8 +20,8 @@ from zyre.engine.node_host import NodeHost
 from zyre.errors import InvalidPeer, NodeNotStarted, ZyreError
 from zyre.files.thread_priority import ThreadPriority
 from zyre.files.wire import SERVICE, Message, encode
-from zyre.services.absence import add_refusal
 from zyre.services.circles import circles_of
+from zyre.services.meeting.absence import add_refusal
 from zyre.services.runtime import ServiceNode, runtime_of
 from zyre.services.sending import EXTENSION
 from zyre.wire.guests import NO_NODE_HEADER, ROUTE_HEADER

@@ -23,10 +23,10 @@ from zyre.jobs.unreported import Unreported
 from zyre.jobs.values import JobInfo, Result, info_of
 from zyre.jobs.waiting import wait_in_thread
 from zyre.jobs.wire import unpack_content
-from zyre.services.absence import why_absent
 from zyre.services.bell import Bell
 from zyre.services.feed import Feed
 from zyre.services.handles import Handle
+from zyre.services.meeting.absence import why_absent
 from zyre.services.runner import Runner
 from zyre.services.runtime import ServiceNode, runtime_of
 

@@ -10,7 +10,7 @@ from typing import Final
 import zyre
 from zyre.cli.common.errors_and_exit_codes import NoResult
 from zyre.cli.common.terminal import warn
-from zyre.services.absence import why_absent
+from zyre.services.meeting.absence import why_absent
 
 __all__ = ["refusals_explained", "refusals_reported", "with_refusal"]
 
