@@ -107,6 +107,7 @@ CASES = {
     "jobs.Ticket": lambda node, place: node.jobs("G").put("work"),
     "jobs.Job": taken_job,
     "clock.Clock": used_clock,
+    "topics.Subscription": lambda node, place: node.subscribe("G"),
     "timeline.Timeline": lambda node, place: node.timeline("film"),
     "guests.Guests": lambda node, place: node.guests,
     "guests.Guest": lambda node, place: node.guests.add("mia"),
@@ -118,6 +119,7 @@ CASES = {
 
 ASYNC_CASES = {
     "streams.AsyncStream": lambda node: node.stream(),
+    "topics.AsyncSubscription": lambda node: node.subscribe("G"),
     "groups.AsyncGroup": lambda node: node.group("G"),
     "groups.AsyncChanges": lambda node: node.group("G").changes(),
     "groups.AsyncLock": lambda node: node.group("G").lock("door"),

@@ -29,7 +29,7 @@ PUBLIC = {
     "Request", "Reply",
     # types for annotations
     "Clock", "EventLog", "Missed", "Record", "Offer", "Job", "Jobs", "Ticket", "SharedFolder", "State", "Timeline",
-    "Stream", "AsyncStream",
+    "Stream", "AsyncStream", "Message", "Subscription", "AsyncSubscription",
     # settings
     "ClusterConfig", "GossipConfig", "NodeConfig", "Timing", "Limits",
     # security

@@ -14,6 +14,7 @@ from zyre.services.callbacks import Callback
 from zyre.services.feed import Feed
 from zyre.services.runtime import Runtime
 from zyre.support.signals import ShieldedLock
+from zyre.support.system.wide_hash import wide_hash
 from zyre.topics.backlog import Backlog, Batch
 from zyre.topics.message import Message
 
@@ -24,7 +25,7 @@ _WARNING_PERIOD: Final = 60.0
 _MAX_WARNINGS: Final = 10
 #: Number of topics for which a subscription remembers its last message.
 _MAX_TOPICS: Final = 100_000
-#: Two values count as equal if their last frames begin with this many equal bytes.
+#: Two values count as equal if they have the same size, and begin with this many equal bytes.
 _SAMPLE_BYTES: Final = 4096
 _DROPPED: Final = (
     "the subscription to %r drops messages, because the program reads it too slowly. Read it faster, close it if it "
@@ -51,8 +52,8 @@ class _Last(NamedTuple):
 
 def _last_of(batch: Batch, time: float) -> _Last:
     shout = batch.shouts[-1]
-    frames = frames_of(shout)
-    return _Last(shout.peer, time, hash(bytes(frames[-1][:_SAMPLE_BYTES])) if frames else 0)
+    frame = frames[-1] if (frames := frames_of(shout)) else b""
+    return _Last(shout.peer, time, wide_hash((len(frame), bytes(frame[:_SAMPLE_BYTES]))))
 
 
 class Reader(Feed[Any]):
