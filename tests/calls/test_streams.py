@@ -13,9 +13,9 @@ from tests.support.loops import LOOPS
 from tests.support.nodes import meeting, until
 from tests.support.patience import PATIENCE
 from zyre.calls import wire
+from zyre.calls.outgoing_streams import send_items, send_items_in_task
 from zyre.calls.requests import ask_peer, in_thread, run
-from zyre.calls.streams.reading import AsyncItems, Items
-from zyre.calls.streams.sending import send_items, send_items_in_task
+from zyre.calls.stream_items import AsyncItems, Items
 from zyre.calls.values import StreamReply
 from zyre.waiting.waits import new_async_parker
 

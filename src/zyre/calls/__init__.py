@@ -7,11 +7,13 @@ Each module uses only the modules above it:
     values             the objects that applications see: Request, Reply
     pending            requests of this node that wait for replies
     incoming_requests  the services of this node, and the requests for them
+    incoming_streams   the items that have arrived for a caller, and its credit
+    open_streams       the streams of this node, and their messages
     dispatcher         handles the messages of requests and replies, and runs services in threads
     requests           sending requests, and waiting for their replies
     async_requests     the replies of a group in asyncio and trio
     one_member         requests to any one member of a group
     async_services     running services in asyncio and trio
-
-The package ``streams`` adds several replies to one request.
+    stream_items       the iterators over a stream of replies
+    outgoing_streams   runs a generator, and sends its items
 """

@@ -19,10 +19,10 @@ from typing import TYPE_CHECKING, Any, Final
 
 from zyre.calls.incoming_requests import Job, Service, Serving
 from zyre.calls.nested_requests import current_call, headers_of_nested_request, take_marks
+from zyre.calls.open_streams import Streams
 from zyre.calls.pending import Asking, Inquiry
 from zyre.calls.readable import readable
 from zyre.calls.silent_peers import SilentPeers
-from zyre.calls.streams.registry import Streams
 from zyre.calls.too_large import LateReply, refused_reply, refused_request
 from zyre.calls.tracing import begin_request, serving
 from zyre.calls.values import Failure, Request, StreamReply

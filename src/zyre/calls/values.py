@@ -11,7 +11,7 @@ from zyre.support.light.dataclasses import dataclass
 from zyre.support.plain_text import safe
 
 if TYPE_CHECKING:
-    from zyre.calls.streams.incoming import IncomingStream
+    from zyre.calls.incoming_streams import IncomingStream
 
 __all__ = ["Failure", "Reply", "Request", "StreamReply"]
 
@@ -28,7 +28,7 @@ class Reply(Payload):
 
 @dataclass(frozen=True, slots=True)
 class StreamReply(Reply):
-    """Says that the service answers with a stream, which ``zyre.calls.streams.reading`` can read. It has no content."""
+    """Says that the service answers with a stream, which ``zyre.calls.stream_items`` can read. It has no content."""
 
     stream: IncomingStream
 

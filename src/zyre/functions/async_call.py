@@ -35,7 +35,7 @@ class AsyncRemote(Remote):
             raise
 
     def _items(self, reply: StreamReply, decode: Callable[[tuple[bytes, ...]], Any]) -> object:
-        from zyre.calls.streams.reading import AsyncItems
+        from zyre.calls.stream_items import AsyncItems
 
         return AsyncItems(reply, decode)
 

@@ -123,7 +123,7 @@ class Remote:
         return _decode(reply.peer, reply.name, annotation, "result", reply.content) if reply.content else None
 
     def _items(self, reply: StreamReply, decode: Callable[[tuple[bytes, ...]], Any]) -> object:
-        from zyre.calls.streams.reading import Items
+        from zyre.calls.stream_items import Items
 
         return Items(reply, decode)
 

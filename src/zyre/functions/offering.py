@@ -51,7 +51,7 @@ class _Function:
         try:
             result = self.function(*args, **kwargs)
             if isinstance(result, Iterator):
-                from zyre.calls.streams.sending import send_items
+                from zyre.calls.outgoing_streams import send_items
 
                 send_items(_as_generator(result), _encode_item)
                 return None
@@ -67,7 +67,7 @@ class _Function:
             if inspect.isawaitable(result):
                 result = await result
             if isinstance(result, (AsyncGenerator, Generator)):
-                from zyre.calls.streams.sending import send_items_in_task
+                from zyre.calls.outgoing_streams import send_items_in_task
 
                 await send_items_in_task(result, _encode_item)
                 return None

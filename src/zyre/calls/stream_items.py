@@ -8,9 +8,9 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Generic, Self, TypeVar
 
+from zyre.calls.incoming_streams import REPEAT_INTERVAL
 from zyre.calls.nested_requests import current_call
 from zyre.calls.requests import NewParker, in_thread, run
-from zyre.calls.streams.incoming import REPEAT_INTERVAL
 from zyre.calls.values import StreamReply
 from zyre.calls.wire import encode_cancel, encode_credit
 from zyre.errors import UsageError

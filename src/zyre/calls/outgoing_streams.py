@@ -12,9 +12,9 @@ from contextlib import aclosing, closing, suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
+from zyre.calls.incoming_streams import REPEAT_INTERVAL, broken
 from zyre.calls.nested_requests import current_call
 from zyre.calls.requests import NewParker, in_thread, run
-from zyre.calls.streams.incoming import REPEAT_INTERVAL, broken
 from zyre.calls.wire import Credit, End, Item, encode_end, encode_fault, encode_item, encode_stream
 from zyre.core.messaging.outcome import Outcome
 from zyre.errors import UsageError, ZyreError

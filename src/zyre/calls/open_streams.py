@@ -1,4 +1,17 @@
-"""The open streams of a node, in both directions. Passes each message of a stream to its end."""
+"""The open streams of a node, in both directions. A stream is several replies to one request: the items of a generator.
+
+    caller                      provider
+    REQUEST, accepts a stream ─>  calls the function, and gets a generator
+                           <─ STREAM     the request has its reply, so its timeout is over
+    CREDIT ─>                     starts the generator, and runs it while there is credit
+                           <─ ITEM ...
+    CREDIT ─>                     when the program has read half of the window
+                           <─ END or FAULT
+
+ITEM, END and FAULT are reliable messages, which keep their order at any size. STREAM and CREDIT are best-effort, and a
+side that waits repeats its one. If the other side does not know the stream any more, it says so. Thus no side waits
+forever after a lost message, although a stream has no timeout.
+"""
 
 from __future__ import annotations
 
@@ -8,7 +21,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 from weakref import WeakValueDictionary
 
-from zyre.calls.streams.incoming import REPEAT_INTERVAL, IncomingStream, broken
+from zyre.calls.incoming_streams import REPEAT_INTERVAL, IncomingStream, broken
 from zyre.calls.wire import Credit, End, Fault, Item, encode_cancel, encode_fault
 from zyre.core.effects import Intercepted
 from zyre.core.messaging.outcome import Outcome
@@ -19,7 +32,7 @@ from zyre.identity import PeerId
 
 if TYPE_CHECKING:
     from zyre.calls.dispatcher import Calls
-    from zyre.calls.streams.sending import OutgoingStream
+    from zyre.calls.outgoing_streams import OutgoingStream
     from zyre.config import Limits
     from zyre.core.driver import Sink
 
