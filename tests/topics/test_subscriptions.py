@@ -52,6 +52,27 @@ def test_a_value_arrives_with_its_type_topic_and_sender(lan):
     assert readings.get(1) == zyre.Message("climate/kitchen", Reading(21.5), "sensor", sensor.uuid)
 
 
+def test_a_pattern_gets_the_first_value_of_each_new_sender(lan):
+    display = lan.node("display")
+    readings = display.subscribe("climate/*")
+    for name in "abc":
+        sensor = lan.node(name)
+        sensor.publish(f"climate/{name}", name)
+        sensor.publish("other", name)
+        sensor.stop()
+    lan.run_for(1)
+    assert (values(readings), shouts(display)) == (["a", "b", "c"], [])
+
+
+def test_a_live_group_reaches_a_subscription(lan, pair):
+    sensor, display = pair
+    sensor.group("t", live=True)
+    subscription = subscribed(lan, display, "t")
+    for number in range(5):
+        sensor.publish("t", number)
+        assert subscription.get(1).value == number
+
+
 def test_each_matching_subscription_of_the_own_node_gets_a_value_once(lan, caplog):
     node = lan.node("alone")
     exact, wide, other = node.subscribe("a/1"), node.subscribe("a/*"), node.subscribe("b/*")
@@ -252,10 +273,11 @@ def test_each_late_subscription_gets_the_last_value_of_each_topic_once(lan):
 
 
 @pytest.mark.parametrize("mode", ["best_effort", "reliable"])
-@pytest.mark.parametrize("delay", [0, 0.0002, 0.001, 0.01, 0.3])
-def test_a_retained_value_never_comes_twice_or_after_a_newer_one(lan, mode, delay):
+@pytest.mark.parametrize("delay", [0, 0.001, 0.3])
+@pytest.mark.parametrize("pattern", ["t", "t*"])
+def test_a_retained_value_never_comes_twice_or_after_a_newer_one(lan, mode, delay, pattern):
     display, sensor = lan.node("display"), lan.node("sensor")
-    first = display.subscribe("t")
+    first = display.subscribe(pattern)
 
     lan.run_for(delay)
     sensor.publish("t", -1, retain=True, mode=mode)
@@ -263,12 +285,25 @@ def test_a_retained_value_never_comes_twice_or_after_a_newer_one(lan, mode, dela
     for number in range(100):
         sensor.publish("t", number, retain=True, mode=mode)
         if number % 5 == 0:
-            later.append(display.subscribe("t"))
+            later.append(display.subscribe(pattern))
         lan.run_for(0.0003)
     lan.run_for(2)
     assert values(first) == list(range(-1, 100))
     for got in map(values, later):
         assert got == list(range(got[0], 100))
+
+
+def test_a_large_cluster_gives_retained_values(lan):
+    config = zyre.NodeConfig(limits=zyre.Limits(mesh=8))
+    nodes = [lan.node(f"n{number}", config=config) for number in range(24)]
+    lan.run_for(20)
+    nodes[0].publish("a/1", "kept", retain=True)
+    lan.run_for(5)
+    subscriptions = [node.subscribe("a/*") for node in nodes]
+    lan.run_for(5)
+    nodes[0].publish("a/1", "live", retain=True)
+    lan.run_for(5)
+    assert [values(one) for one in subscriptions] == [["kept", "live"]] * len(nodes)
 
 
 def test_an_older_value_of_another_sender_does_not_follow(lan):

@@ -7,7 +7,7 @@ A node can only slow all of its peers together. So best-effort senders wait just
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from typing import Any, Final, cast
+from typing import Final
 
 from zyre.core.effects import Pressure
 from zyre.core.timers import NEVER
@@ -54,7 +54,7 @@ class Brake:
         is_needed = slows_all or bool(holding)
         with self._host.calling("subscribe") as driver:
             # The event queue makes the same report. If its state has changed, it has replaced the one from here.
-            are_events_pressed = cast("Any", self._host.event_queue).pressed
+            are_events_pressed = self._host.event_queue.pressed
             is_high = is_needed or are_events_pressed
             report = Pressure(is_high, asleep=is_high and not slows_all)
             if self._told != (report, are_events_pressed) and (is_needed or self._told is not None):
