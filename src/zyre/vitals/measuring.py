@@ -6,12 +6,12 @@ import os
 import time
 from typing import Any, Final
 
-from zyre.core.host import Host
 from zyre.core.node import NodeMachine
 from zyre.core.traffic import Traffic
 from zyre.errors import NodeStopped
 from zyre.fates import Fates
 from zyre.identity import PeerId
+from zyre.services.runtime import Runtime
 from zyre.statistics import Statistics
 from zyre.version import VERSION
 from zyre.vitals.reporter import PeerCounts, Sample
@@ -21,6 +21,8 @@ __all__ = ["Measuring"]
 #: The file with the memory of this process, in pages. Only Linux has it. Other systems are slower, so the memory is not
 #: reported there.
 _MEMORY: Final = "/proc/self/statm"
+#: Largest number of names of services in a report. A viewer would refuse a report with a much longer list.
+_MAX_SERVICES: Final = 1000
 
 
 class Measuring:
@@ -28,8 +30,9 @@ class Measuring:
     own, and so no counters of a process.
     """
 
-    def __init__(self, host: Host, *, is_real: bool) -> None:
-        self._host = host
+    def __init__(self, runtime: Runtime, *, is_real: bool) -> None:
+        self._runtime = runtime
+        self._host = runtime.host
         self._is_real = is_real
         self._traffic: Traffic | None = None
 
@@ -46,6 +49,8 @@ class Measuring:
             "leads": leads,
             "version": VERSION,
         }
+        if (calls := self._runtime.made_calls) is not None and not self._runtime.hides_texts:
+            others["services"] = calls.service_names()[:_MAX_SERVICES]
         if self._is_real:
             others |= {"pid": os.getpid(), "memory": _memory()}
         return Sample(

@@ -45,7 +45,7 @@ class VitalsService:
         is_real = isinstance(self._host, NodeHost)
         self._clock = self._host.unadjusted_time
         self._system_time: Callable[[], float] = time.time if is_real else self._clock
-        self._measuring = Measuring(self._host, is_real=is_real)
+        self._measuring = Measuring(runtime_of(node), is_real=is_real)
         self._reporter = Reporter(self._measuring.measure, self._clock, self._system_time)
         self._viewer: Viewer | None = None
         self._roster: Roster | None = None

@@ -84,6 +84,8 @@ class Vitals:
     node's clock is ahead."""
     clock_error: float | None = None
     """Largest possible error of ``clock_offset`` in seconds."""
+    services: tuple[str, ...] = ()
+    """The names of the node's services. A node with ``private=True`` does not tell them."""
 
     @property
     def lost(self) -> int:
@@ -162,6 +164,7 @@ _FIELDS: Final[dict[str, tuple[str, Callable[[Any], Any]]]] = {
     "mem": ("memory", _optional(_count)),
     "pid": ("pid", _optional(_count)),
     "version": ("version", _text),
+    "services": ("services", _each(_text)),
     "links": ("links", _each(_link)),
 }
 _KEYS: Final = {attribute: key for key, (attribute, _) in _FIELDS.items()}
