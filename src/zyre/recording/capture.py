@@ -7,13 +7,12 @@ from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING, Final
 
 from zyre.engine import clock
-from zyre.errors import InvalidConfig
-from zyre.events import Enter, Event, Join, Shout, Whisper
+from zyre.events import Event, Shout, Whisper
 from zyre.large_content import frames_of
 from zyre.recording.records import header, iso_time
+from zyre.services.interests import follow
 from zyre.services.runtime import runtime_of
 from zyre.support.event_json import Record, content_record, event_record, presence_record
-from zyre.support.patterns import matches
 
 if TYPE_CHECKING:
     from zyre.node.base import BaseNode
@@ -25,8 +24,8 @@ _LARGEST: Final = 128 << 20
 
 
 class Capture:
-    """Records presence, whispers to a node, and the messages of the groups that match ``patterns``. The node joins
-    these groups as soon as a peer is in them.
+    """Records presence, whispers to a node, and the messages of the groups that match ``patterns``. Create it before
+    the node's start, so that no message is missing.
 
     The time of day is read once, at the beginning. After that, times follow a monotonic clock, so the intervals between
     messages are right even if the computer's time is corrected during the recording.
@@ -34,15 +33,14 @@ class Capture:
 
     def __init__(self, node: BaseNode, patterns: Iterable[str]) -> None:
         self._node = node
-        self._patterns = tuple(patterns)
         self._offset = time.time() - clock.now()
         self._dropped = 0
         self.messages = 0
         self.events = 0
         self.lost = 0
         """Number of messages that were lost, because this program or its disk was too slow, or a connection broke."""
-        self.unrecorded: set[str] = set()
-        """Groups that match, but that the node could not join, because it is in as many groups as peers accept."""
+        for pattern in patterns:
+            follow(node, pattern, as_member=True)  # only members learn of a group's leaders, and get its requests
 
     def now(self) -> str:
         return iso_time(self._offset + clock.now())
@@ -58,11 +56,6 @@ class Capture:
         """The records of events that have just arrived."""
         now = self.now()
         for event in events:
-            if isinstance(event, Join):
-                self._follow(event.group)
-            elif isinstance(event, Enter):
-                for group in event.groups:
-                    self._follow(group)
             is_message = isinstance(event, (Whisper, Shout))
             self.messages += is_message
             self.events += not is_message
@@ -76,13 +69,6 @@ class Capture:
             yield {"type": "missing", "time": now, "messages": dropped - self._dropped, "reason": "recorder too slow"}
             self.lost += dropped - self._dropped
             self._dropped = dropped
-
-    def _follow(self, group: str) -> None:
-        if group not in self._node.groups and matches(group, self._patterns):
-            try:
-                self._node.join(group)
-            except InvalidConfig:
-                self.unrecorded.add(group)
 
 
 def _message_record(event: Whisper | Shout, now: str) -> Record:

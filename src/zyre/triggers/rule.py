@@ -8,7 +8,7 @@ from typing import Final, get_args
 from zyre import events
 from zyre.errors import InvalidConfig
 from zyre.events import Event
-from zyre.support.patterns import matches
+from zyre.support.patterns import matches, selects_group
 from zyre.triggers.cluster import Known
 from zyre.valid_names import check_group
 
@@ -39,10 +39,10 @@ def _texts(argument: str, value: str | Iterable[str]) -> tuple[str, ...]:
 class Rule:
     """Selects events, and says when they start a program.
 
-    ``names`` and the values of ``headers`` are patterns, such as ``cam*``. With ``lasting``, the state that an event
-    reports must last so many seconds: an Exit counts only if no peer of that name has come back. ``quiet`` is the time
-    in seconds after a start in which the program is not started again. Later events wait until then, and arrive
-    together.
+    ``names``, ``groups`` and the values of ``headers`` are patterns, such as ``cam*``. With ``lasting``, the state that
+    an event reports must last so many seconds: an Exit counts only if no peer of that name has come back. ``quiet`` is
+    the time in seconds after a start in which the program is not started again. Later events wait until then, and
+    arrive together.
 
     A single name, group or reason may be given as a text. Raises InvalidConfig, InvalidName.
     """
@@ -87,7 +87,7 @@ class Rule:
 
     @property
     def groups_to_join(self) -> frozenset[str]:
-        """The groups that a node must join to get these events."""
+        """The groups that a node must join, or follow by their pattern, to get these events."""
         return self.groups if self.kinds & _MEMBERS_ONLY else frozenset()
 
     def selects(self, event: Event, known: Known) -> bool:
@@ -100,6 +100,7 @@ class Rule:
             return False
         if self.groups:
             group = getattr(event, "group", None)
-            if not (known.groups & self.groups if group is None else group in self.groups):
+            candidates = known.groups if group is None else (group,)
+            if not any(selects_group(pattern, candidate) for pattern in self.groups for candidate in candidates):
                 return False
         return all(matches(known.headers.get(name, ""), (value,)) for name, value in self.headers.items())

@@ -6,6 +6,7 @@ import click
 
 import zyre
 from zyre.cli.common.errors_and_exit_codes import NoResult
+from zyre.cli.common.following import following_node
 from zyre.cli.common.options import NodeSettings, ending_options, node_options
 from zyre.cli.common.output import make_output
 from zyre.cli.common.waiting import deadline_after, events_to_print
@@ -28,13 +29,13 @@ def listen(
     seconds: float | None,
     as_json: bool,
 ) -> None:
-    """Join GROUPs and print their messages, whispers to this node, and nodes that enter and leave.
+    """Print the messages to GROUPs, whispers to this node, and nodes that enter and leave.
 
-    Runs until Ctrl-C, or until --count or --for ends it.
+    A GROUP is a topic, or a pattern such as 'climate/*'. Runs until Ctrl-C, or until --count or --for ends it.
     """
     output = make_output(as_json)
     heard = 0
-    with settings.node("listen", groups) as node:
+    with following_node(settings, "listen", groups) as node:
         places = ", ".join(groups) or "whispers and presence"
         output.hint(f"{node.name} listens to {places}; press Ctrl-C to stop")
         for event in events_to_print(node, deadline_after(seconds)):

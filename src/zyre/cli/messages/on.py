@@ -9,6 +9,7 @@ import click
 
 import zyre
 from zyre.cli.common.errors_and_exit_codes import NoResult
+from zyre.cli.common.following import following_node
 from zyre.cli.common.options import NodeSettings, ProgramCommand, node_options, seconds_option, split_pairs
 from zyre.cli.common.output import Output, make_output
 from zyre.cli.common.privacy import tell_privacy
@@ -20,11 +21,14 @@ from zyre.triggers.rule import KINDS
 
 __all__ = ["on"]
 
+#: A pattern brings the shouts to a group, but only its members get these events.
+_FOR_MEMBERS = frozenset(("leader", "leaderless"))
+
 
 @click.command(cls=ProgramCommand, epilog=f"Events: {', '.join(KINDS)}.")
 @click.argument("events", metavar="EVENT[,EVENT]...")
 @click.argument("command", nargs=-1, metavar="[--] PROGRAM [ARGUMENT]...", type=click.UNPROCESSED)
-@click.option("--group", "groups", multiple=True, metavar="GROUP", help="Only in this group; may be repeated.")
+@click.option("--group", "groups", multiple=True, metavar="PATTERN", help="Only in these groups: 'lab/*'; repeatable.")
 @click.option("--from", "names", multiple=True, metavar="PATTERN", help="Only nodes of this name: 'cam*'; repeatable.")
 @click.option("--reason", "reasons", multiple=True, metavar="REASON", help="Only exits for this reason: crashed, left.")
 @click.option(
@@ -76,7 +80,8 @@ def on(
     reporter = _Reporter(output, command[0] if command else "", count)
     # With --json, standard output is for objects only, so the output of the program goes to standard error.
     trigger = Trigger(command, rule, timeout=timeout, on_run=reporter.take, stdout=sys.stderr if as_json else None)
-    with trigger, tell_privacy(settings.node("on", rule.groups_to_join), as_json) as node, refusals_reported(node):
+    node = following_node(settings, "on", rule.groups_to_join, as_member=bool(rule.kinds & _FOR_MEMBERS))
+    with trigger, tell_privacy(node, as_json), refusals_reported(node):
         reporter.node = node
         output.hint(f"{node.name} waits for {events}, to run {command_line(command)}; press Ctrl-C to stop")
         with suppress(zyre.NodeStopped):

@@ -14,6 +14,7 @@ from zyre.cli.common.output import counted, make_output
 from zyre.cli.common.refused_nodes import refusals_explained
 from zyre.cli.common.sending import send_all, sending_config
 from zyre.cli.common.waiting import meet_members, not_reached, wait_for
+from zyre.services.interests import receivers as receivers_of
 from zyre.valid_names import check_group
 
 __all__ = ["shout"]
@@ -36,7 +37,7 @@ __all__ = ["shout"]
 def shout(
     settings: NodeSettings, group: str, texts: tuple[str, ...], wanted: int, timeout: float, as_json: bool
 ) -> None:
-    """Send a message to all members of GROUP. Each TEXT is one frame of it.
+    """Send a message to all members of GROUP, and to the nodes that follow it by a pattern. Each TEXT is one frame.
 
     Without TEXT, or with `-`, every line of standard input is a message. Exit code 1 if the group has no members,
     or if one was missed.
@@ -44,13 +45,13 @@ def shout(
     output = make_output(as_json)
     check_group(group)
     with settings.node("shout", config=sending_config(timeout)) as node, refusals_explained(node):
-        if wait_for(node, lambda: len(node.peers_in(group)) >= wanted or None, timeout) is None:
+        if wait_for(node, lambda: len(receivers_of(node, group)) >= wanted or None, timeout) is None:
             raise NoResult(_missing(node, group, wanted, timeout))
         unmet = meet_members(node, group, timeout)
-        members, links = node.peers_in(group), links_of(node)
+        members, links = receivers_of(node, group), links_of(node)
         sent, complete = send_all(node, texts, partial(node.shout, group))
         # Members come and go during a stream, so only those that have stayed must have its end.
-        stayed = [peer for peer in members if sent == 1 or peer in node.peers_in(group)]
+        stayed = [peer for peer in members if sent == 1 or peer in receivers_of(node, group)]
         receivers = wait_for_confirmations(node, stayed, links, min(sent, 1), timeout)
     if not complete:
         raise NoResult(f"all members left {group!r} after {sent} messages")
@@ -65,7 +66,7 @@ def shout(
 
 
 def _missing(node: zyre.Node, group: str, wanted: int, timeout: float) -> str:
-    found = len(node.peers_in(group))
+    found = len(receivers_of(node, group))
     if found:
         return f"{group!r} had only {found} of {wanted} members within {timeout:g} s; nothing was sent"
     groups = ", ".join(sorted(node.peer_groups))

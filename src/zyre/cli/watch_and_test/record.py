@@ -91,9 +91,9 @@ def record(
                 f"{path} is left from a recording that did not end: save it with '{convert}', or remove it"
             )
     # drop_newest: other nodes must not wait for this computer's disk
-    plain = [group for group in groups if not set(group) & set("*?[")]
-    with settings.node("record", plain, config=zyre.NodeConfig(when_full="drop_newest")) as node:
-        capture = Capture(node, groups or ("*",))
+    node = settings.node("record", config=zyre.NodeConfig(when_full="drop_newest"))
+    capture = Capture(node, groups or ("*",))
+    with node:
         files = RecordingFiles(path, capture.begin, resume=append, split=split, keep=keep)
         output.hint(f"{node.name} records {', '.join(groups) or 'all groups'}; press Ctrl-C to stop")
         try:
@@ -156,11 +156,9 @@ def _tell(output: Output, capture: Capture, files: RecordingFiles, mcap: Path | 
     names = str(paths[0]) if len(paths) == 1 else f"{len(paths)} files, {paths[0]} to {paths[-1].name}"
     messages = counted(capture.messages, "message")
     lost = f"; {capture.lost:,} messages were lost" if capture.lost else ""
-    missed = f"; not recorded, because a node can be in 1024 groups: {len(capture.unrecorded)} groups"
     output.result(
         "recorded",
-        f"recorded {messages} and {capture.events:,} other events: {names} ({readable(size)}){lost}"
-        + (missed if capture.unrecorded else ""),
+        f"recorded {messages} and {capture.events:,} other events: {names} ({readable(size)}){lost}",
         files=[str(path) for path in paths],
         bytes=size,
         messages=capture.messages,
