@@ -93,6 +93,24 @@ def tables(scene):
     scene.join("doctor", *near, NAME).shows(NAME)
 
 
+@case("topics", "call")
+def front_door(scene):
+    def echo(fails: bool = False):
+        if fails:
+            raise ValueError(ERROR)
+        return TEXT
+
+    echo.__doc__ = TEXT
+    scene.peer.function(echo, traceback=True)
+    scene.peer.service(HEADER)(lambda request: TEXT)
+    scene.join("topics").shows(NAME, GROUP)
+    patience = "--timeout", PATIENCE
+    scene.join("call", *patience).shows(NAME, TEXT, HEADER)
+    scene.join("call", *patience, "echo").shows(TEXT)
+    scene.join("call", *patience, "echo", "true").shows(NAME, ERROR)
+    scene.join("call", *patience, HEADER).shows(TEXT)
+
+
 @case("devices")
 def devices(scene):
     host = SimpleNamespace(tcp_port=unused_port())

@@ -64,6 +64,8 @@ CALLS = {
     "npm": Call("", code=2),
     "peers": Call(code=1),
     "doctor": Call(code=None),
+    "topics": Call("", _STOP),
+    "call": Call("--timeout 0.2", code=1),
     "listen": Call("G", _STOP),
     "shout": Call("--timeout 0.2 G text", code=1),
     "whisper": Call("--timeout 0.2 ada text", code=1),

@@ -28,6 +28,10 @@ HEADINGS: Final = {
         ),
     },
     "Messages": {
+        "topics": Subcommand(
+            "zyre.cli.messages.topics", "topics", "Watch topics with their senders, subscribers and rates."
+        ),
+        "call": Subcommand("zyre.cli.messages.call", "call", "List the functions of all nodes, or call one."),
         "listen": Subcommand(
             "zyre.cli.messages.listen", "listen", "Print nodes that enter and leave, and messages to groups."
         ),

@@ -1,0 +1,128 @@
+"""Finds the functions and services of the network for ``zyre call``, and lists them."""
+
+from __future__ import annotations
+
+import shutil
+import sys
+import textwrap
+import time
+from collections.abc import Callable, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from typing import Final
+
+import zyre
+from zyre.cli.common.output import JsonOutput
+from zyre.cli.common.terminal import say, styled, warn
+from zyre.cli.common.waiting import skip_events
+from zyre.functions.directory import describe, offered
+from zyre.functions.wire import HEADER, Description
+from zyre.support.plain_text import safe
+from zyre.vitals import Watch
+from zyre.vitals.selection import MOST_WATCHED
+
+__all__ = ["description_of", "print_offers", "services_of"]
+
+#: Seconds to wait for descriptions and for the names of services. The command also works without them.
+_DESCRIPTION_TIMEOUT: Final = 2.0
+#: Seconds between two checks whether all nodes have named their services.
+_POLL_INTERVAL: Final = 0.02
+#: Number of providers of one function that are asked for its signature. They differ if they run different versions.
+_MAX_ASKED: Final = 16
+#: Number of providers that the list for people names.
+_MAX_NAMES: Final = 8
+#: The services that zyre offers for itself begin with this.
+_OWN_PREFIX: Final = "zyre."
+
+
+def _descriptions(node: zyre.Node, peer: zyre.Peer) -> dict[str, Description]:
+    """The functions of a peer by name; empty if it does not describe them."""
+    if HEADER not in peer.headers:
+        return {}
+    try:
+        return {one.name: one for one in describe(node, peer, _DESCRIPTION_TIMEOUT).functions}
+    except (zyre.CallError, zyre.PayloadError) as error:
+        warn(f"zyre: {peer.name} has not described its functions ({type(error).__name__})")
+        return {}
+
+
+def description_of(node: zyre.Node, name: str, providers: Sequence[zyre.Peer]) -> Description | None:
+    """Ask one of the providers for the description of a function."""
+    return _descriptions(node, providers[0]).get(name)
+
+
+def services_of(node: zyre.Node, peers: Sequence[zyre.Peer]) -> dict[str, list[zyre.Peer]]:
+    """The services of these peers that are no functions, each with its providers. Nodes announce only their functions,
+    but they name all services among their counters, which they send on request."""
+    asked = [peer for peer in peers if "services" in peer.extensions and peer.via is None]
+    with Watch(node) as watch:
+        if watch.is_partial and len(asked) > MOST_WATCHED:
+            warn(f"zyre: only {MOST_WATCHED} of {len(asked):,} nodes are asked for services; choose one with --peer")
+            del asked[MOST_WATCHED:]
+        watch.select(peer.uuid for peer in asked)
+        deadline = time.monotonic() + _DESCRIPTION_TIMEOUT
+        while time.monotonic() < deadline and any(watch.vitals(one.uuid) is None for one in asked if one in node.peers):
+            skip_events(node, _POLL_INTERVAL)
+        reports = [(peer, watch.vitals(peer.uuid)) for peer in asked]
+    found: dict[str, list[zyre.Peer]] = {}
+    for peer, vitals in reports:
+        for name in set(vitals.services if vitals else ()).difference(peer.headers.get(HEADER, "").split()):
+            if not name.startswith(_OWN_PREFIX):
+                found.setdefault(name, []).append(peer)
+    return found
+
+
+def _functions_of(node: zyre.Node, is_wanted: Callable[[zyre.Peer], bool]) -> list[tuple[Description, list[zyre.Peer]]]:
+    """The functions by name, each with its providers. A function with several signatures has several entries."""
+    providers = {name: list(filter(is_wanted, peers)) for name, peers in sorted(offered(node).items())}
+    asked = list({peer for peers in providers.values() for peer in peers[:_MAX_ASKED]})
+    with ThreadPoolExecutor(_MAX_ASKED) as pool:
+        answers = dict(zip(asked, pool.map(lambda peer: _descriptions(node, peer), asked), strict=True))
+    entries: dict[tuple[str, str], tuple[Description, list[zyre.Peer]]] = {}
+    for name, peers in providers.items():
+        described = {peer: answers[peer][name] for peer in peers if name in answers.get(peer, {})}
+        usual = next(iter(described.values()), Description(name, "(...)", "", False, []))
+        for peer in peers:
+            description = described.get(peer, usual)
+            entries.setdefault((name, description.signature), (description, []))[1].append(peer)
+    return list(entries.values())
+
+
+def print_offers(node: zyre.Node, is_wanted: Callable[[zyre.Peer], bool], as_json: bool) -> bool:
+    """List the functions and services of the wanted peers. Returns False if there are none."""
+    functions = _functions_of(node, is_wanted)
+    for function, providers in functions:
+        if as_json:
+            details = {"signature": function.signature, "doc": function.doc, "stream": function.is_stream}
+            JsonOutput().result("function", "", name=function.name, **details, providers=_names(providers))
+        else:
+            _print_entry(function.name + function.signature, function.doc.strip().partition("\n")[0], providers)
+    services = services_of(node, list(filter(is_wanted, node.peers)))
+    for name, providers in sorted(services.items()):
+        if as_json:
+            JsonOutput().result("service", "", name=name, providers=_names(providers))
+        else:
+            _print_entry(name, "A service: each argument is one frame of the request.", providers)
+    return bool(functions or services)
+
+
+def _names(peers: Sequence[zyre.Peer]) -> list[str]:
+    return sorted(peer.name for peer in peers)
+
+
+def _print_entry(title: str, summary: str, providers: Sequence[zyre.Peer]) -> None:
+    names = _names(providers)
+    more = f" and {len(names) - _MAX_NAMES:,} more" if len(names) > _MAX_NAMES else ""
+    for line in _wrap(title, "", " " * 8):
+        say(styled(line, bold=True))
+    for line in _wrap(summary, " " * 4, " " * 4):
+        say(line)
+    for line in _wrap(f"offered by {', '.join(names[:_MAX_NAMES])}{more}", " " * 4, " " * 4):
+        say(styled(line, dim=True))
+
+
+def _wrap(text: str, first_indent: str, indent: str) -> list[str]:
+    """The lines of a text on a terminal. A pipe gets one line."""
+    width = max(20, shutil.get_terminal_size().columns) if sys.stdout.isatty() else sys.maxsize
+    return textwrap.wrap(
+        safe(text), width, initial_indent=first_indent, subsequent_indent=indent, break_on_hyphens=False
+    )
