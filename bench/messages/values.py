@@ -19,10 +19,11 @@ from dataclasses import dataclass
 from statistics import median
 from typing import Any
 
+from tests.lan.lab import Host, Lab
+
 import zyre
 from bench.harness.children import Child
 from bench.harness.network import enter_or_exit
-from tests.lan.lab import Host, Lab
 
 _TOPIC = "climate/kitchen"
 _ZENOH_PORT = 7447

@@ -32,7 +32,7 @@ FILE_BLOCK = re.compile(r"<!-- file: (\S+) -->\n```python file\n(.*?)^```", re.M
 #: Pages that a beginner reads first, with the interpreter beside them.
 FIRST_PAGES = [
     "README.md",
-    *(f"docs/guides/python/{name}.md" for name in ("tutorial", "answers", "share-data", "several-computers")),
+    *(f"docs/guides/python/{name}.md" for name in ("tutorial", "messages", "answers", "share-data", "several-computers")),
     "docs/guides/web/serve-from-python.md",
     *(f"docs/reference/{name}.md" for name in ("groups", "streams", "state", "eventlog", "gossip")),
 ]
@@ -70,7 +70,7 @@ def test_every_block_of_a_page_runs(page: Path) -> None:
 
 
 @pytest.mark.full
-@pytest.mark.parametrize("name", ["README.md", "docs/guides/python/tutorial.md"])
+@pytest.mark.parametrize("name", ["docs/guides/python/messages.md", "docs/guides/python/tutorial.md"])
 def test_first_steps_work_beside_other_nodes(name: str) -> None:
     """A new user's network may have nodes already: the first event is then not about the page's own nodes."""
     port = unused_port()
@@ -155,7 +155,7 @@ def test_user_pages_name_no_tests_and_no_benchmarks(page: Path) -> None:
 
 
 @pytest.mark.full
-def test_the_chat_of_the_tutorial_shows_messages_and_peers() -> None:
+def test_the_chat_of_the_guide_shows_messages_and_peers() -> None:
     environment = {**os.environ, "ZYRE_INTERFACE": "lo"}
     command = [sys.executable, "-u", str(ROOT / "examples" / "chat.py")]
     with (

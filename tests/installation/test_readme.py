@@ -10,8 +10,7 @@ import pytest
 from PIL import Image
 
 from tests.cli.command import PROGRAM, Command, run
-from tests.docs.test_docs import program
-from tests.installation.environments import ROOT
+from tests.examples.test_tutorial import play_first_programs
 from tests.installation.requirements import PYTHONS, VOTE
 from tests.pages.content import heic
 from tests.pages.host import Guest, Host
@@ -51,8 +50,8 @@ def all_features():
         )
 
 
-def test_two_nodes_meet(port):
-    assert python(program(ROOT / "README.md", port)) == "alice says hello\n"
+def test_the_first_programs_print_what_it_says():
+    play_first_programs(Path(PROGRAM).with_name("python"))
 
 
 def test_a_phone_votes(port):
