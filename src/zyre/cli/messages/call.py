@@ -109,8 +109,7 @@ def call(
                 _call(node, name, arguments, choice, as_json)
         except zyre.CallError as error:
             if isinstance(error, zyre.ServiceError):
-                for line in error.traceback.splitlines():
-                    warn(f"  | {line}")  # the bar shows that the line is the provider's, and not this command's
+                _print_traceback(error)
             raise NoResult(_explain(error)) from None
 
 
@@ -204,6 +203,12 @@ class _Refused(NoResult):
     """The provider has refused the arguments, so nothing was done."""
 
     exit_code = ExitCode.USAGE
+
+
+def _print_traceback(error: zyre.ServiceError) -> None:
+    """Print the traceback that a provider has sent, if any. It must not look like a crash of this command."""
+    for line in error.traceback.splitlines():
+        warn(f"At {error.peer}:" if line == "Traceback (most recent call last):" else f"  | {line}")
 
 
 def _explain(error: zyre.CallError) -> str:
