@@ -18,6 +18,7 @@ from tests.support.nodes import drain, expect, until
 from tests.support.patience import PATIENCE, patience, tolerance
 from zyre.bridge.mqtt import MqttBridge
 from zyre.bridge.nats import NatsBridge
+from zyre.services.interests import follow, receivers
 
 BROKERS = pytest.mark.parametrize(("start", "bridge"), [(Broker, MqttBridge), (NatsServer, NatsBridge)])
 
@@ -50,6 +51,24 @@ def test_whispers_and_requests_reach_peers_of_other_clusters(start, bridge, tmp_
         reply = gateway.request("lamp", "double", "4", timeout=PATIENCE)
         assert reply.text == "8", "the sender is in no connected group"
         assert not any(isinstance(event, zyre.Whisper) for event in drain(camera) + drain(lamp))
+
+
+@BROKERS
+def test_a_pattern_carries_groups_without_members_through_the_broker(start, bridge, tmp_path, stack):
+    broker = start(tmp_path)
+    stack.callback(broker.stop)
+    east, west = unused_port(), unused_port()
+    display, sensor, gateway = (
+        stack.enter_context(zyre.Node(name, port=port, interface="lo"))
+        for name, port in (("display", east), ("sensor", west), ("gateway", west))
+    )
+    follow(display, "lab-*")
+    for node in (display, gateway):
+        stack.enter_context(bridge(node, broker.url, ["lab-*"]))
+    until(lambda: receivers(sensor, "lab-0") and display.guests, "both bridges are active")
+    for number in range(200):
+        sensor.shout(f"lab-{number % 5}", str(number))
+    assert [int(expect(display, zyre.Shout).text) for _ in range(200)] == list(range(200))
 
 
 @BROKERS

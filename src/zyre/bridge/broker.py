@@ -33,6 +33,7 @@ from zyre.bridge.wire import FarPeer, Shout, Whisper
 from zyre.config import SAME_UUID
 from zyre.core.guests.limits import GROUPS, GROUPS_BYTES
 from zyre.core.host import Life
+from zyre.core.peers.followers import PATTERNS_HEADER, format_patterns, read_patterns
 from zyre.errors import NodeStopped, ZyreError
 from zyre.identity import PeerId
 from zyre.node import Node
@@ -128,6 +129,10 @@ class BrokerBridge(ABC):
         """The groups that were given by name, and not by a pattern."""
         self._guest_groups = self._names.union(others)
         """The groups that the guest for the broker is always in."""
+        self._headers = {NO_NODE_HEADER: BROKER}
+        """The headers of that guest. With its patterns, it also gets the shouts to groups without members."""
+        if read_patterns(patterns := format_patterns(sorted(self._groups - self._names))):
+            self._headers[PATTERNS_HEADER] = patterns
         self._left_out: list[str] = []
         self._peers = BrokerPeers(self._is_node_here)
         self._talkers: dict[PeerId, Peer] = {}
@@ -307,7 +312,7 @@ class BrokerBridge(ABC):
 
     def _represent(self, now: float) -> None:
         """Show the broker and the peers of other clusters in this one."""
-        own = FarPeer(0, self._uuid, self._name, {NO_NODE_HEADER: BROKER}, self._joined_groups(), ())
+        own = FarPeer(0, self._uuid, self._name, self._headers, self._joined_groups(), ())
         ways = [Way(self, {self._uuid: own}, (), self._claim)]
         self._elsewhere = {uuid: until for uuid, until in self._elsewhere.items() if now < until}
         by_claim: dict[int | None, dict[PeerId, FarPeer]] = {None: {}}

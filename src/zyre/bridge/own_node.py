@@ -27,6 +27,7 @@ from zyre.core.guests.limits import GROUPS, within_limit
 from zyre.core.guests.numbers import Numbers
 from zyre.core.guests.table import GuestRecord
 from zyre.core.messaging.outcome import Outcome
+from zyre.core.peers.followers import is_for_followers
 from zyre.errors import DecodeError, InvalidPeer
 from zyre.events import Collision, Enter, Event, Exit, Join, Leave, Updated
 from zyre.identity import PeerId
@@ -243,12 +244,18 @@ class OwnNode:
             yield owner, Whisper(PeerId(event.peer[:]), guest, _frames(event), number)
 
     def _to_group(self, event: Any, number: int, edition: int) -> Iterable[tuple[object, Shout]]:
-        if not isinstance(event, events.Shout) or event.group not in self._by_group:
+        if not isinstance(event, events.Shout):
+            return
+        joined, followers = self._by_group.get(event.group, ()), self._bridges.table.followers.of(event.group)
+        if not joined and not followers:
             return
         sender = PeerId(event.peer[:])
         origin = self._owners.get(sender)
-        for owner in self._by_group[event.group]:
-            if owner is not origin and (not edition or edition >= self._since[event.group, owner]):
+        owners = [owner for owner in joined if not edition or edition >= self._since[event.group, owner]]
+        if followers and is_for_followers((large_content.frames_of(event),)):
+            owners += (self._owners[peer] for peer in followers if peer in self._owners)
+        for owner in dict.fromkeys(owners):
+            if owner is not origin:
                 yield owner, Shout(sender, event.group, _frames(event), number)
         for lender, members in self._borrowed.get(event.group, {}).items():
             if sender not in members:

@@ -9,6 +9,7 @@ duplicates.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Collection, Iterable, Mapping
 from functools import lru_cache
 from hashlib import blake2b
@@ -16,6 +17,7 @@ from typing import Final, NamedTuple
 
 from zyre.bridge.wire import FarPeer
 from zyre.core.admission.hello import is_group
+from zyre.core.peers.followers import PATTERNS_HEADER, format_patterns, read_patterns
 from zyre.identity import PeerId
 from zyre.roster import Peer
 from zyre.support.patterns import matches
@@ -31,6 +33,7 @@ __all__ = [
     "offered",
     "returns",
     "route_of",
+    "with_patterns",
 ]
 
 #: Largest number of connections between bridges on a route. Peers that are further away are not visible.
@@ -75,6 +78,29 @@ def _matches(group: str, patterns: Iterable[str]) -> bool:
     if group.startswith(_PRIVATE):
         patterns = (pattern for pattern in patterns if pattern.startswith(_FOLDERS))
     return matches(group, patterns)
+
+
+def _head(pattern: str) -> str:
+    """The text before the first wildcard."""
+    return re.split(r"[*?[]", pattern, maxsplit=1)[0]
+
+
+def _may_overlap(pattern: str, others: Iterable[str]) -> bool:
+    """Whether a group may match both a pattern and one of the others. Only their beginnings are compared."""
+    head = _head(pattern)
+    return any(
+        other_head.startswith(head) or (other_head != other and head.startswith(other_head))
+        for other, other_head in ((other, _head(other)) for other in others)
+    )
+
+
+def with_patterns(headers: Mapping[str, str], translate: Callable[[str], str | None]) -> dict[str, str]:
+    """Return a peer's headers with its patterns translated. Those for which ``translate`` returns None are left out."""
+    result = dict(headers)
+    patterns = read_patterns(result.pop(PATTERNS_HEADER, "")) or ()
+    if translated := dict.fromkeys(filter(None, map(translate, patterns))):
+        result[PATTERNS_HEADER] = format_patterns(translated)
+    return result
 
 
 class Crossing:
@@ -131,6 +157,23 @@ class Crossing:
             self._names[group] = known
         return known
 
+    def pattern_there(self, pattern: str) -> str | None:
+        """Return a follower's pattern for the other site; None if no group that it matches can arrive from there. The
+        result may match further groups, because this site matches each shout again."""
+        head, here, there = _head(pattern), self._here, self._there
+        if head.startswith(self._prefix):
+            name = pattern.removeprefix(self._prefix)
+        elif self._prefix.startswith(head):
+            name = "*"
+        else:
+            return None
+        is_received = _may_overlap(name, here.both + here.incoming) and _may_overlap(name, there.both + there.outgoing)
+        return name if is_received else None
+
+    def pattern_here(self, pattern: str) -> str:
+        """Return the pattern of a follower in the other site, for the names that groups have here."""
+        return re.sub(r"[*?[]", r"[\g<0>]", self._prefix) + pattern
+
 
 def route_of(headers: Mapping[str, str]) -> tuple[str, ...]:
     """The bridges on the way to a peer with these headers; none for a peer in this site."""
@@ -145,9 +188,11 @@ def offered(
     far: PeerId,
     described: Mapping[PeerId, FarPeer],
     unreached: Collection[PeerId] = (),
+    pattern_there: Callable[[str], str | None] = lambda pattern: None,
 ) -> dict[PeerId, FarPeer]:
-    """Return the peers to describe to another bridge: members of the connected groups, and ``talkers``, which have sent
-    a message to the other site. ``far`` is the identity of that bridge; for ``name_there`` see ``Crossing.there``.
+    """Return the peers to describe to another bridge: members and followers of the connected groups, and ``talkers``,
+    which have sent a message to the other site. ``far`` is the identity of that bridge. For ``name_there`` and
+    ``pattern_there``, see ``Crossing``.
 
     ``described`` are the peers that the other bridge has described. If its route to a peer is shorter, the peer is on
     its side and is left out. ``unreached`` are peers behind a broken connection. Their routes count as longer than all
@@ -156,7 +201,8 @@ def offered(
     found = {}
     for peer in peers:
         groups = tuple(sorted(filter(None, map(name_there, peer.groups))))
-        if not groups and peer.uuid not in talkers:
+        shown = with_patterns(peer.headers, pattern_there) if PATTERNS_HEADER in peer.headers else peer.headers
+        if not groups and PATTERNS_HEADER not in shown and peer.uuid not in talkers:
             continue
         route = route_of(peer.headers)
         if peer.uuid in unreached:
@@ -168,7 +214,7 @@ def offered(
         is_broker = peer.headers.get(NO_NODE_HEADER) == BROKER
         if known is not None and claim_of(known.route) >= claim_of(route) + is_broker:
             continue
-        headers = {name: value for name, value in peer.headers.items() if name != ROUTE_HEADER}
+        headers = {name: value for name, value in shown.items() if name != ROUTE_HEADER}
         if peer.via is not None and not route:
             headers.setdefault(NO_NODE_HEADER, "1")
         found[peer.uuid] = FarPeer(0, PeerId(peer.uuid[:]), peer.name, headers, groups, route)

@@ -7,7 +7,7 @@ from collections.abc import Callable, Collection, Iterable
 from typing import Final
 
 from zyre.bridge.outbox import Outbox, Urgency
-from zyre.bridge.route import Crossing, Selection, offered
+from zyre.bridge.route import Crossing, Selection, offered, with_patterns
 from zyre.bridge.wire import (
     COMPLETE,
     MOST_AT_ONCE,
@@ -184,7 +184,9 @@ class Site:
         if far.peer not in self.peers and len(self.peers) >= MOST_PEERS:
             return
         groups = tuple(filter(None, map(self.crossing.here, far.groups)))
-        self.peers[far.peer] = far._replace(groups=groups)
+        self.peers[far.peer] = far._replace(
+            groups=groups, headers=with_patterns(far.headers, self.crossing.pattern_here)
+        )
         self._stale.discard(far.peer)
 
     # -- messages to the other side ------------------------------------------------------------------------------
@@ -200,6 +202,7 @@ class Site:
             far=self.bridge,
             described=self.peers,
             unreached=unreached,
+            pattern_there=self.crossing.pattern_there,
         )
         for peer in self._offered.keys() - wanted.keys():
             self._edition += 1

@@ -119,8 +119,6 @@ class NodeMachine:
         self.counters = Counters()
         self.deadlines = self._timers = Deadlines[object]()
         self.directory = Directory(profile.config.limits.peers, proven=profile.proven)
-        if "news" not in profile.extensions:
-            self.ignore_patterns()
         self._own_hello = OwnHello(profile, groups)
         self._delivery = Delivery(profile.config.limits, self.counters, self.asides, is_timed=profile.has_new_rules)
         shared = Shared(
@@ -142,6 +140,8 @@ class NodeMachine:
         self._handlers: dict[int, Handler] = {}
         self._parts = self._make_parts(shared, signer)
         self._membership.set_parts(self._parts, large=self.overlay, detours=self.circuits)
+        if "news" not in profile.extensions:
+            self.ignore_patterns()
         self._exits = self.circuits.exits
         self._report_handlers: dict[type, ReportHandler] = {}
         self._timer_handlers: dict[type, ReportHandler] = {}
@@ -223,7 +223,8 @@ class NodeMachine:
 
     def ignore_patterns(self) -> None:
         """Treat the header with patterns like any other, as version 1.0 does."""
-        for followers in (self._groups.followers, self._groups.own_patterns, self.directory.listed_followers):
+        of_peers = self._groups.followers, self.directory.listed_followers, self.guests.table.followers
+        for followers in (self._groups.own_patterns, *of_peers):
             followers.is_enabled = False
 
     def _on_ways(self, record: PeerRecord, message: LinkMessage, now: float) -> None:
@@ -479,17 +480,18 @@ class NodeMachine:
     @property
     def may_have_followers(self) -> bool:
         """False if ``followers`` is empty for each group. Can be read without the node's lock."""
-        return bool(self._groups.followers.by_id or self.directory.listed)
+        return bool(self._groups.followers.by_id or self.directory.listed or self.guests.table.followers.by_id)
 
     @property
-    def connected_followers(self) -> Collection[PeerId]:
-        """The connected peers with patterns. It is always the same object."""
-        return self._groups.followers.by_id
+    def near_followers(self) -> tuple[Collection[PeerId], Collection[PeerId]]:
+        """The connected peers with patterns, and the guests with patterns. These are always the same two objects."""
+        return self._groups.followers.by_id, self.guests.table.followers.by_id
 
     def followers(self, group: str) -> tuple[PeerId, ...]:
         """The present peers with a pattern that matches a group. They may also be members of it."""
-        listed = self.directory.listed_receivers(group)
-        return self._groups.followers.of(group) + (self.directory.listed_followers.of(group) if listed else ())
+        listed = self.directory.listed_followers.of(group) if self.directory.listed_receivers(group) else ()
+        guests = (guest.peer for guest in self.guests.table.followers_of(group))
+        return (*self._groups.followers.of(group), *listed, *guests)
 
     def group_snapshot(self, group: str) -> GroupSnapshot:
         """The present members of a group, including guests."""

@@ -52,7 +52,7 @@ class GuestMessages(Component):
         self._identity = profile.identity
         self._name = profile.name
         self._table = table
-        self.by_group = table.by_group
+        self.by_group, self.followers = table.by_group, table.followers.by_id
         self._dispatch = dispatch
         self._numbers = table.numbers
         self._edition_of = edition_of
@@ -77,7 +77,7 @@ class GuestMessages(Component):
         guests. Returns the number of guests that are reached, and the nodes with full queues.
         """
         members, reached, blocked = self._groups.receivers(group, (content,)), 0, []
-        for gateway, guests in list(self._table.gateways(group).items()):
+        for gateway, guests in list(self._table.receivers(group, (content,)).items()):
             outcome = Outcome.SENT if gateway in members else self.shout_to(gateway, group, content)
             reached += len(guests) if outcome is Outcome.SENT else 0
             if outcome is Outcome.BLOCKED:
@@ -87,7 +87,7 @@ class GuestMessages(Component):
     def shout_to(self, gateway: PeerId, group: str, content: tuple[bytes, ...]) -> Outcome:
         """Send a shout of this node's program to the guests of one node (their ``gateway``), which is not a member of
         the group itself."""
-        if gateway != self._identity and gateway not in self._table.gateways(group):
+        if gateway != self._identity and gateway not in self._table.receivers(group, (content,)):
             return self._absent()
         bridges = self._table.bridges(group)
         # A bridge that is a member gets an ordinary shout, without a number. The other copies must be equal to it.
@@ -184,18 +184,22 @@ class GuestMessages(Component):
         """The nodes that are not members of a group themselves, but represent guests in it. This node is included even
         if it is a member, because it does not receive its own shouts."""
         members = self._reach.receivers(group, contents)
-        return [gateway for gateway in self._table.gateways(group) if gateway not in members]
+        return [gateway for gateway in self._table.receivers(group, contents) if gateway not in members]
+
+    def all_gateways(self, group: str) -> list[PeerId]:
+        """The nodes with guests that get the shouts to a group."""
+        return list(self._table.receivers(group))
 
     def count_at(self, gateway: PeerId, group: str) -> int:
         """The number of guests in a group that a node represents."""
-        return len(self._table.gateways(group).get(gateway, ()))
+        return len(self._table.receivers(group).get(gateway, ()))
 
     def may_delay(self, gateway: PeerId, group: str) -> bool:
         """Whether a shout for the guests of another node can be sent later. The copies for several bridges must leave
         together, because they share one number."""
         bridges = self._table.bridges(group)
         is_alone = gateway not in bridges or len(bridges) == 1
-        return is_alone and gateway in self._table.gateways(group) and self._ready(gateway) is not None
+        return is_alone and gateway in self._table.receivers(group) and self._ready(gateway) is not None
 
     def members(self, group: str) -> set[PeerId]:
         """The other nodes that get the shouts to a group."""
@@ -259,7 +263,7 @@ class GuestMessages(Component):
         sender, number = self._own(guest), self._take_number()
         if sender is None:
             return 0
-        members, gateways = self._reach.receivers(group, (content,)), self._table.gateways(group)
+        members, gateways = self._reach.receivers(group, (content,)), self._table.receivers(group, (content,))
         if not sender.is_far and self._table.bridges(group):
             number = self._numbers.next((guest, group), content)
         message = RelayedShout(sender.peer.octets, group, number)
@@ -281,7 +285,7 @@ class GuestMessages(Component):
                 reached.add(gateway)
         guests = sum(len(here) for gateway, here in gateways.items() if gateway in reached)
         nodes = len(reached.intersection(members)) + self._groups.is_wanted(group, (content,))
-        return guests - (group in sender.groups) + nodes
+        return guests - (guest in gateways.get(self._identity, ())) + nodes
 
     def _give_now(self, guest: PeerId | None, event: Event, number: int = 0) -> None:
         """Deliver an event at once, to one guest that this node represents, or to all its guests in the event's group.
@@ -325,7 +329,7 @@ class GuestMessages(Component):
         if is_new and isinstance(sender, GuestRecord) and self._groups.is_wanted(group, (tuple(content),)):
             self._arrive((sender.peer, group), number, content)
             is_for_guests = False
-        if self._identity in self._table.gateways(group):
+        if self._identity in self._table.receivers(group, (tuple(content),)):
             self._give(ForGuests(None, shout_of(sender, group, content), number, edition, not is_for_guests))
         return is_new
 

@@ -12,12 +12,15 @@ from zyre.core.guests.firsts import Firsts
 from zyre.core.guests.numbers import Numbers, Stream
 from zyre.core.guests.order import Order
 from zyre.core.part import Component, Shared
+from zyre.core.peers.followers import PATTERNS_HEADER, Followers, is_for_followers, permits
 from zyre.core.peers.peer import PeerRecord
+from zyre.core.states import READY
 from zyre.core.timers import NEVER
 from zyre.events import Enter, Exit, ExitReason, Gap, Join, Leave, Shout, Updated, Whisper, new_shout, new_whisper
 from zyre.identity import GuestId, PeerId
 from zyre.roster import Peer
 from zyre.support.frozen_dict import FrozenDict
+from zyre.wire.bundle import Content
 from zyre.wire.guests import BROKER, JSON_HEADER, NO_NODE_HEADER, ROUTE_HEADER, GuestState, is_far
 from zyre.wire.services import is_service_message
 
@@ -83,6 +86,8 @@ class GuestTable(Component):
         self._by_gateway: dict[PeerId, dict[PeerId, GuestRecord]] = {}
         self._bridges: dict[str, set[PeerId]] = {}
         """Cache for ``bridges``."""
+        self.followers = Followers()
+        """The guests with patterns. Only bridges pass shouts on by patterns, so all of them are far."""
         self._dispatch = dispatch
         self.order = Order(self._deliver, self._report_loss)
         self.numbers = Numbers(shared.profile.incarnation)
@@ -104,6 +109,11 @@ class GuestTable(Component):
 
     def bridges(self, group: str) -> set[PeerId]:
         """The nodes that pass the shouts of a group to other sites or brokers."""
+        if followers := self.followers_of(group):
+            return self._bridges_of_members(group) | {guest.peer.via for guest in followers}
+        return self._bridges_of_members(group)
+
+    def _bridges_of_members(self, group: str) -> set[PeerId]:
         if group not in self._bridges and group in self.by_group:
             self._bridges[group] = {guest.peer.via for guest in self.in_group(group) if guest.is_far}
         return self._bridges.get(group, set())
@@ -125,6 +135,27 @@ class GuestTable(Component):
     def gateways(self, group: str) -> Mapping[PeerId, Mapping[PeerId, GuestRecord]]:
         """The nodes that represent guests in a group, and these guests."""
         return self.by_group.get(group, _NO_GATEWAYS)
+
+    def receivers(self, group: str, contents: Sequence[Content] = ()) -> Mapping[PeerId, Mapping[PeerId, GuestRecord]]:
+        """Like ``gateways``, with the followers that get shouts with these contents."""
+        members = self.by_group.get(group, _NO_GATEWAYS)
+        if not self.followers.by_id or not (followers := self.followers_of(group)) or not is_for_followers(contents):
+            return members
+        receivers = {gateway: dict(guests) for gateway, guests in members.items()}
+        for guest in followers:
+            receivers.setdefault(guest.peer.via, {})[guest.peer] = guest
+        return receivers
+
+    def followers_of(self, group: str) -> list[GuestRecord]:
+        """The guests with a pattern that matches a group. A guest gets no more than its gateway may join."""
+        guests = map(self.by_id.__getitem__, self.followers.of(group))
+        return [guest for guest in guests if self._may_join(guest.peer.via, group)]
+
+    def _may_join(self, gateway: PeerId, group: str) -> bool:
+        record, owner = self._directory.by_id.get(gateway), self._directory.owners.get(gateway)
+        if record is not None and record.state is READY:
+            return record.permitted is None or permits(record.permitted, group)
+        return owner is None or owner.groups is None or permits(owner.groups, group)
 
     def of(self, gateway: PeerId) -> Mapping[PeerId, GuestRecord]:
         """The guests that a node represents."""
@@ -151,6 +182,7 @@ class GuestTable(Component):
         self._by_gateway.setdefault(gateway, {})[guest] = record
         for group in record.groups:
             self.by_group.setdefault(group, {}).setdefault(gateway, {})[guest] = record
+        self.followers.put(guest, headers.get(PATTERNS_HEADER, "") if record.is_far else "", None)
         self._bridges.clear()
         self._directory.changed = True
         if former is None:
@@ -183,6 +215,7 @@ class GuestTable(Component):
         self.order.on_route(guest, has_left=True)
         self.firsts.on_exit(guest, may_return=reason in ("unreachable", "expired"))
         record = self.by_id.pop(guest)
+        self.followers.discard(guest)
         self._remove_from_indexes(record)
         self._bridges.clear()
         self._directory.changed = True

@@ -34,7 +34,9 @@ _WHISPER: Final = zre.pack_beginning(zre.WHISPER)
 class Outgoing(Component):
     """Sends best-effort messages to a peer or a group."""
 
-    __slots__ = ("_guest_groups", "_guests", "_newest", "_reach", "_relay", "live", "live_groups", "paced")
+    __slots__ = (
+        "_guest_followers", "_guest_groups", "_guests", "_newest", "_reach", "_relay", "live", "live_groups", "paced"
+    )  # fmt: skip
 
     def __init__(
         self, shared: Shared, reach: Reach, relay: RelayShouts, guests: GuestMessages, newest: NewestSender
@@ -43,7 +45,7 @@ class Outgoing(Component):
         self._reach = reach
         self._relay = relay
         self._guests = guests
-        self._guest_groups = guests.by_group
+        self._guest_groups, self._guest_followers = guests.by_group, guests.followers
         self._newest = newest
         self.paced = newest.paced
         """The readers that want only the newest message, by group, with "" for whispers."""
@@ -113,7 +115,7 @@ class Outgoing(Component):
         if group in self.live and is_skippable(content):
             return self._shout_live(group, content), ()
         sent, blocked = self._relay(group, (content,), self._shout_to_connected)
-        if group in self._guest_groups:
+        if group in self._guest_groups or self._guest_followers:
             guests, behind = self._guests.shout(group, content)
             return sent + guests, (*blocked, *behind)
         return sent, tuple(blocked)
@@ -121,7 +123,7 @@ class Outgoing(Component):
     def _shout_live(self, group: str, content: tuple[bytes, ...]) -> int:
         self.live_groups.note_shout(group, content)
         sent, _ = self._relay(group, (content,), self._hold_for_connected)
-        for gateway in list(self._guest_groups.get(group, ())):
+        for gateway in self._guests.all_gateways(group):
             if gateway in self._groups.receivers(group) or self._shout_live_to_guests(gateway, group, content):
                 sent += self._guests.count_at(gateway, group)
         return sent

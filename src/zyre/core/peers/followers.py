@@ -15,7 +15,6 @@ from zyre.core.peers.lag import MARKS
 from zyre.identity import PeerId
 from zyre.support.light.tuples import NamedTuple
 from zyre.valid_names import ROLE_PREFIXES, STRING_MAX
-from zyre.wire.bundle import Content
 
 __all__ = [
     "MAX_HEADER_BYTES",
@@ -68,7 +67,7 @@ def is_cheap(pattern: str) -> bool:
     return is_short and wildcards <= _MAX_WILDCARDS and max(sets, default="") <= "\xff"
 
 
-def is_for_followers(contents: Sequence[Content]) -> bool:
+def is_for_followers(contents: Sequence[Sequence[bytes | memoryview]]) -> bool:
     """Whether followers get these shouts. A request to a group is a shout, too, but only for members. It is never sent
     in a bundle if a node has followers."""
     return len(contents) != 1 or not contents[0] or contents[0][0][:4] not in MARKS

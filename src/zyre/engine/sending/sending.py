@@ -79,7 +79,7 @@ class Sending:
         self._lock = lock
         self._driver = driver
         self._live = driver.machine.outgoing.live
-        self._followers = driver.machine.connected_followers
+        self._followers, self._far_followers = driver.machine.near_followers
         self._direct_links = direct_links
         self._large: LargeSending | None = None
         if direct_links is not None:
@@ -260,7 +260,9 @@ class Sending:
     def _add_shout(self, group: str, content: Content) -> _Reached | None:
         """Add a shout to the batch of its group. Returns None if there is none that takes it."""
         send_batch = self.group_batches.get(group)
-        if send_batch is None or (self._followers and not is_skippable(content)):  # followers get no requests
+        if send_batch is None:
+            return None
+        if (self._followers or self._far_followers) and not is_skippable(content):  # followers get no requests
             return None
         if send_batch.take(content) or (self.send_batches.empty(send_batch) and send_batch.take(content)):
             return send_batch.members, ()
