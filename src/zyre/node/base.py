@@ -183,8 +183,6 @@ class BaseNode(Offering, Registering, Sends, Services):
                 node._set_privacy(privacy, hides_texts=private)
 
             build(self, profile)
-            for group in profile.groups:
-                self._check_wildcard(group)
             if uuid is None and life.kept is None and journal is None:
                 self._blueprint = Blueprint(lambda node: build(node, _with_new_identity(profile, name)))
             self._begin_gossip(gossip_bind, gossip_connect)
@@ -202,6 +200,8 @@ class BaseNode(Offering, Registering, Sends, Services):
         self._prepare_on_demand()
         self._choose_modes(config)
         self._handlers = Handlers()
+        for group in sorted(host.machine.own_groups):
+            self._check_wildcard(group)
         self._finalizer = weakref.finalize(self, host.stop_soon)
         self._finalizer.atexit = False  # at exit, the engine's background thread says goodbye for all nodes together
 
