@@ -34,7 +34,7 @@ ALWAYS_OPEN = {
 }
 #: The first words of the others. ``dask`` starts only if it is secured, or stays on its computer.
 OTHERS = """demo npm peers doctor listen shout whisper bridge devices sockets trash state log clock dask top logs
-    metrics record play collect ping dir replay conform sim private keys invite enroll ports gossip"""
+    metrics record play collect ping dir replay conform sim private keys invite enroll ports gossip topics call"""
 
 
 def test_each_command_is_judged():
