@@ -6,7 +6,7 @@ import base64
 import json
 import math
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing
 from dataclasses import dataclass
 from functools import partial
@@ -148,7 +148,7 @@ def _call(node: zyre.Node, name: str, words: Sequence[str], choice: _Choice, as_
     known = None if choice.peer is None else find_only_peer(node, choice.peer)
     peer = choice.peer if known is None else known.uuid
     options: dict[str, Any] = {"peer": peer, "group": choice.group, "timeout": choice.timeout, "all": choice.to_all}
-    remote = node.remote(name, **options)
+    remote: Callable[..., Any] = node.remote(name, **options)
     deadline = host.now() + (choice.timeout or runtime_of(node).config.timing.request)
     wanted = Wanted(name, peer, choice.group, may_be_misspelt=choice.timeout is None)
     description = description_of(node, name, run(Providers(node).wait(wanted, deadline, in_thread(host))))
