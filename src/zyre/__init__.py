@@ -2,16 +2,15 @@
 
     import zyre
 
-    with zyre.Node("alice", groups=["CHAT"]) as node:
-        for event in node:
-            match event:
-                case zyre.Enter(name=name):
-                    print(name, "is here")
-                    node.whisper(event, "hello")
-                case zyre.Whisper(name=name, content=(text,)):
-                    print(name, "says", text.decode())
+    with zyre.Node() as node:                               # a sensor
+        node.publish("climate/kitchen", 21.5)
 
-The protocol is ZRE, the ZeroMQ Realtime Exchange Protocol (36/ZRE).
+    with zyre.Node() as node:                               # a display, in another program
+        for message in node.subscribe("climate/*"):
+            print(message.topic, message.value)
+
+``@node.function`` and ``node.call`` do the same for functions. The protocol is ZRE, the ZeroMQ
+Realtime Exchange Protocol (36/ZRE).
 """
 
 import sys as _sys

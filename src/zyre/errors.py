@@ -24,8 +24,10 @@
     │   │   ├── RequestTimeout      (TimeoutError) no answer in time; also a Timeout
     │   │   ├── PeerGone                           the peer is not here, or left before it answered
     │   │   ├── NoSuchService                      the peer offers no service of that name
+    │   │   │   └── NoSuchFunction                 no node offers a function of that name
     │   │   ├── ServiceBusy                        the peer has reached a limit on requests
     │   │   ├── ServiceError                       the service raised an exception; its text is included
+    │   │   │   └── InvalidArguments (TypeError)   the arguments do not fit the function, which has not run
     │   │   └── NoQuorum                           fewer members of a group answered than required
     │   ├── PlainPeer                              the peer does not support the requested mode
     │   ├── PayloadError            (ValueError)   a received frame is not valid for the codec; raised by ``decode``

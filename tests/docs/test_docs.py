@@ -32,9 +32,9 @@ FILE_BLOCK = re.compile(r"<!-- file: (\S+) -->\n```python file\n(.*?)^```", re.M
 #: Pages that a beginner reads first, with the interpreter beside them.
 FIRST_PAGES = [
     "README.md",
-    *(f"docs/guides/python/{name}.md" for name in ("tutorial", "messages", "answers", "share-data", "several-computers")),
+    *(f"docs/guides/python/{name}.md" for name in ("tutorial", "answers", "share-data", "several-computers")),
     "docs/guides/web/serve-from-python.md",
-    *(f"docs/reference/{name}.md" for name in ("groups", "streams", "state", "eventlog", "gossip")),
+    *(f"docs/reference/{name}.md" for name in ("messages", "groups", "streams", "state", "eventlog", "gossip")),
 ]
 LINK = re.compile(r"\]\((?!\w+:)([^)#]*)(?:#([^)]+))?\)")
 #: A file or folder of the project, such as `tests/docs`. The folder of the benchmarks' results is made by them.
@@ -70,7 +70,7 @@ def test_every_block_of_a_page_runs(page: Path) -> None:
 
 
 @pytest.mark.full
-@pytest.mark.parametrize("name", ["docs/guides/python/messages.md", "docs/guides/python/tutorial.md"])
+@pytest.mark.parametrize("name", ["docs/reference/messages.md", "docs/guides/python/tutorial.md"])
 def test_first_steps_work_beside_other_nodes(name: str) -> None:
     """A new user's network may have nodes already: the first event is then not about the page's own nodes."""
     port = unused_port()

@@ -55,12 +55,12 @@ __all__ = ["AsyncNode"]
 
 
 class AsyncNode(BaseNode, AsyncBulk, AsyncCaller, AsyncTopics, AsyncFunctions):
-    """A node of the network for asyncio and trio: it finds other nodes by itself, joins groups, and exchanges messages.
+    """A node of the network for asyncio and trio: it finds other nodes by itself, and exchanges values and calls.
 
-        async with zyre.AsyncNode("alice", groups=["CHAT"]) as node:
-            await node.shout("CHAT", "hello")
-            async for event in node:
-                print(event)
+        async with zyre.AsyncNode() as node:
+            await node.publish("climate/kitchen", 21.5)
+            async for message in node.subscribe("climate/*"):
+                print(message.topic, message.value)
 
     The arguments are those of ``zyre.Node``. Several tasks may read events; each event goes to one of them.
 

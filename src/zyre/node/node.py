@@ -31,12 +31,21 @@ _NEW: Final = Life.NEW
 
 
 class Node(BaseNode, Bulk, Caller, Topics, Functions):
-    """A node of the network: it finds other nodes by itself, joins groups, and exchanges messages with them.
+    """A node of the network: it finds other nodes by itself, and exchanges values and calls with them.
 
-        with zyre.Node("alice", groups=["CHAT"]) as node:
-            node.shout("CHAT", "hello")
-            for event in node:
-                print(event)
+        with zyre.Node() as node:
+            node.publish("climate/kitchen", 21.5)
+            for message in node.subscribe("climate/*"):
+                print(message.topic, message.value)
+
+    Most programs need only these methods:
+
+        publish, subscribe      send values to a topic, and receive them
+        function, call, remote  offer a function to the network, and call those of others
+        run                     keep the program running for its functions and callbacks
+
+    ``state``, ``jobs`` and ``files`` share data, work and files. ``join``, ``shout``, ``whisper`` and ``for event in
+    node`` are the level below, with peers and frames of bytes.
 
     Args:
         name: name that peers see, up to 255 bytes; by default the first six digits of the uuid.
