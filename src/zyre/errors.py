@@ -383,13 +383,13 @@ class RequestTimeout(CallError, Timeout, TimeoutError):
     def __init__(self, service: str, peer: object, timeout: float) -> None:
         super().__init__(service, peer, timeout)
         self.timeout = timeout
+        self._remedy = (
+            f"use a longer timeout, or check that its program offers the service (@node.service({service!r})), best "
+            "before its node starts"
+        )
 
     def __str__(self) -> str:
-        return (
-            f"no answer from {self.peer} to {self.service!r} within {round(self.timeout, 3):g} s: use a longer "
-            f"timeout, or check that its program offers the service (@node.service({self.service!r})), best before "
-            "its node starts"
-        )
+        return f"no answer from {self.peer} to {self.service!r} within {round(self.timeout, 3):g} s: {self._remedy}"
 
 
 class PeerGone(CallError):

@@ -166,7 +166,7 @@ class Remote:
         name = self._wanted.name
         if isinstance(error, RequestTimeout):
             error = RequestTimeout(name, error.peer, self._timeout)
-            error.add_note(f"If the function needs more time, call it through node.remote({name!r}, timeout=60).")
+            error._remedy = f"if the function needs more time, call it through node.remote({name!r}, timeout=60)"
         elif not self._retry:
             error.add_note(f"The function may have run. If it may run twice, use node.remote({name!r}, retry=True).")
         return error

@@ -6,7 +6,7 @@ from __future__ import annotations
 import logging
 import math
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Container
 from typing import TYPE_CHECKING, Final
 
 from zyre.core.host import Host, Life
@@ -51,6 +51,8 @@ class LastMessages:
         """The same for ``before_sending``, which looks only at a new node. None once no warning can be due."""
         self.kept_groups: set[str] = set()
         """The groups in which a message without receivers waits for members that join later."""
+        self.topics: Container[str] = ()
+        """The groups to which the program has sent with ``publish``, so that a warning can use its words."""
         # Imported with the first node, because ``import zyre`` does not load the core, and a shout must not import.
         from zyre.services.meeting.first_messages import FirstMessages
 
@@ -119,7 +121,14 @@ class LastMessages:
 
     def _warn(self) -> None:
         """Warn if the program has found no peers or receivers, probably because it looked right after the start."""
-        if group := self._unheard or self._too_early:
+        if (group := self._unheard or self._too_early) and group in self.topics:
+            _log.warning(
+                "%r has published to %r, but no other node had subscribed to it. A value reaches only the subscribers "
+                "that are running. For later ones, publish with retain=True, and keep this program running",
+                self._host.machine.name,
+                group,
+            )
+        elif group:
             _log.warning(
                 "%r sent messages to the group %r, but no other node was in it. A shout reaches only the members that "
                 "are present: node.group(%r).wait_for(1, timeout=10) waits for one",

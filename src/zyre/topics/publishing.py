@@ -40,6 +40,7 @@ class Publisher:
         self._default_mode, self._group_modes = config.mode, dict(config.group_modes)
         self._modes: dict[str, str] = {}
         """The default mode of each topic that has been checked."""
+        self._router.runtime.last_messages.topics = self._modes
         self._has_warned = False
 
     def publish(self, shout: _Shout, topic: str, value: object, retain: bool, mode: str | None) -> Receipts:
