@@ -1,5 +1,6 @@
 """Functions for callers that are not ordinary peers: pages, devices, and nodes behind a bridge."""
 
+from collections.abc import Iterator
 from contextlib import ExitStack
 
 import pytest
@@ -12,10 +13,18 @@ from tests.bridge.support import new_node
 from tests.devices.raw import RawDevice
 from tests.support.patience import PATIENCE
 from tests.web.page_client import PageClient
+from zyre.calls.open_streams import Streams
 
 
 def add(x: int, y: int) -> int:
     return x + y
+
+
+def lines(sizes: list[int], fails: bool = False) -> Iterator[str]:
+    for size in sizes:
+        yield "x" * size
+    if fails:
+        raise OSError("the disk is gone")
 
 
 @pytest.mark.slow
@@ -29,6 +38,50 @@ def test_a_call_crosses_a_bridge(tmp_path):
         alice.wait_for("bob", PATIENCE)
         bob.function(add)
         assert alice.remote(add, timeout=PATIENCE)(1, 2) == 3
+
+        bob.function(lines)
+        far_lines = alice.remote(lines, timeout=PATIENCE)
+        for sizes in ([], list(range(3000)), [1, 3 << 20, 2, 3, 2 << 20]):  # small messages overtake large ones
+            assert [len(line) for line in far_lines(sizes)] == sizes
+        failing = far_lines([1], fails=True)
+        assert next(failing) == "x"
+        with pytest.raises(zyre.ServiceError, match="the disk is gone"):
+            next(failing)
+
+
+@pytest.fixture
+def plain_pair(lan):
+    """A caller without the extension ``reliable``, and a provider of ``lines``."""
+    provider = lan.node("provider")
+    caller = lan.node("caller", extensions=set(provider._host.machine.extensions) - {"reliable", "durable"})
+    provider.function(lines)
+    lan.settle()
+    return caller, provider
+
+
+def test_a_stream_needs_no_reliable_messages(plain_pair):
+    caller, provider = plain_pair
+    sizes = [1, 3 << 20, *range(2000)]
+    assert [len(line) for line in caller.call("lines", sizes)] == sizes
+    caller.function(lines, name="back")
+    assert list(provider.call("back", [1, 2])) == ["x", "xx"]
+
+
+@pytest.mark.parametrize(("count", "lost"), [(5, [2]), (5, [4]), (5, [5]), (5, [3, 4, 5]), (2000, range(3, 2000))])
+def test_a_lost_item_is_an_error(plain_pair, monkeypatch, count, lost):
+    caller, _ = plain_pair
+    on_item = Streams.on_item
+
+    def lose_some(streams, peer, message, content):
+        if message.number not in lost:
+            on_item(streams, peer, message, content)
+
+    monkeypatch.setattr(Streams, "on_item", lose_some)
+    items = caller.call("lines", list(range(count)))
+    assert [len(next(items)) for _ in range(lost[0])] == list(range(lost[0]))
+    with pytest.raises(zyre.ServiceError) as raised:
+        next(items)
+    assert raised.value.kind == "StreamBroken"
 
 
 @pytest.mark.lan

@@ -22,6 +22,10 @@ __all__ = ["REPEAT_INTERVAL", "IncomingStream", "broken"]
 REPEAT_INTERVAL: Final = 1.0
 #: Most items by which a generator runs ahead of its reader. More would not make a stream faster.
 _MAX_WINDOW_ITEMS: Final = 1024
+#: A best-effort item counts as lost if it is missing for this many ``REPEAT_INTERVAL``. Until then it may be a large
+#: one, which others have overtaken. A bridge with 1 Mbit/s carries 7 MB in that time.
+_MAX_MISSES: Final = 60
+_TOO_MANY: Final = "it has sent more items than the caller has allowed"
 
 
 def broken(id: int, why: str) -> Fault:
@@ -51,11 +55,58 @@ class IncomingStream:
         self._read_items = self._read_bytes = 0
         self.credit = Credit(id, self._window_items, self._window_bytes)
         """The latest credit for the provider."""
+        self.is_best_effort = False
+        """Whether items may be lost or overtaken. The reader sets this before it gives the first credit."""
+        self._early: dict[int, tuple[Item | End, tuple[bytes, ...]]] = {}
+        """The best-effort messages that have overtaken an item, by their numbers."""
+        self._early_bytes = 0
+        self._is_end_early = False
+        self._is_provider_waiting = False
+        self._misses = 0
 
     def on_fault(self, fault: Fault) -> None:
+        if not self._is_end_early:  # a provider that has sent all items answers further credit with an error
+            self._end_with(fault)
+
+    def _end_with(self, fault: Fault) -> None:
         self.end(partial(error_of, self.peer, self.service, fault))
 
+    def on_repeated_offer(self) -> None:
+        self._is_provider_waiting = True
+
+    def on_silence(self) -> None:
+        """Note that the reader has waited for ``REPEAT_INTERVAL``. An item is missing if a later one is here, or if the
+        provider has used up its credit."""
+        if self.is_best_effort and (self._early or self._is_provider_waiting):
+            self._is_provider_waiting = False
+            self._misses += 1
+            if self._misses >= _MAX_MISSES:
+                self._fail(
+                    f"the item at index {self._received_items} did not arrive. Lost items are not sent again across a "
+                    "bridge, or without the extension 'reliable'. Yield fewer or smaller items, or call again"
+                )
+
     def on_item(self, message: Item | End, content: tuple[bytes, ...]) -> None:
+        if self.is_best_effort and message.number > self._received_items:
+            self._keep_early(message, content)
+            return
+        self._misses = 0
+        self._accept(message, content)
+        while not self.has_ended and self._received_items in self._early:
+            message, content = self._early.pop(self._received_items)
+            self._early_bytes -= sum(map(len, content))
+            self._accept(message, content)
+
+    def _keep_early(self, message: Item | End, content: tuple[bytes, ...]) -> None:
+        if isinstance(message, End):
+            self._early[message.number], self._is_end_early = (message, ()), True
+        elif message.number >= self.credit.items or self._received_bytes + self._early_bytes >= self.credit.octets:
+            self._fail(_TOO_MANY)
+        else:
+            self._early[message.number] = message, content
+            self._early_bytes += sum(map(len, content))
+
+    def _accept(self, message: Item | End, content: tuple[bytes, ...]) -> None:
         if message.number != self._received_items:
             self._fail(
                 f"the item at index {self._received_items} did not arrive. If it is huge, yield smaller items, or "
@@ -64,7 +115,7 @@ class IncomingStream:
         elif isinstance(message, End):
             self.end(None)
         elif self._received_items >= self.credit.items or self._received_bytes >= self.credit.octets:
-            self._fail("it has sent more items than the caller has allowed")
+            self._fail(_TOO_MANY)
         else:
             self._add(content)
 
@@ -77,7 +128,7 @@ class IncomingStream:
                 self._wake()
 
     def _fail(self, why: str) -> None:
-        self.on_fault(broken(self.id, why))
+        self._end_with(broken(self.id, why))
         self.calls.streams.cancel_soon(self.peer, self.id)
 
     def end(self, new_error: Callable[[], BaseException] | None) -> None:

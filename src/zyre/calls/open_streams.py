@@ -11,6 +11,9 @@
 ITEM, END and FAULT are reliable messages, which keep their order at any size. STREAM and CREDIT are best-effort, and a
 side that waits repeats its one. If the other side does not know the stream any more, it says so. Thus no side waits
 forever after a lost message, although a stream has no timeout.
+
+Some peers take no reliable messages, such as those behind a bridge. They get whispers. The caller then sorts the items
+by their numbers, and reports an error if one stays away.
 """
 
 from __future__ import annotations
@@ -25,6 +28,7 @@ from zyre.calls.incoming_streams import REPEAT_INTERVAL, IncomingStream, broken
 from zyre.calls.wire import Credit, End, Fault, Item, encode_cancel, encode_fault
 from zyre.core.effects import Intercepted
 from zyre.core.messaging.outcome import Outcome
+from zyre.core.messaging.reliable import EXTENSION as RELIABLE
 from zyre.errors import PeerGone, ZyreError
 from zyre.events import ReliableWhisper
 from zyre.fates import Fate
@@ -66,6 +70,13 @@ class Streams:
             stream = self._incoming[peer, id] = IncomingStream(self._calls, self._limits, peer, id, service)
         return stream
 
+    def is_best_effort(self, peer: PeerId) -> bool:
+        """Whether the streams from and to a peer must do without reliable messages. May take the node's lock."""
+        host = self._calls.host
+        if (known := host.roster.get(peer)) is None:
+            return False
+        return known.via is not None or RELIABLE not in known.extensions or RELIABLE not in host.machine.extensions
+
     def add_outgoing(self, stream: OutgoingStream) -> None:
         with self._lock:
             self._outgoing[stream.peer, stream.id] = stream
@@ -103,6 +114,8 @@ class Streams:
         stream = self._incoming.get((peer, id))
         if stream is None or stream.has_ended:
             self.cancel_soon(peer, id)
+        else:
+            stream.on_repeated_offer()
 
     def on_credit(self, peer: PeerId, credit: Credit) -> None:
         stream = self._outgoing.get((peer, credit.id))
@@ -163,9 +176,16 @@ class Streams:
 
     def post_nowait(self, peer: PeerId, content: tuple[bytes, ...], sink: Sink) -> Outcome:
         """Send a message that must keep its place among the items."""
-        if peer == self._calls.identity:
+        if peer == self._calls.identity or self.is_best_effort(peer):
             return self._calls.send_nowait(peer, content)
         return self._calls.host.sending.post_nowait(peer, "", content, sink)
+
+    def post(self, peer: PeerId, content: tuple[bytes, ...], sink: Sink) -> None:
+        """Like ``post_nowait``, but wait for room in the queue."""
+        if self.is_best_effort(peer):
+            self._calls.host.sending.whisper(peer, content)
+        else:
+            self._calls.host.sending.post(peer, "", content, sink)
 
     def _post_or_drop(self, peer: PeerId, content: tuple[bytes, ...]) -> None:
         with suppress(ZyreError):  # the node has stopped

@@ -200,7 +200,7 @@ class OutgoingStream:
         except ZyreError:  # the node has stopped
             outcome = Outcome.ABSENT
         if outcome is not Outcome.SENT and outcome is not Outcome.BLOCKED:
-            self.abort("the provider cannot send reliable messages to the caller")
+            self.abort("an item could not be sent, because the caller was out of reach or too slow")
         return outcome is Outcome.BLOCKED
 
     def on_exhausted(self) -> None:
@@ -221,7 +221,7 @@ class OutgoingStream:
 
     def _end_later(self, content: tuple[bytes, ...]) -> None:
         with suppress(ZyreError):  # the node has stopped
-            self._calls.host.sending.post(self.peer, "", content, self)
+            self._calls.streams.post(self.peer, content, self)
         self._forget()
 
     def _forget(self) -> None:

@@ -39,6 +39,7 @@ class _BaseItems(Generic[T]):
         self._calls = reply.stream.calls
         self._kept_node = self._calls.host.owner()
         self._decode = decode
+        self._stream.is_best_effort = self._calls.streams.is_best_effort(self._stream.peer)
         self._send_credit()
 
     def close(self) -> None:
@@ -85,6 +86,7 @@ class _BaseItems(Generic[T]):
             self._calls.host.attend()
             if not await parker.park(REPEAT_INTERVAL):
                 self._send_credit()
+                self._stream.on_silence()
         finally:
             self._stream.unpark(wake)
             if outer is not None:
