@@ -24,6 +24,7 @@ class FakeGuest:
         self.uuid = ME
         self.name = "Mia"
         self.groups = frozenset({"CLASS"})
+        self.topics = frozenset()
         self.peers = Roster({one.uuid: one for one in peers})
         self.calls = []
         self.accepts = True

@@ -11,6 +11,7 @@ from zyre.core.dispatch import ForGuests
 from zyre.core.driver import Driver
 from zyre.core.guests.limits import within_limit
 from zyre.core.host import meet, require_started
+from zyre.core.peers.followers import PATTERNS_HEADER, Subscription
 from zyre.errors import InvalidPeer, NodeStopped, UsageError
 from zyre.events import (
     Collision,
@@ -50,6 +51,8 @@ T = TypeVar("T")
 _FOR_ALL: Final = (Enter, Exit, Join, Leave, Updated, Evasive, Silent, Returned, Gap)
 #: Events that a guest gets only if it is in the event's group.
 _FOR_MEMBERS: Final = (Shout, Leader, Leaderless)
+#: Number of groups for which the listeners are cached. The pattern of a page can match any number of groups.
+_MAX_CACHED_GROUPS: Final = 4096
 
 
 class Guests:
@@ -193,12 +196,14 @@ class Guests:
         headers: Iterable[tuple[str, str]] = (),
         joined: Collection[str] = (),
         left: Collection[str] = (),
+        removed_headers: Collection[str] = (),
     ) -> None:
         """Set headers of a guest that this node represents, and let it join and leave groups. Raises UsageError if a
         limit is exceeded."""
 
         def apply(driver: Driver) -> None:  # under the node's lock, so that concurrent changes do not undo each other
-            wanted_headers = FrozenDict({**guest.headers, **dict(headers)})
+            kept = {name: value for name, value in guest.headers.items() if name not in removed_headers}
+            wanted_headers = FrozenDict({**kept, **dict(headers)})
             wanted_groups = guest.groups.union(joined).difference(left)
             _put(driver, guest, wanted_headers, wanted_groups)
             guest.headers, guest.groups = wanted_headers, wanted_groups
@@ -285,11 +290,13 @@ class Guests:
             self._feed.put(event, self._members(event.group, isinstance(event.peer, GuestId)), event.peer)
 
     def _members(self, group: str, only_watchers: bool) -> tuple[Guest, ...]:
-        """Return the guests in a group. The empty name stands for all guests."""
+        """Return the guests that get the events of a group. The empty name stands for all guests."""
         members = self._listeners.get((group, only_watchers))
         if members is None:
             guests = self._watchers if only_watchers else self._here
-            members = tuple(guest for guest in guests.values() if not group or group in guest.groups)
+            members = tuple(guest for guest in guests.values() if not group or _hears(guest, group))
+            if len(self._listeners) >= _MAX_CACHED_GROUPS:
+                self._listeners.clear()
             if members:
                 self._listeners[group, only_watchers] = members
         return members
@@ -305,6 +312,14 @@ class Guests:
         for uuid in (*self._here, *self._at_brokers):
             self._end(uuid)
         self._feed.close()
+
+
+def _hears(guest: Guest, group: str) -> bool:
+    """Whether a guest is in a group, or is a page with a pattern that matches it."""
+    if group in guest.groups:
+        return True
+    patterns = guest.headers.get(PATTERNS_HEADER) if guest._json_mark == "" else None
+    return patterns is not None and Subscription(patterns, None).selects(group)
 
 
 def _put(driver: Driver, guest: Guest, headers: Mapping[str, str], groups: frozenset[str]) -> None:

@@ -87,7 +87,7 @@ class GuestTable(Component):
         self._bridges: dict[str, set[PeerId]] = {}
         """Cache for ``bridges``."""
         self.followers = Followers()
-        """The guests with patterns. Only bridges pass shouts on by patterns, so all of them are far."""
+        """The guests with patterns: far ones, and pages. The gateways of other guests match no patterns."""
         self._dispatch = dispatch
         self.order = Order(self._deliver, self._report_loss)
         self.numbers = Numbers(shared.profile.incarnation)
@@ -110,7 +110,7 @@ class GuestTable(Component):
     def bridges(self, group: str) -> set[PeerId]:
         """The nodes that pass the shouts of a group to other sites or brokers."""
         if followers := self.followers_of(group):
-            return self._bridges_of_members(group) | {guest.peer.via for guest in followers}
+            return self._bridges_of_members(group) | {guest.peer.via for guest in followers if guest.is_far}
         return self._bridges_of_members(group)
 
     def _bridges_of_members(self, group: str) -> set[PeerId]:
@@ -182,7 +182,8 @@ class GuestTable(Component):
         self._by_gateway.setdefault(gateway, {})[guest] = record
         for group in record.groups:
             self.by_group.setdefault(group, {}).setdefault(gateway, {})[guest] = record
-        self.followers.put(guest, headers.get(PATTERNS_HEADER, "") if record.is_far else "", None)
+        can_follow = record.is_far or record.json_mark == ""
+        self.followers.put(guest, headers.get(PATTERNS_HEADER, "") if can_follow else "", None)
         self._bridges.clear()
         self._directory.changed = True
         if former is None:

@@ -27,6 +27,7 @@ class Encoder:
 
     def __init__(self) -> None:
         self._frames: OrderedDict[int, tuple[Event, Frame]] = OrderedDict()
+        self._publications: OrderedDict[Hashable, tuple[Shout, Frame]] = OrderedDict()
         self._peers: OrderedDict[Hashable, Frame] = OrderedDict()
 
     def __call__(self, event: Event) -> Frame:
@@ -41,6 +42,18 @@ class Encoder:
             self._frames.popitem(last=False)
         return frame
 
+    def publication(self, event: Shout, patterns: tuple[str, ...], *, is_shout: bool) -> Frame:
+        """Return the frame of a shout that matches these patterns of a page. ``is_shout`` tells whether the page gets
+        it as an event, too."""
+        key = (id(event), patterns, is_shout)
+        known = self._publications.get(key)
+        if known is None:
+            frame = _encode(event, patterns=patterns, type="shout" if is_shout else "publication")
+            known = self._publications[key] = event, frame
+            if len(self._publications) > _KEPT:
+                self._publications.popitem(last=False)
+        return known[1]
+
     def peer(self, peer: Peer | Enter, groups: list[str]) -> Frame:
         """Return the ``enter`` frame that describes a peer. ``groups`` are those groups of the peer that the page may
         see. The frame's field ``time`` is the time at which it was encoded for the first page."""
@@ -54,7 +67,7 @@ class Encoder:
         return frame
 
 
-def _encode(event: Event) -> Frame:
+def _encode(event: Event, **fields: object) -> Frame:
     record = event_record(event)
     if not isinstance(event, (Whisper, Shout)):
         return encode_frame(record)
@@ -64,7 +77,7 @@ def _encode(event: Event) -> Frame:
     content = plain_frames(event.content)
     # Senders of earlier versions and in other sites do not check their messages.
     warn_of_message(content, event.peer, event.name, event.group if isinstance(event, Shout) else "")
-    return encode_frame(record, content)
+    return encode_frame({**record, **fields}, content)
 
 
 def _encode_peer(peer: Peer | Enter, groups: list[str]) -> Frame:

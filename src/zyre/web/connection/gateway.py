@@ -12,9 +12,11 @@ from typing import Any, Final, Protocol
 
 from zyre.errors import ZyreError
 from zyre.events import Collision, Event
+from zyre.functions.directory import providers_in
 from zyre.identity import PeerId
 from zyre.node.base import BaseNode
 from zyre.services.circles import circles_of
+from zyre.services.runtime import runtime_of
 from zyre.web.access.gate import NOT_ADMITTED, REPLACED
 from zyre.web.access.invitation import Invitation, steady_time
 from zyre.web.access.link_validity import Access, Grant, Holder, NotAdmitted
@@ -197,7 +199,13 @@ class Gateway:
             receipts=receipts,
             is_in_crowd=crowd,
             is_excluded=circles_of(self.node).is_excluded,
+            is_personal=self._is_personal,
+            providers=partial(providers_in, host=runtime_of(self.node).host),
         )
+
+    def _is_personal(self, group: str) -> bool:
+        ties = self.access.site.ties
+        return group in ties.private or group in ties.personal
 
     def name_of(self, uuid: str) -> str:
         """Return the name of a guest, or an empty text if it has left."""

@@ -12,6 +12,7 @@ from zyre.errors import DecodeError
 from zyre.guests.fields import number_field, text_field
 from zyre.identity import PeerId
 from zyre.web.connection.guest_names import LONGEST_NAME, tidy_name
+from zyre.web.connection.tab_groups import page_headers
 from zyre.web.frames import Record
 from zyre.web.limits import MOST_HEADERS
 from zyre.wire.extensions import application_headers
@@ -86,7 +87,7 @@ def read_hello(record: Record) -> Hello:
         raise DecodeError(f"a guest has at most {MOST_HEADERS} headers")
     name = tidy_name(text_field(record, "name", ""))
     page, key = text_field(record, "page", ""), text_field(record, "key", "")
-    hello = Hello(secret, page, key, name, tuple(groups), application_headers(headers), seen)
+    hello = Hello(secret, page, key, name, tuple(groups), page_headers(application_headers(headers)), seen)
     color, since = number_field(record, "color", -1), number_field(record, "since", 0)
     if not isinstance(stamps := record.get("stamps", {}), dict):
         raise DecodeError("the stamps in a hello are not an object")

@@ -3,8 +3,8 @@
 It is a state machine without sockets and clock. ``Gateway`` calls it with the frames of the page and the events of the
 cluster, and sends the frames that ``next_frame`` returns.
 
-    page       hello, then: join leave header shout whisper request answer, each counted; and ack, bye
-    gateway    welcome, then: events of the cluster, answer, request, gap, refused, each counted; and ack
+    page       hello, then: join leave header shout whisper request answer, each counted; and subscribe, ack, bye
+    gateway    welcome, then: events of the cluster, publication, answer, request, gap, refused, each counted; and ack
 
 Both sides count the frames that they receive. ``ack`` reports this count. After a disconnection, ``hello`` and
 ``welcome`` report it, so that each side resends exactly the frames that did not arrive.
@@ -21,16 +21,17 @@ from typing import Any, Final, NamedTuple
 
 from zyre.errors import DecodeError, UsageError
 from zyre.events import Enter, Event, Exit, Join, Leave, Shout, Updated, Whisper
-from zyre.guests.fields import plain_content, text_field
+from zyre.guests.fields import is_internal, plain_content, text_field
 from zyre.guests.peer_calls import PeerCalls
 from zyre.guests.token_bucket import TokenBucket
 from zyre.identity import GuestId, PeerId
-from zyre.roster import Peer
+from zyre.roster import Peer, Roster
 from zyre.valid_names import RESERVED_PREFIX
 from zyre.web.access.invitation import Invitation
 from zyre.web.connection.event_encoder import Encoder
 from zyre.web.connection.message_receipts import MessageReceipts
 from zyre.web.connection.outbox import Outbox
+from zyre.web.connection.subscriptions import Subscriptions
 from zyre.web.connection.tab_groups import Tab
 from zyre.web.frames import Frame, Record, decode_frame, encode_frame
 from zyre.web.limits import WebLimits
@@ -61,7 +62,8 @@ class Session:
     in which a slow page gets only the newest message of each sender. ``gateways`` returns the fields about other nodes
     that serve the site, and ``places`` are further fields of the first frame, such as the addresses of the shared
     folder. With ``is_in_crowd``, the page gets neither other guests nor their shouts. Nor does it see a peer in a
-    group if ``is_excluded`` returns True for the two."""
+    group if ``is_excluded`` returns True for the two. ``is_personal`` tells the groups of private and personal pages,
+    and ``providers`` finds the functions that some peers offer."""
 
     def __init__(
         self,
@@ -76,6 +78,8 @@ class Session:
         receipts: MessageReceipts | None = None,
         is_in_crowd: bool = False,
         is_excluded: Callable[[str, PeerId], bool] = lambda group, peer: False,
+        is_personal: Callable[[str], bool] = lambda group: False,
+        providers: Callable[[Roster], Mapping[str, list[Peer]]] = lambda peers: {},
     ) -> None:
         self.is_in_crowd = is_in_crowd
         self._is_excluded = is_excluded
@@ -90,6 +94,10 @@ class Session:
         self._places = {name: place for name, place in places.items() if name != "upload" or not invitation.read_only}
         self._outbox = Outbox(limits)
         self._calls = PeerCalls(guest.whisper, self._outbox, limits.requests)
+        self._subscriptions = Subscriptions(guest, invitation, limits.groups, is_personal)
+        self._providers = providers
+        self._turn = 0
+        """Rises with each call of a function, so that its providers take turns."""
         self._page = ""
         self._visible: dict[PeerId, _Shown] = {}
         """The peers that the page knows."""
@@ -113,6 +121,7 @@ class Session:
             self._page, self._received = page, 0
             self.guest.page = page
             self._calls.forget(page)
+            self._subscriptions.clear()
         if is_fresh:
             self._restart()
         self._quiet_since = now
@@ -136,6 +145,7 @@ class Session:
                 "longest": self._limits.frame,
                 "shown": self._limits.shown,
                 "merges": True,
+                "topics": True,
             }
         )
 
@@ -198,6 +208,9 @@ class Session:
         kind = text_field(record, "type")
         if kind == "ack":
             self._on_ack(record)
+        elif kind == "subscribe":
+            self._bucket.take()
+            self._on_subscribe(record)
         elif kind == "bye":
             self._ends_at, self.has_left = now + _FAREWELL, True
         elif (handler := _HANDLERS.get(kind)) is not None:
@@ -213,6 +226,15 @@ class Session:
         seen = record.get("seen")
         if type(seen) is not int or not self._outbox.confirm(seen):
             raise DecodeError("a page confirmed frames that it does not have")
+
+    def _on_subscribe(self, record: Record) -> None:
+        """A read-only page may subscribe, too, because it can name any groups of its link in its ``hello``."""
+        try:
+            reasons = self._subscriptions.replace(record.get("patterns"))
+        except UsageError as error:
+            reasons = [str(error)]
+        for reason in reasons:
+            self._outbox.put(encode_frame({"type": "refused", "what": "subscribe", "why": reason}))
 
     def _handle(self, handler: _Handler, record: Record, content: tuple[bytes, ...] | None, now: float) -> None:
         kind = record["type"]
@@ -246,7 +268,11 @@ class Session:
         self.guest.set_header(name, text_field(record, "value"))
 
     def _on_shout(self, record: Record, content: tuple[bytes, ...], now: float) -> None:
-        self.guest.shout(self._permitted(record), *plain_content(content), page=text_field(record, "by", self._page))
+        group, page = self._permitted(record), text_field(record, "by", self._page)
+        self.guest.shout(group, *plain_content(content), page=page)
+        if record.get("echo") and page == self._page and (patterns := self._subscriptions.matching(group)):
+            own = Shout(self.guest.uuid, self.guest.name, group, content)
+            self._outbox.put(self._encode.publication(own, patterns, is_shout=False), is_message=True)
 
     def _on_whisper(self, record: Record, content: tuple[bytes, ...], now: float) -> None:
         peer = self._find(text_field(record, "peer"))
@@ -254,7 +280,11 @@ class Session:
             raise UsageError(f"{record['peer']!r} is not here, or reads too slowly")
 
     def _on_request(self, record: Record, content: tuple[bytes, ...], now: float) -> None:
-        self._calls.ask(record, self._find(text_field(record, "peer")), content, now)
+        if "peer" in record:
+            peer = self._find(text_field(record, "peer"))
+        else:
+            peer = self._next_provider(text_field(record, "service"))
+        self._calls.ask(record, peer, content, now)
 
     def _on_answer(self, record: Record, content: tuple[bytes, ...], now: float) -> None:
         self._calls.answer(record, content)
@@ -275,7 +305,22 @@ class Session:
             raise UsageError(f"{number} called {wanted!r} in the groups of this link{hint}")
         return found[0]
 
+    def _next_provider(self, function: str) -> PeerId:
+        """Return a peer that offers a function, among those that the page knows. Raises UsageError if there is none."""
+        offering = self._providers(self.guest.peers).get(function, ())
+        found = sorted(peer.uuid for peer in offering if peer.uuid in self._visible)
+        if not found:
+            raise UsageError(f"no node in the groups of this link offers the function {function!r}")
+        self._turn += 1
+        return found[self._turn % len(found)]
+
     # -- events of the cluster -------------------------------------------------------------------------------------
+
+    def wants(self, shout: Shout) -> bool:
+        """Whether the page gets a shout. A request to a group is a shout, too, but only for members."""
+        if shout.group in self.guest.groups or shout.group in self.guest.topics:
+            return True
+        return bool(self._subscriptions.matching(shout.group)) and not is_internal(shout.content)
 
     def on_event(self, event: Event) -> None:
         """Tell the page about an event."""
@@ -300,10 +345,15 @@ class Session:
     def _on_message(self, event: Whisper | Shout) -> None:
         if (isinstance(event, Shout) and self._is_hidden(event.group, event.peer)) or self._calls.take(event):
             return
-        key = None
-        if isinstance(event, Shout) and event.group in self._latest:
-            key = (event.group, event.peer)
-        self._outbox.put(self._encode(event), key=key, is_message=True)
+        if isinstance(event, Whisper):
+            self._outbox.put(self._encode(event), is_message=True)
+            return
+        key = (event.group, event.peer) if event.group in self._latest else None
+        is_joined = event.group in self.guest.groups
+        if patterns := self._subscriptions.matching(event.group):
+            self._outbox.put(self._encode.publication(event, patterns, is_shout=is_joined), key=key, is_message=True)
+        elif is_joined:
+            self._outbox.put(self._encode(event), key=key, is_message=True)
 
     def _is_hidden(self, group: str, peer: PeerId) -> bool:
         # In a crowd, the events of other guests still arrive here if another tab of this guest is not in a crowd.

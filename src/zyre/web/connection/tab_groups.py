@@ -4,12 +4,20 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 
+from zyre.core.peers.followers import MAX_HEADER_BYTES, MAX_PATTERNS, PATTERNS_HEADER, format_patterns, read_patterns
+from zyre.errors import UsageError
 from zyre.events import Shout
 from zyre.guests import Guest
 from zyre.identity import PeerId
 from zyre.roster import Roster
+from zyre.valid_names import check_header
 
-__all__ = ["Tab"]
+__all__ = ["Tab", "page_headers"]
+
+
+def page_headers(headers: Mapping[str, str]) -> dict[str, str]:
+    """Return headers without the one for patterns. Only the gateway sets that, after it has checked the link."""
+    return {name: value for name, value in headers.items() if name != PATTERNS_HEADER}
 
 
 class Tab:
@@ -22,6 +30,10 @@ class Tab:
     ) -> None:
         self.uuid, self.name = guest.uuid, guest.name
         self.groups: frozenset[str] = frozenset()
+        self.topics: frozenset[str] = frozenset()
+        """The groups in which the guest is for the subscriptions of this tab."""
+        self.patterns: frozenset[str] = frozenset()
+        """The patterns that senders match for this tab."""
         self.page = ""
         """The page that is loaded in the tab."""
         self.hear: Callable[[Shout], None] = lambda event: None
@@ -32,8 +44,8 @@ class Tab:
 
     @property
     def headers(self) -> Mapping[str, str]:
-        """The headers of the guest."""
-        return self._guest.headers
+        """The headers that the pages of the guest have set."""
+        return page_headers(self._guest.headers)
 
     @property
     def peers(self) -> Roster:
@@ -50,12 +62,33 @@ class Tab:
     def leave(self, group: str) -> None:
         """Leave a group. The guest stays in it as long as another tab does. Raises InvalidName."""
         self.groups -= {group}
-        if not any(group in tab.groups for tab in self._tabs):
+        if not any(group in tab.groups or group in tab.topics for tab in self._tabs):
             self._guest.leave(group)
             self._on_groups()
 
+    def subscribe(self, topics: frozenset[str], patterns: frozenset[str]) -> None:
+        """Replace ``topics`` and ``patterns``. Raises UsageError, and then changes nothing."""
+        if (topics, patterns) == (self.topics, self.patterns):
+            return
+        others = [tab for tab in self._tabs if tab is not self]
+        text = format_patterns(sorted(patterns.union(*(tab.patterns for tab in others))))
+        guests = self._guest._guests
+        if read_patterns(text) is None:
+            raise UsageError(f"a guest has at most {MAX_PATTERNS} patterns, with {MAX_HEADER_BYTES} bytes together")
+        guests.change(
+            self._guest,
+            headers=[check_header(PATTERNS_HEADER, text, guests.limits.header_value)] if text else [],
+            removed_headers=[PATTERNS_HEADER],
+            joined=topics,
+            left=self.topics.difference(topics, self.groups, *(tab.groups | tab.topics for tab in others)),
+        )
+        self.topics, self.patterns = topics, patterns
+        self._on_groups()
+
     def set_header(self, name: str, value: str) -> None:
         """Set a header of the guest. Raises InvalidName, UsageError."""
+        if name == PATTERNS_HEADER:
+            raise UsageError(f"the header {name} belongs to zyre itself; use subscribe")
         self._set_header(name, value)
 
     def whisper(self, peer: PeerId, *frames: bytes) -> bool:
@@ -68,7 +101,7 @@ class Tab:
         self._guest.shout(group, *frames)
         for tab in self._tabs:
             is_author = tab is self if page == self.page else tab.page == page
-            if not is_author and group in tab.groups:
+            if not is_author and (group in tab.groups or group in tab.topics or tab.patterns):
                 tab.hear(Shout(self.uuid, self.name, group, frames))
 
     def close(self) -> None:
@@ -77,5 +110,6 @@ class Tab:
         if not self._tabs:
             self._guest.remove()
             return
+        self.subscribe(frozenset(), frozenset())
         for group in self.groups:
             self.leave(group)

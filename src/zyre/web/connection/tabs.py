@@ -21,7 +21,7 @@ from zyre.web.connection.guest_names import NO_NAME
 from zyre.web.connection.hello import Hello
 from zyre.web.connection.session import Session
 from zyre.web.connection.shown_fields import ShownFields
-from zyre.web.connection.tab_groups import Tab
+from zyre.web.connection.tab_groups import Tab, page_headers
 from zyre.web.frames import Frame, Record
 from zyre.web.stores.gateway_machine import runner_of
 from zyre.web.stores.people import Person
@@ -238,13 +238,13 @@ class Visitor:
         if any(visit.connection is not None for visit in visits):
             return False
         are_closed = all(visit.session.has_left for visit in visits)
-        return not self.is_called(hello.name) or (are_closed and hello.headers != self._guest.headers)
+        return not self.is_called(hello.name) or (are_closed and hello.headers != page_headers(self._guest.headers))
 
     def receivers(self, event: Event) -> list[Visit]:
         """Return the tabs that get an event. The caller must hold ``lock``."""
         visits = list(self.visits.values())
         if isinstance(event, Shout):
-            visits = [visit for visit in visits if event.group in visit.session.guest.groups]
+            visits = [visit for visit in visits if visit.session.wants(event)]
         if len(visits) > 1 and isinstance(event, (Whisper, Shout)) and is_request(event):  # it needs only one answer
             return [max(reversed(visits), key=lambda visit: (visit.connection is not None, not visit.is_hidden))]
         return visits

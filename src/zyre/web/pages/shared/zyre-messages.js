@@ -14,7 +14,7 @@ export const withText = (message) => {
 };
 
 /** Adds the methods for messages to a room, and returns the functions that process their frames and end them. */
-export function addMessages({ room, link, outgoing, emit, listeners }, group, headers) {
+export function addMessages({ room, link, outgoing, topics, emit, listeners }, group, headers) {
   const peers = new Map(), calls = new Map();
   let calling = Math.floor(Math.random() * 2 ** 48); // all tabs of a guest get each answer
 
@@ -43,6 +43,9 @@ export function addMessages({ room, link, outgoing, emit, listeners }, group, he
     peers,
     shout: (...values) => room.shoutTo(group(), ...values),
     shoutTo: (group, ...values) => void outgoing.send("shout", { group }, values),
+    publish: (group, value) =>
+      void outgoing.send("shout", { group, echo: true }, [typeof value === "string" ? JSON.stringify(value) : value]),
+    remote: (name, { peer } = {}) => (...values) => room.request(peer, name, values),
     whisper: (peer, ...values) => void outgoing.send("whisper", { peer }, values),
     request: (peer, service, ...values) =>
       new Promise((resolve, reject) => {
@@ -70,9 +73,11 @@ export function addMessages({ room, link, outgoing, emit, listeners }, group, he
       message.removed.forEach((header) => delete known.headers[header]);
     }
     withText(message);
+    if (message.patterns) topics.receive(message);
+    if (message.what === "subscribe" && !listeners.refused) console.warn(message.why);
     if (type === "request") answer(message);
     else if (type === "answer") settle(message);
-    else emit(type, message);
+    else if (type !== "publication") emit(type, message);
   };
   return { receive, giveUp };
 }

@@ -148,6 +148,13 @@ export interface Message {
   json: any;
 }
 
+export interface Publication {
+  topic: string;
+  /** The name and the uuid of the publisher. */
+  sender: string;
+  peer: string;
+}
+
 export interface Events {
   shout: Message & { group: string };
   whisper: Message;
@@ -198,6 +205,12 @@ export interface Room<Shown = Record<string, any>> {
   log<Value = any>(group?: string, options?: { latest?: number }): Promise<Log<Value>>;
   /** Calls `listener` at once, and after each change of a store or of `online`. Returns a function that ends this. */
   subscribe(listener: () => void): () => void;
+  /** Calls `listener` with each value of the link's topics that match `pattern`. Returns a function that ends this. */
+  subscribe<Value = any>(pattern: string, listener: (value: Value, message: Publication) => unknown): () => void;
+  /** Sends a value as JSON to the subscribers of a topic, including those of this page. */
+  publish(topic: string, value: unknown): void;
+  /** Returns a function that calls the `@node.function` with this name, at one of the `peers` that offers it. */
+  remote<Result = any>(name: string, options?: { peer?: string }): (...values: unknown[]) => Promise<Result>;
 
   /** Only in a ready page, and in one that was added to the home page. */
   readonly page?: { readonly name: string; readonly isHost: boolean; readonly hasHome: boolean; readonly isHousehold: boolean };

@@ -16,6 +16,7 @@ import { ask } from "./zyre-requests.js";
 import { openState } from "./zyre-state.js";
 import { RoomError, safely } from "./zyre-store.js";
 import { needTexts, readsEnglish } from "./zyre-texts.js";
+import { Topics } from "./zyre-topics.js";
 import { forgottenGuest } from "./zyre-unsent.js";
 import { newId, queryOf } from "./zyre-values.js";
 
@@ -66,7 +67,7 @@ async function joinAt(site, key, groups, options) {
       listeners[type] = listeners[type]?.filter((other) => other !== listener);
       if (!listeners[type]?.length) delete listeners[type];
     },
-    subscribe,
+    subscribe: (first, listener) => (typeof first === "string" ? topics.subscribe(first, listener) : subscribe(first)),
     show(fields) {
       people.show(fields);
       if (link.ending && Object.values(fields).some((value) => value !== undefined)) outgoing.refuse("show");
@@ -100,7 +101,7 @@ async function joinAt(site, key, groups, options) {
     mirrors.forEach(({ timer }) => clearTimeout(timer));
   };
 
-  const welcome = ({ files, upload, merges, receipts, proxied, person, ...message }) => {
+  const welcome = ({ files, upload, merges, receipts, proxied, person, topics: hasTopics, ...message }) => {
     if (message.fresh) room.peers.clear();
     Object.assign(room, message, { places: { files, code: beside("zyre.qr"), key: link.pass }, download: beside(files), upload: beside(upload) });
     if (upload) import("./files.js").catch(() => {}); // at the first upload, the server may be away or ask for a login
@@ -111,6 +112,7 @@ async function joinAt(site, key, groups, options) {
     name = message.name;
     time.onWelcome();
     outbox.onWelcome(message, link.isHome);
+    topics.onWelcome(Boolean(hasTopics)); // before the waiting messages, which may cause publications
     outgoing.onWelcome({ ...message, receipts });
     mirrors.forEach((mirror) => mirror.open());
     people ??= openPeople(context, time, crowd ? undefined : room.rights && firstGroup());
@@ -148,7 +150,8 @@ async function joinAt(site, key, groups, options) {
   const outbox = new Outbox({ ...context, time }, { site, isOfTab: single === false });
   const listening = new Promise((resolve) => (onListening = resolve));
   const outgoing = new Outgoing({ ...context, time, outbox, listening }, { site, isOfTab: single === false }, options.keepMessages);
-  const messages = addMessages({ ...context, outgoing }, firstGroup, headers);
+  const topics = new Topics(link);
+  const messages = addMessages({ ...context, outgoing, topics }, firstGroup, headers);
   room.clock = time.clock;
 
   const measured = new Promise((resolve) => (onMeasured = resolve));
