@@ -71,6 +71,22 @@ def test_requests_in_both_directions(host, laptop, board, define, call, run):
     assert ask(laptop, "relay", "laptop echo").json() == [1, "ü"]
 
 
+def test_a_board_calls_a_function(host, laptop, board):
+    @laptop.function
+    def add(x: int, y: int = 10) -> int:
+        return x + y
+
+    bulb = board("""
+        print("sums", [bulb.request("laptop", "add", arguments).json() for arguments in ([1, 2], {"x": 5})])
+        try:
+            bulb.request("laptop", "add", [1, "two"])
+        except zyre.Error as error:
+            print("refused", error)
+    """)
+    assert bulb.expect("sums") == "sums [3, 15]"
+    assert "y must be int" in bulb.expect("refused")
+
+
 @both_ways
 def test_chosen_keys_of_a_state(host, laptop, board, run):
     home = laptop.state("HOME")
