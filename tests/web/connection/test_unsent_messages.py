@@ -125,6 +125,7 @@ def test_close_sends_more_than_a_burst(browser, node, start):
 WAITING = {
     "sent": "(room.shout('x'), room.sent())",
     "request": "room.request('teacher', 'drive')",
+    "remote": "room.remote('drive')()",
     "state": "room.state('OTHER')",
     "log": "room.log()",
     "call": "room.call('ring')",
@@ -134,7 +135,7 @@ WAITING = {
     "list": "files.list(room)",
 }
 IMMEDIATE = {"on", "off", "subscribe", "address", "close", "show", "shout", "shoutTo", "whisper", "set", "now", "at"}
-IMMEDIATE |= {"newId"}
+IMMEDIATE |= {"newId", "publish"}
 
 
 @pytest.mark.slow
