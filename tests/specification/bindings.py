@@ -367,6 +367,8 @@ BINDINGS = {
     "GUEST-SHOUT": with_content(guest(guests.RelayedShout), 2),
     "RETAINED-ASK": retained(lambda f: topics.Ask(f.pattern)),
     "RETAINED-VALUE": retained(lambda f: topics.Value(f.age, f.topic, tuple(f.content))),
+    "RETAINED-CHECK": retained(lambda f: topics.Check(f.token, f.topic)),
+    "RETAINED-LATEST": retained(lambda f: topics.Latest(f.token, f.topic, tuple(f.content))),
     "SITE": guest(guests.SiteNews),
     "STATE-CHECK": shared_state(lambda f: state.Check(f.digest, f.flags)),
     "STATE-HAVE": shared_state(lambda f: state.Have(f.life, known(f), f.flags)),

@@ -105,6 +105,29 @@ def test_a_retained_value_does_not_overtake_relayed_shouts(lan, pattern, seed):
         assert (got, got[-1]) == (sorted(set(got)), 29)
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("pattern", "retains", "expected"), [("a/1", True, [1, 2]), ("a/*", True, [1, 2]), ("a/*", False, [1])]
+)
+def test_a_late_copy_does_not_hide_the_retained_value(lan, pattern, retains, expected):
+    sensor, neighbours, far = large_cluster(lan)
+    for node in far[:6]:
+        node.join("a/1")
+    lan.run_for(3)
+    sensor.publish("a/1", 0, retain=True)
+    lan.run_for(40)
+    late = next(node for node in far[6:] if sensor.peers[node.uuid].link == "on demand")
+    for node in (*neighbours, *far):
+        if node is not late:
+            lan.stall(node, 1)
+    sensor.publish("a/1", 1, retain=retains)
+    sensor.whisper(late.uuid, "from now on, copies are not for you")
+    sensor.publish("a/1", 2, retain=retains)
+    subscription = late.subscribe(pattern)
+    lan.run_for(10)
+    assert values(subscription) == expected
+
+
 @pytest.mark.interop
 @pytest.mark.slow
 def test_values_go_to_libzyre_and_back():

@@ -41,11 +41,14 @@ class Publisher:
         self._modes: dict[str, str] = {}
         """The default mode of each topic that has been checked."""
         self._router.runtime.last_messages.topics = self._modes
+        self._latest = self._router.retained.latest
         self._has_warned = False
 
     def publish(self, shout: _Shout, topic: str, value: object, retain: bool, mode: str | None) -> Receipts:
         is_reliable, frames = self._check(topic, retain, mode), to_frames(value)
         if not retain:
+            if topic in self._latest:
+                self._latest.discard(topic)
             receipts = shout(topic, *frames, mode=mode)
             if self._router.routes.readers:
                 self._router.deliver_own(topic, frames, is_reliable=is_reliable)
@@ -63,6 +66,8 @@ class Publisher:
     ) -> Receipts:
         is_reliable, frames = self._check(topic, retain, mode), to_frames(value)
         if not retain:
+            if topic in self._latest:
+                self._latest.discard(topic)
             receipts = await shout(topic, *frames, mode=mode)
             if self._router.routes.readers:
                 self._router.deliver_own(topic, frames, is_reliable=is_reliable)

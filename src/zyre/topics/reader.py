@@ -99,16 +99,29 @@ class Reader(Feed[Any]):
             dropped = self._add(batch, _last_of(batch, now), now)
         self._announce(dropped)
 
-    def add_retained(self, batch: Batch, published_at: float, met_at: float) -> None:
+    def add_retained(self, batch: Batch, published_at: float, met_at: float) -> bool:
         """Queue a retained value, unless this subscription has had that value or a newer one. ``met_at`` is the time
-        since which no message of the sender was lost."""
+        since which no message of the sender was lost. Returns whether another value of the same sender was taken for
+        a newer one."""
         new = _last_of(batch, published_at)
         with self._guard:
             if (last := self.last.get(batch.shouts[0].group)) is not None:
                 # The times include delays of the network, so they cannot tell whether a sender repeats itself.
                 is_known = last.peer == new.peer and (last.digest == new.digest or last.time >= max(met_at, self.began))
                 if is_known or published_at < last.time:
-                    return
+                    return last.peer == new.peer and last.digest != new.digest
+            dropped = self._add(batch, new, self._host.now())
+        self._announce(dropped)
+        return False
+
+    def add_latest(self, batch: Batch, asked_at: float) -> None:
+        """Queue a value that was its sender's latest after ``asked_at``, if another one of that sender has been the
+        last since before then."""
+        new = _last_of(batch, asked_at)
+        with self._guard:
+            last = self.last.get(batch.shouts[0].group)
+            if last is None or last.peer != new.peer or last.digest == new.digest or last.time > asked_at:
+                return
             dropped = self._add(batch, new, self._host.now())
         self._announce(dropped)
 

@@ -2,10 +2,14 @@
 
 A node with retained values has a header, and subscribers ask it for those that match their patterns. An answer never
 overtakes the shout of the same value. So the subscriber can drop it if it has had that shout; see ``Reader``.
+
+In a large cluster, a new subscriber may get a late copy of an older shout, and miss the newer ones. It cannot tell that
+copy from a value that is newer than the answer. So it checks with a second question.
 """
 
 from __future__ import annotations
 
+import math
 from collections import Counter, deque
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
@@ -23,7 +27,7 @@ from zyre.services.work_thread import WorkThread
 from zyre.support.patterns import selects_group
 from zyre.topics.backlog import Batch
 from zyre.topics.reader import Reader
-from zyre.topics.wire import HEADER, Ask, Value, decode, encode
+from zyre.topics.wire import HEADER, Ask, Check, Latest, Value, decode, encode
 from zyre.waiting.receipts import Receipts
 from zyre.wire.services import RETAINED
 
@@ -46,6 +50,12 @@ class _Kept(NamedTuple):
     receipts: Receipts
 
 
+class _Question(NamedTuple):
+    topic: str
+    token: int | None = None
+    """Is set for a ``Check``."""
+
+
 def _is_permitted(peer: PeerId, topic: str, machine: NodeMachine) -> bool:
     """Whether the certificate of a peer allows a group."""
     record = machine.directory.by_id.get(peer)
@@ -62,12 +72,14 @@ class Retained:
         self.lock = self._thread.lock
         """Protects the values. A thread that holds it may take the node's lock."""
         self._values: dict[str, _Kept] = {}
+        self.latest: set[str] = set()
+        """The topics on which the last publication was retained. ``publish`` removes them without the lock."""
         self._sending: Counter[str] = Counter()
         """For each topic, the number of calls of ``publish`` that have not returned yet."""
-        self._owed: dict[PeerId, dict[str, None]] = {}
+        self._owed: dict[PeerId, dict[_Question, None]] = {}
         """For each peer, the topics that it has asked for and not got yet."""
         self._inbox: deque[tuple[PeerId, Sequence[bytes], float]] = deque()
-        self._questions: deque[tuple[PeerId, str]] = deque()
+        self._questions: deque[tuple[PeerId, Ask | Check]] = deque()
         self._has_header = False
         self.met_at: dict[PeerId, float] = {}
         """For peers with retained values, the last time at which this node may have missed some of their messages."""
@@ -91,6 +103,7 @@ class Retained:
             del self._sending[topic]
         if receipts is not None:
             self._values[topic] = _Kept(frames, self._host.now(), receipts)
+            self.latest.add(topic)
 
     def give_own(self, reader: Reader) -> None:
         """Give a new subscription the values of its own node. The caller holds ``lock``."""
@@ -103,19 +116,22 @@ class Retained:
 
     def _on_ask(self, peer: PeerId, pattern: str) -> None:
         topics = [topic for topic in (*self._values, *self._sending) if selects_group(pattern, topic)]
-        self._owed.setdefault(peer, {}).update(dict.fromkeys(topics))
+        self._owed.setdefault(peer, {}).update(dict.fromkeys(map(_Question, topics)))
 
-    def _answer(self, peer: PeerId, topics: dict[str, None]) -> None:
-        """Send a peer some of the values that it has asked for, and remove their ``topics``."""
-        ready = (topic for topic in topics if not self._is_on_its_way(topic, peer))
-        for topic in list(islice(ready, _MAX_STEP)):
+    def _answer(self, peer: PeerId, questions: dict[_Question, None]) -> None:
+        """Send a peer some of the values that it has asked for, and remove their ``questions``."""
+        ready = (question for question in questions if not self._is_on_its_way(question.topic, peer))
+        for question in list(islice(ready, _MAX_STEP)):
+            topic, token = question
+            value = self._values.get(topic) if token is None or topic in self.latest else None
             # ``ask`` also sends the batched shouts, which the answer must not overtake.
-            if (value := self._values.get(topic)) and self._host.ask(partial(_is_permitted, peer, topic)):
+            if value and self._host.ask(partial(_is_permitted, peer, topic)):
                 age = int((self._host.now() - value.published_at) * 1e6)
-                if not send_to(self._host, peer, encode(Value(age, topic, value.frames))):
+                answer = Value(age, topic, value.frames) if token is None else Latest(token, topic, value.frames)
+                if not send_to(self._host, peer, encode(answer)):
                     return
                 self._last_messages.count_receivers(topic, 1)
-            del topics[topic]
+            del questions[question]
 
     def _is_on_its_way(self, topic: str, peer: PeerId) -> bool:
         """Whether an answer could overtake the shout of a topic's last value."""
@@ -128,21 +144,29 @@ class Retained:
 
     def ask(self, peer: PeerId, patterns: Iterable[str]) -> None:
         """Ask a peer for its values, in the background. The caller may hold the node's lock."""
-        self._questions.extend((peer, pattern) for pattern in patterns)
+        self._questions.extend((peer, Ask(pattern)) for pattern in patterns)
         self._thread.wake()
 
     def _send_questions(self) -> None:
         roster = self._host.roster
-        for peer, pattern in dict.fromkeys(self._questions.popleft() for _ in range(len(self._questions))):
-            if _retains(roster.get(peer)) and not send_to(self._host, peer, encode(Ask(pattern))):
-                self._questions.append((peer, pattern))
+        for peer, question in dict.fromkeys(self._questions.popleft() for _ in range(len(self._questions))):
+            if _retains(roster.get(peer)) and not send_to(self._host, peer, encode(question)):
+                self._questions.append((peer, question))
 
     def _on_value(self, sender: Peer, topic: str, frames: tuple[bytes, ...], published_at: float) -> None:
         # ``ask`` waits for the node's lock. So the shouts that arrived before this value are in their queues by now.
         if self._host.ask(partial(_is_permitted, sender.uuid, topic)):
             batch = _batch_of(Shout(sender.uuid, sender.name, topic, frames))
-            for reader in self._readers_of(topic):
-                reader.add_retained(batch, published_at, self.met_at.get(sender.uuid, 0.0))
+            met_at = self.met_at.get(sender.uuid, 0.0)
+            doubts = [reader.add_retained(batch, published_at, met_at) for reader in self._readers_of(topic)]
+            if any(doubts) and self._host.machine.is_sparse():
+                self._questions.append((sender.uuid, Check(math.ceil(self._host.now() * 1e6), topic)))
+
+    def _on_latest(self, sender: Peer, latest: Latest) -> None:
+        if self._host.ask(partial(_is_permitted, sender.uuid, latest.topic)):
+            batch = _batch_of(Shout(sender.uuid, sender.name, latest.topic, latest.content))
+            for reader in self._readers_of(latest.topic):
+                reader.add_latest(batch, min(latest.token / 1e6, self._host.now()))
 
     # -- both --------------------------------------------------------------------------------------------------------
 
@@ -155,8 +179,14 @@ class Retained:
         message = decode(frames)
         if isinstance(message, Ask):
             self._on_ask(peer, message.pattern)
+        elif isinstance(message, Check):
+            if message.topic in self.latest:
+                self._owed.setdefault(peer, {})[_Question(message.topic, message.token)] = None
         elif message is not None and (sender := self._host.roster.get(peer)) is not None:
-            self._on_value(sender, message.topic, message.content, arrived_at - message.age / 1e6)
+            if isinstance(message, Latest):
+                self._on_latest(sender, message)
+            else:
+                self._on_value(sender, message.topic, message.content, arrived_at - message.age / 1e6)
 
     def _advance(self) -> float:
         for _ in range(min(len(self._inbox), _MAX_STEP)):

@@ -9,7 +9,7 @@ from zyre.errors import InvalidName
 from zyre.valid_names import check_group
 from zyre.wire.services import MARK, RETAINED
 
-__all__ = ["HEADER", "Ask", "Value", "decode", "encode"]
+__all__ = ["HEADER", "Ask", "Check", "Latest", "Value", "decode", "encode"]
 
 #: A node has this header if it has retained values.
 HEADER: Final = "zyre-retains"
@@ -17,7 +17,9 @@ HEADER: Final = "zyre-retains"
 _ENVELOPE: Final = MARK + bytes([RETAINED])
 _ASK: Final = b"\x01"
 _VALUE: Final = b"\x02"
-_AGE_BYTES: Final = 8
+_CHECK: Final = b"\x03"
+_LATEST: Final = b"\x04"
+_NUMBER_BYTES: Final = 8
 
 
 class Ask(NamedTuple):
@@ -31,21 +33,42 @@ class Value(NamedTuple):
     content: tuple[bytes, ...]
 
 
-def encode(message: Ask | Value) -> tuple[bytes, ...]:
+class Check(NamedTuple):
+    """Asks for the retained value of a topic, if no other value has been published since."""
+
+    token: int
+    topic: str
+
+
+class Latest(NamedTuple):
+    """The answer to the ``Check`` with this ``token``."""
+
+    token: int
+    topic: str
+    content: tuple[bytes, ...]
+
+
+def encode(message: Ask | Value | Check | Latest) -> tuple[bytes, ...]:
     """Return the frames of a whisper."""
     if isinstance(message, Ask):
         return _ENVELOPE, _ASK + _string(message.pattern)
-    return _ENVELOPE, _VALUE + message.age.to_bytes(_AGE_BYTES) + _string(message.topic), *message.content
+    fields = message[0].to_bytes(_NUMBER_BYTES) + _string(message.topic)
+    if isinstance(message, Check):
+        return _ENVELOPE, _CHECK + fields
+    return _ENVELOPE, (_VALUE if isinstance(message, Value) else _LATEST) + fields, *message.content
 
 
-def decode(frames: Sequence[bytes]) -> Ask | Value | None:
+def decode(frames: Sequence[bytes]) -> Ask | Value | Check | Latest | None:
     """Read the frames that follow the envelope. Returns None if the message is invalid, or of an unknown kind."""
     kind, fields = frames[0][:1], bytes(frames[0][1:])
     if kind == _ASK and (pattern := _read_string(fields)):
         return Ask(pattern)
-    if kind == _VALUE and (topic := _read_string(fields[_AGE_BYTES:])):
-        return Value(int.from_bytes(fields[:_AGE_BYTES]), topic, tuple(map(bytes, frames[1:])))
-    return None
+    if kind not in (_VALUE, _CHECK, _LATEST) or not (topic := _read_string(fields[_NUMBER_BYTES:])):
+        return None
+    number, content = int.from_bytes(fields[:_NUMBER_BYTES]), tuple(map(bytes, frames[1:]))
+    if kind == _CHECK:
+        return Check(number, topic)
+    return Value(number, topic, content) if kind == _VALUE else Latest(number, topic, content)
 
 
 def _string(text: str) -> bytes:
