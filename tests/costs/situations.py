@@ -56,6 +56,19 @@ class Durable(Shout):
     mode, has_store = "durable", True
 
 
+class Retained(Situation):
+    """Each member subscribes by a pattern. The newcomer fetches the value that the first one has retained."""
+
+    def open(self, node):
+        return node.subscribe("stage/*")
+
+    def change(self, subscription):
+        self.nodes[0].publish("stage/scene", TEXT, retain=True)
+
+    def has_arrived(self):
+        return all(subscription.get_nowait().value == TEXT for subscription in self.opened)
+
+
 class Clock(Shout):
     def open(self, node):
         return node.clock
@@ -271,4 +284,5 @@ SITUATIONS = {
     "vitals": Top,
     "web": People,
     "custom": OwnService,
+    "retained": Retained,
 }
