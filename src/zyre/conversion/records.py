@@ -37,10 +37,15 @@ def record_hook(annotation: Any, converter: Converter) -> Hook:
     def read_record(data: object, _: object) -> object:
         if type(data) is not dict:
             raise mismatch(f"a dict with the fields of {kind.__name__}", data)
+        fault = None
         try:
             record = build(data, annotation)
         except ClassValidationError as errors:
-            raise _first_fault(errors.exceptions[0], kind) from None
+            fault = errors.exceptions[0]
+        if fault is not None:
+            # Inside ``except``, the error would get the group that contains it as its context. With tblib, which Dask
+            # loads, such a cycle cannot be unpickled.
+            raise _first_fault(fault, kind)
         if late_hints:
             for name, value in read_late_fields(data).items():
                 object.__setattr__(record, name, value)
