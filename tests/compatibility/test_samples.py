@@ -164,7 +164,8 @@ def test_members_meet_and_a_revoked_one_stays_outside(stored, monkeypatch):
         assert first.peers[garage].groups == {"lab-1"}, "its certificate is good for no other"
         with zyre.Node("shed", membership=folder / "shed", **common) as shed:
             assert expect(first, zyre.Refused, code="revoked")
-            assert shed.uuid not in garage.peers
+            # The garage has stored no list of revoked members, and may still be fetching that of the first node.
+            until(lambda: shed.uuid not in garage.peers)
 
 
 def test_an_authority_signs_further_members(stored):

@@ -47,7 +47,7 @@ TERMS = {
     "port forwarding": "reference/bridges",
     "VPN": "reference/discovery",
     "mDNS": "reference/discovery",
-    "pub/sub": "reference/groups",
+    "pub/sub": "reference/topics",
     "split brain": "reference/groups",
     "heartbeat": "reference/presence",
     "load balancing": "reference/calls",

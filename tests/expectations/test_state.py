@@ -39,8 +39,9 @@ READS = {
     "changes": lambda state: next(change.value for change in state.changes() if change.key == "last"),
 }
 #: These return no value of a key, one that is not in the state any more, or say by their name that it is a copy.
-OTHERS = """batch clear close close_async copy counter counters group keys map maps pop popitem refused store_error
-    sync sync_async update"""
+#: ``on_change`` passes on the items of ``changes``.
+OTHERS = """batch clear close close_async copy counter counters group keys map maps on_change pop popitem refused
+    store_error sync sync_async update"""
 
 
 def test_all_ways_to_read_are_listed():
