@@ -21,9 +21,28 @@ class Correction(NamedTuple):
 
 
 _FIRST_SHOUT = "the first shout of a node missed a member that had started in the same instant, or before"
+_NEW_NAMES = "it lists all names of the interface, which has got further ones for topics and functions"
 _LARGE_GROUP = "it expects the error for a group above Limits.mesh, in which these calls work now"
 
 CORRECTIONS = [
+    *(
+        Correction(
+            commit,
+            "tests/values/test_errors.py::test_every_error_has_an_example_here",
+            _NEW_NAMES,
+            {"- {ZyreError, *BASES} ==": "- {ZyreError, *BASES, errors.NoSuchFunction, errors.InvalidArguments} =="},
+        )
+        for commit in ("8a5a45de", "480f5721")
+    ),
+    *(
+        Correction(
+            commit,
+            "tests/web/connection/test_unsent_messages.py::test_every_promise_ends_with_the_room",
+            _NEW_NAMES,
+            {'IMMEDIATE |= {"newId"}': 'IMMEDIATE |= {"newId", "publish", "remote"}'},
+        )
+        for commit in ("8a5a45de", "480f5721")
+    ),
     Correction(
         "8a5a45de",
         "tests/services/test_large_groups.py::test_large_group_is_refused",
