@@ -32,6 +32,8 @@ __all__ = ["EarlySends", "Sends"]
 _Post: TypeAlias = "Callable[[PeerId, str, tuple[bytes, ...], Sink], Outcome]"
 
 _MOST_FRAMES = 65535
+#: From this size on, a message for readers that want only the newest counts as the frame of a camera.
+_FRAME_BYTES = 64 << 10
 _TOO_MANY_KEPT = "too many messages wait until this new node has met its peers; whisper() and shout() wait for that"
 _NO_STORE = (
     "mode='durable' needs a store, which keeps messages and the node's identity on disk: create the node with store=, "
@@ -339,6 +341,11 @@ class EarlySends:
         """Implements ``shout_nowait``. Raises WouldBlock."""
         members = self._host.receivers(message.group)
         is_live = self.is_live(message.group, message.mode)
+        if members and self._is_frame(message, is_live):
+            self._first.peers.are_met = True
+            if self._first.is_over:
+                content = readable(self._host, message.frames, message.content, None, message.group)
+                return self._node.shout_nowait(message.group, *content, mode=message.mode)
         while not self._first.has_room() and is_live and self._first.drop_oldest(message.group):
             pass
         if not self._first.has_room():
@@ -355,6 +362,13 @@ class EarlySends:
         receipts = KeptReceipts.expecting(self._host, able)
         self._first.keep(partial(self._shout_for, receipts, message), message.size, message.group)
         return receipts
+
+    def _is_frame(self, message: _Message, is_live: bool) -> bool:
+        """Whether a message is large, and its readers want only the newest one, as with a camera. To keep such frames
+        for further members would only make them stale for those that are known."""
+        is_plain = message.at is None and message.ttl is None and not self._has_receipt(message)
+        is_skippable = is_live or message.group in self._host.machine.outgoing.paced
+        return is_plain and is_skippable and message.size >= _FRAME_BYTES
 
     def _shout(self, message: _Message) -> Receipts:
         self._note_receivers(message.group, message.mode)
