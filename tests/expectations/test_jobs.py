@@ -17,7 +17,7 @@ from tests.support.loops import LOOPS
 from tests.support.nodes import maker, until, unused_port
 from tests.support.patience import PATIENCE
 from zyre.config import chosen_extensions
-from zyre.jobs import JobCancelled, JobFailed, JobTimeout, issuer, stuck_jobs, working
+from zyre.jobs import JobCancelled, JobFailed, JobTimeout, issuer, stuck_jobs, swallowed_errors, working
 
 SMALL = zyre.NodeConfig(limits=zyre.Limits.within("16 MB"))
 
@@ -32,7 +32,7 @@ def new():
 @pytest.fixture
 def release(monkeypatch):
     """The event for which hung functions wait. They count as stuck after a moment."""
-    for module in (stuck_jobs, working):
+    for module in (stuck_jobs, swallowed_errors, working):
         monkeypatch.setattr(module, "STUCK_AFTER", 0.1)
         monkeypatch.setattr(module, "_POLL_INTERVAL", 0.05)
     event = threading.Event()
@@ -318,6 +318,33 @@ def test_a_task_that_outlives_its_cancellation_is_named_but_not_one_that_has_gon
             assert "still runs in pause (loops.py" in caplog.text
 
     loop.run(main)
+
+
+@pytest.mark.parametrize("takes_in_pool", [False, True])
+def test_jobs_fail_if_futures_keep_their_exceptions_but_waiting_and_running_ones_go_on(
+    new, release, caplog, takes_in_pool
+):
+    def fetch(job):
+        if job.text == "dead link":
+            raise ConnectionError
+        release.wait(PATIENCE)
+        job.done("page")
+
+    jobs = new("both")
+    dead = [jobs.put("dead link", tries=1) for _ in range(10)]
+    slow = [jobs.put("slow link", tries=1) for _ in range(3)]
+    with ThreadPoolExecutor(4 if takes_in_pool else 1) as pool:
+        if takes_in_pool:
+            futures = [pool.submit(lambda: fetch(jobs.get(PATIENCE))) for _ in range(13)]
+        else:
+            futures = [pool.submit(fetch, jobs.get(PATIENCE)) for _ in range(13)]
+        for ticket in dead:
+            with pytest.raises(JobFailed, match=r"\(test_jobs.py, line \d+\) has raised an exception"):
+                ticket.result(PATIENCE)
+        release.set()
+        assert [ticket.result(PATIENCE).text for ticket in slow] == ["page"] * 3
+    assert sum(future.exception() is not None for future in futures) == 10
+    assert "call job.fail(error)" in caplog.text
 
 
 @pytest.mark.parametrize(

@@ -1,7 +1,7 @@
 """What becomes of a job when its worker ends, for each way in which a program can take jobs.
 
 As with a ``queue.Queue`` that outlives its reader, the job waits for the next worker. Only a fault of the program costs
-it a try, and a job that ends all its workers does not circle for ever.
+it a try, and a job that ends one worker after the other fails in the end.
 """
 
 import os

@@ -1,7 +1,7 @@
 """Finds the thread or task to which a program has handed a job, as with ``pool.submit(function, jobs.get())``.
 
 The program does not tell us of that, so we look for what refers to the job. The search visits all objects of the
-process, and is only for a job that seems stuck.
+process, and is only for a job that seems stuck or abandoned.
 """
 
 from __future__ import annotations
@@ -9,15 +9,16 @@ from __future__ import annotations
 import gc
 import inspect
 import sys
+from collections.abc import Collection
 from types import CellType, CoroutineType, FrameType
 from typing import TYPE_CHECKING, Final
 
-from zyre.support.system.stuck_functions import frames_of_thread, is_of_program, place_of_task, place_of_thread
+from zyre.support.system.stuck_functions import frames_of_thread, is_of_program, line_of, place_of_task, place_of_thread
 
 if TYPE_CHECKING:
     from zyre.jobs.job import Job
 
-__all__ = ["place_of_container", "place_of_holder"]
+__all__ = ["place_of_container", "place_of_holder", "places_in_tracebacks"]
 
 _ELSEWHERE: Final = "another thread or task"
 
@@ -43,6 +44,15 @@ def place_of_container(job: Job, taker_frames: list[FrameType]) -> str | None:
         if not is_global and not isinstance(holder, CoroutineType | FrameType):
             return _ELSEWHERE
     return None
+
+
+def places_in_tracebacks(jobs: Collection[Job]) -> dict[Job, str]:
+    """For each job that a function of the program had in a variable when it raised an exception, the line of that
+    function. The garbage collector sees the variables of a frame only after the function has ended."""
+    identities = set(map(id, jobs))
+    holders = gc.get_referrers(*jobs) if jobs else ()
+    frames = [holder for holder in holders if isinstance(holder, FrameType) and is_of_program(holder)]
+    return {one: line_of(frame) for frame in frames for one in gc.get_referents(frame) if id(one) in identities}
 
 
 def _referrers(job: Job) -> list[object]:

@@ -1,7 +1,7 @@
 """Notices that a member has refused a large message with jobs or results: a part of the state machine.
 
 A node refuses a message if it exceeds ``Limits.unfinished_bytes``, alone or together with others that are arriving. The
-core does not send it again, and does not report it as lost. So the job would stay "running" for ever.
+core does not send it again, and does not report it as lost. Without this check, the job would never end.
 """
 
 from __future__ import annotations

@@ -18,6 +18,7 @@ from zyre.core.timers import NEVER
 from zyre.identity import PeerId
 from zyre.jobs import wire
 from zyre.jobs.stuck_jobs import StuckJobs
+from zyre.jobs.swallowed_errors import SwallowedErrors
 from zyre.jobs.values import id_of
 from zyre.jobs.wire import Assignment, Outcome, Report
 from zyre.services.machine import Frames
@@ -117,6 +118,7 @@ class Worker:
         """``GroupJobs`` takes these texts from here, and logs them."""
         self._is_ending = False
         self._stuck = StuckJobs(self.warnings.append)
+        self._swallowed = SwallowedErrors()
         self._send = send
         self._own_queue = queue
         """The random number that identifies the list of jobs that this node has put."""
@@ -177,6 +179,7 @@ class Worker:
         task = self._queue.popleft()
         task.begun = self._taken = now
         self._tasks[task.peer, task.number] = task
+        self._swallowed.on_begin(now)
         self.readers -= is_waiting
         self.ask(now)
         return task
@@ -185,6 +188,7 @@ class Worker:
         """Begin a job that this node has put and assigned to itself."""
         task = self._tasks[peer, job.number] = Task(peer, name, self._own_queue, job)
         task.begun = now
+        self._swallowed.on_begin(now)
         return task
 
     def is_busy_with(self, count: int) -> bool:
@@ -434,15 +438,17 @@ class Worker:
         """The time at which ``handle_timeout`` must be called."""
         answer = NEVER if self._request is None else self._request.until
         has_surplus = len(self._queue) > self.readers
-        return min(
-            answer, self._taken + _PATIENCE if has_surplus else NEVER, self._polls_until, self._stuck.next_timeout
-        )
+        surplus = self._taken + _PATIENCE if has_surplus else NEVER
+        return min(answer, surplus, self._polls_until, self._stuck.next_timeout, self._swallowed.next_timeout)
 
     def handle_timeout(self, now: float) -> None:
         """Return jobs that have waited for too long, and stop waiting for issuers that do not answer."""
         if self._stuck.next_timeout <= now and self._stuck.handle_timeout(now):
             for peer in self._members:
                 self._send(peer, wire.encode_stuck(self.group, self._stuck.jobs))
+        if self._swallowed.next_timeout <= now:
+            for task, place in self._swallowed.search(self._tasks.values(), now):
+                self._fail_swallowed(task, place, now)
         if self._polls_until <= now:
             self._polls_until = NEVER
             self.wait(-1, now)
@@ -451,6 +457,14 @@ class Worker:
         if self._request is not None and self._request.until <= now:
             self._on_overdue(self._request, now)
         self.ask(now)
+
+    def _fail_swallowed(self, task: Task, place: str, now: float) -> None:
+        reason = f"{place} has raised an exception, which the program keeps, for example in a Future"
+        self.warnings.append(
+            f"the job {id_of(task.queue, task.number)} has failed: {reason}. Catch it there, and call job.fail(error)"
+        )
+        self.finish(task, Outcome.FAILED, reason.encode("utf-8", "replace"), now)
+        task.takes_late_result = True
 
     def _on_overdue(self, request: _Request, now: float) -> None:
         overdue = request.overdue or Overdue(self._transit, request.peer, now)
