@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable, Coroutine, Iterator
-from typing import Any, Final, Protocol, TypeAlias, TypeVar, cast
+from typing import Any, Protocol, TypeAlias, TypeVar, cast
 
 from zyre.calls.dispatcher import Calls, next_pause, require_count
 from zyre.calls.nested_requests import current_call
@@ -19,15 +19,11 @@ from zyre.core.messaging.outcome import Outcome
 from zyre.errors import CallError, NoQuorum, PeerGone, RequestTimeout, ServiceBusy
 from zyre.identity import PeerId
 from zyre.support.closing import Closing
-from zyre.support.deadline import seconds_until
+from zyre.support.deadline import grace_after_pause, seconds_until
 
 __all__ = ["Answers", "BaseAnswers", "NewParker", "ask_peer", "in_thread", "request", "run"]
 
 T = TypeVar("T")
-
-#: If a wait ends this many seconds after its deadline, the process was paused. A reply that came in time may then
-#: still be in the socket, so the wait goes on for as long again.
-_PAUSE: Final = 0.5
 
 
 class _Waiting(Protocol):
@@ -148,7 +144,7 @@ async def _send(
 async def _wait(calls: Calls, inquiry: Inquiry, seen: int, deadline: float, new_parker: NewParker) -> bool:
     """Wait until there are more than ``seen`` replies, or until no more can come. Returns False after the deadline."""
     outer, now = current_call.get(), calls.host.now
-    may_extend = now() < deadline
+    timeout, has_had_grace = deadline - now(), False
     while True:
         parker = new_parker()
         wake = parker.wake
@@ -166,9 +162,9 @@ async def _wait(calls: Calls, inquiry: Inquiry, seen: int, deadline: float, new_
             if not woken:
                 calls.unpark(inquiry, wake)
         if not woken:
-            if not may_extend or now() < deadline + _PAUSE:
+            if has_had_grace or not (grace := grace_after_pause(now() - deadline, timeout)):
                 return False
-            may_extend, deadline = False, now() + _PAUSE
+            has_had_grace, deadline = True, now() + grace
 
 
 class BaseAnswers:
