@@ -10,7 +10,7 @@ from tests.support.loops import LOOPS
 from tests.support.nodes import in_threads, meeting, repeat, until
 from tests.support.patience import PATIENCE
 
-pytest.importorskip("pycrdt", reason="needs the extra documents")
+pycrdt = pytest.importorskip("pycrdt", reason="needs the extra documents")
 
 
 @pytest.fixture
@@ -89,3 +89,51 @@ def test_an_observer_that_hangs_is_named(monkeypatch, caplog):
         may_return.set()
         ours["text"] += "b"
         until(lambda: str(theirs["text"]) == "ab")
+
+
+# -- changed copies --------------------------------------------------------------------------------------------------
+
+
+@pytest.fixture
+def meta(notes):
+    notes["meta"] = pycrdt.Map({"tags": [], "inner": pycrdt.Map({"tags": []}), "rows": pycrdt.Array([{"tags": []}])})
+    return notes["meta"]
+
+
+def _assigned(meta):
+    meta["more"] = tags = []
+    return tags
+
+
+@pytest.mark.parametrize(
+    "read",
+    [
+        lambda meta: meta["tags"],
+        lambda meta: meta.get("tags"),
+        lambda meta: dict(meta.items())["tags"],
+        lambda meta: meta["inner"]["tags"],
+        lambda meta: meta["rows"][0]["tags"],
+        lambda meta: next(iter(meta["rows"]))["tags"],
+        _assigned,
+    ],
+)
+def test_a_changed_copy_is_told(notes, meta, read, caplog):
+    read(meta).append("milk")
+    meta["other"] = 1
+    notes.close()
+    (warning,) = caplog.messages
+    assert "a plain list or dict of the document 'notes', but that was only a copy" in warning
+
+
+def test_right_programs_get_no_warning(notes, meta, caplog):
+    for number in range(100):
+        tags = meta["tags"]
+        tags.append(number)
+        meta["tags"] = tags
+    meta["inner"]["tags"] += ["milk"]
+    meta["photo"] = {"data": b"no JSON"}
+    meta.to_py()["inner"]["tags"].clear()
+    meta["rows"].pop()["tags"].append("milk")
+    assert (type(meta), len(meta["tags"]), meta["inner"]["tags"]) == (pycrdt.Map, 100, ["milk"])
+    notes.close()
+    assert not caplog.messages

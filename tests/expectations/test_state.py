@@ -4,7 +4,7 @@ import asyncio
 import inspect
 import threading
 from collections.abc import Mapping
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 
 import pytest
 
@@ -83,6 +83,28 @@ def test_a_copy_that_is_changed_again_after_its_assignment_is_told(lan, caplog):
     items.append("milk")
     state.close()
     assert len(warnings_of_copies(caplog)) == 1
+
+
+@pytest.mark.parametrize("in_batch", [False, True])
+def test_a_value_that_is_changed_after_its_assignment_is_told(lan, caplog, in_batch):
+    state = lan.node("desk").state("FARM")
+    game = {"players": []}
+    with state.batch() if in_batch else nullcontext():
+        state["game"] = game
+    game["players"].append("ada")
+    lan.run_for(15)
+    assert "state['game'] = value" in warnings_of_copies(caplog)[0]
+
+
+def test_one_object_may_be_changed_and_assigned_again_and_again(lan, caplog):
+    state = lan.node("desk").state("FARM")
+    position = {"x": 0, "way": (1, 2)}
+    for step in range(300):
+        position["x"] = step
+        state.update({"now": position, f"step {step}": position, f"other {step}": [step]})
+    lan.run_for(30)
+    state.close()
+    assert not caplog.messages
 
 
 def test_a_change_to_the_dict_of_counters_is_told(lan, caplog):

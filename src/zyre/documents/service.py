@@ -19,11 +19,13 @@ from typing import TYPE_CHECKING, Final
 from zyre.core.host import require_started
 from zyre.core.timers import NEVER
 from zyre.documents.machine import DocumentMachine
+from zyre.documents.plain_values import describe_mistake
 from zyre.documents.replica import DocReplica, first_update, new_document
 from zyre.documents.shared_doc import SharedDoc, holds_transaction
 from zyre.errors import InvalidConfig, NodeStopped, ObjectClosed, RecvTimeout
 from zyre.identity import PeerId
 from zyre.process.exits import at_exit, cancel_at_exit
+from zyre.services.copies.watcher import CopyWatcher
 from zyre.services.feed import Feed
 from zyre.services.group_limit import CLUSTER
 from zyre.services.machine import ANSWER_TIME, Frames, ServiceMachine
@@ -136,12 +138,17 @@ class Documents:
         at_exit(self._end_at_exit)
         host.spawn(self._work)
         runtime_of(node).last_messages.add(self._send_last_edits)
+        runtime_of(node).last_messages.add(self._warn_of_changed_copies)
         runtime_of(node).last_messages.after_stop.append(self._complete_files)
         self._handover = handover_of(node)
         self._handover.sources.append(self._all_writes)
         self._mute: frozenset[PeerId] = frozenset()
         """Peers that had not answered for an earlier document. A peer that begins to use documents sends a message."""
         self._runner.catch_up()  # otherwise the first document could be opened before the present peers are known
+
+    def _warn_of_changed_copies(self, timeout: float) -> None:
+        for document in [*self._documents.values()]:
+            document._copies.finish()
 
     def _answers(self, name: str) -> Answers:
         """How far the exchange of a document has come. The protocol's thread may not have opened it yet."""
@@ -205,6 +212,7 @@ class Documents:
                     raise NodeStopped("document")
                 self._machine.require_opening(CLUSTER)
                 document = new_document(name, partial(self._remove, name))
+                document._copies = CopyWatcher(self._host, partial(describe_mistake, name))
             if store is not None:
                 self._keep(name, document, store)
             if is_new:
@@ -243,6 +251,7 @@ class Documents:
 
     def _remove(self, name: str, document: SharedDoc) -> None:
         """End the exchange of a document that the program closes."""
+        document._copies.finish()
         if self._host.life.over:
             return
         self._send_last_edits(_CHECK if self._runner.is_alone() else ANSWER_TIME, name)
@@ -293,6 +302,7 @@ class Documents:
         would crash if the thread was running code of pycrdt."""
         if self._process == os.getpid():  # a forked process has no copy of the thread
             if not self._host.life.over:  # the node stops only after this call, when the thread has ended
+                self._warn_of_changed_copies(0.0)
                 self._send_last_edits(ANSWER_TIME)
                 self._handover.wait(self._all_writes())
             self._jobs.close()
@@ -340,6 +350,7 @@ class Documents:
             self._is_over.set()
             with self._guard:
                 for document in self._documents.values():
+                    document._copies.end()
                     document.release()
                 for replica in self._replicas.values():
                     replica.release()

@@ -18,6 +18,7 @@ from typing import Any, Final, cast
 import pycrdt
 
 from zyre.errors import ObjectClosed, StoreError, UsageError
+from zyre.services.copies.watcher import CopyWatcher
 from zyre.services.meeting.first_copy import SharedData
 from zyre.services.storage.content_file import ContentFile
 from zyre.support.signals import ends_program
@@ -126,6 +127,9 @@ class _Turn:
 
 class SharedDoc(pycrdt.Doc[Any], SharedData):
     """A document that all threads can read and edit. ``client_id`` is the number by which Yjs identifies its edits."""
+
+    _copies: CopyWatcher
+    """Set by the service, before a program gets the document."""
 
     def __init__(self, client_id: int, name: str, remove: Callable[[SharedDoc], object] | None) -> None:
         self._turn = threading.RLock()

@@ -14,6 +14,7 @@ from weakref import WeakSet
 
 from zyre.core.host import Host, why_not
 from zyre.errors import DecodeError, InvalidConfig, NodeStopped, ObjectClosed, StoreError
+from zyre.services.copies.watcher import CopyWatcher
 from zyre.services.feed import Feed
 from zyre.services.machine import ANSWER_TIME
 from zyre.services.meeting.answers import Answers
@@ -28,8 +29,7 @@ from zyre.state.guest_notes import count_values
 from zyre.state.lost_updates import LastRead, find_lost_update, warn_of_lost_update
 from zyre.state.machine import StateMachine
 from zyre.state.replica import COUNTER, Replica, Slot, Update
-from zyre.state.returned_values import ReturnedValues
-from zyre.state.values import StateError
+from zyre.state.values import StateError, describe_changed_copy
 from zyre.state.wire import Flag, encode_body
 from zyre.state.wrong_clocks import SECOND
 from zyre.support.signals import ShieldedLock
@@ -129,7 +129,7 @@ class Content:
         self.owner = host.owner
         self._subject = sync.subject
         self.first_copy = FirstCopy(host, self._subject, f"node.state({self.group!r})", lambda: self._sync.answers)
-        self.returned = ReturnedValues(host, self._subject)
+        self.returned = CopyWatcher(host, partial(describe_changed_copy, self._subject))
         self._last_read = LastRead()
         self._has_lost_update = False
         self._local_time = host.unadjusted_time

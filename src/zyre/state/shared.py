@@ -9,14 +9,23 @@ from functools import partial
 from typing import Any, Final, TypeVar
 
 from zyre.errors import ObjectClosed, RecvTimeout
+from zyre.services.copies.watcher import CopyWatcher
 from zyre.services.feed import Feed
 from zyre.services.meeting.first_copy import SharedData
 from zyre.state import counters
 from zyre.state.content import Content
 from zyre.state.guest_notes import author_of
 from zyre.state.replica import COUNTER, MAP, Replica, Slot, Update
-from zyre.state.returned_values import ALL_COUNTERS, ReturnedValues
-from zyre.state.values import Change, MapClosed, StateError, check_key, check_name, decode_value, encode_value
+from zyre.state.values import (
+    ALL_COUNTERS,
+    Change,
+    MapClosed,
+    StateError,
+    check_key,
+    check_name,
+    decode_value,
+    encode_value,
+)
 
 __all__ = ["Counter", "State", "StateMap"]
 
@@ -305,7 +314,7 @@ class Counter:
             return f"<Counter {self.name} closed>"
 
 
-def _change(returned: ReturnedValues, replica: Replica, update: Update) -> Change:
+def _change(returned: CopyWatcher, replica: Replica, update: Update) -> Change:
     slot, (_, life, encoded), lost = update
     author = author_of(replica, update.slot, update.item)
     name = replica.names.get(life, "") if author is None else author.name

@@ -7,10 +7,23 @@ from typing import Any, Final, NamedTuple
 
 from zyre.errors import Closed, InvalidPayload, UsageError
 from zyre.payload import codec_of
+from zyre.state.replica import COUNTER, MAP, Slot
 from zyre.state.wire import LONGEST_NAME
 
-__all__ = ["Change", "MapClosed", "StateError", "check_key", "check_name", "decode_value", "encode_value"]
+__all__ = [
+    "ALL_COUNTERS",
+    "Change",
+    "MapClosed",
+    "StateError",
+    "check_key",
+    "check_name",
+    "decode_value",
+    "describe_changed_copy",
+    "encode_value",
+]
 
+#: Stands for the dict ``state.counters``. No counter has an empty name.
+ALL_COUNTERS: Final[Slot] = (COUNTER, "")
 #: Size limits of a value and of a key in bytes. Programs should store larger data in files, and only the names of these
 #: files in the state.
 _LONGEST_VALUE: Final = 65_536
@@ -126,3 +139,13 @@ def decode_value(encoded: bytes | None) -> Any:
         return _json.decode(encoded)
     except (ValueError, RecursionError):
         return encoded
+
+
+def describe_changed_copy(subject: str, slot: Slot) -> tuple[str, str]:
+    """What the program has changed in place, and the remedy. ``subject`` is a text such as "the state of 'HOME'"."""
+    if slot == ALL_COUNTERS:
+        return f"the dict state.counters of {subject}", "add to the counter: state.counter(name).add(1)"
+    section, key = slot
+    owner = f"state.map({section.removeprefix(MAP)!r})" if section else "state"
+    what = f"a list or dict that it had read from the key {key!r} in {subject}, or assigned to it"
+    return what, f"assign it afterwards: {owner}[{key!r}] = value"

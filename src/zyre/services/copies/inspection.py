@@ -1,4 +1,4 @@
-"""Examines copies of a state's values: does the program still refer to them, and has it changed them?
+"""Examines copies of shared values: does the program still refer to them, and has it changed them?
 
 Both functions first examine all copies together, with little Python code for each. They look at single copies only if
 that finds something.
@@ -7,21 +7,23 @@ that finds something.
 from __future__ import annotations
 
 import sys
-from itertools import compress
+from collections.abc import Hashable
+from contextlib import suppress
+from itertools import chain, compress
 from operator import itemgetter, not_
 from typing import Any, Final, TypeAlias
 
-from zyre.state.replica import Slot
-from zyre.state.values import decode_value, encode_value
+from zyre.payload import codec_of
 
 __all__ = ["CONTAINERS", "Copy", "changed_keys", "split_by_use"]
 
-#: A list or dict that the program has got: its key, the serial number of the read, the original, and the object.
-Copy: TypeAlias = tuple[Slot, int, bytes, Any]
+#: A list or dict of the program: its key, the serial number of the read or write, the original as JSON, and the object.
+Copy: TypeAlias = tuple[Hashable, int, bytes, Any]
 
 #: The types of values that a program can change in place.
 CONTAINERS: Final[frozenset[type]] = frozenset((list, dict))
 
+_json: Final = codec_of("json")
 _original: Final = itemgetter(2)
 _object: Final = itemgetter(3)
 
@@ -48,9 +50,9 @@ def _has_kept_part(level: list[Any]) -> bool:
 
 
 def _containers_in(objects: list[Any]) -> list[Any]:
-    return [
-        part for one in objects for part in (one.values() if type(one) is dict else one) if type(part) in CONTAINERS
-    ]
+    # ``tuple`` takes the values in one step, because another thread may be adding keys to a dict.
+    parts = (tuple(one.values()) if type(one) is dict else one for one in objects)
+    return [part for part in chain.from_iterable(parts) if type(part) in CONTAINERS]
 
 
 def _reference_counts(objects: list[Any]) -> list[int]:
@@ -66,21 +68,22 @@ def _count_with_one_owner() -> int:
 _ONE_OWNER: Final = _count_with_one_owner()
 
 
-def changed_keys(copies: list[Copy]) -> list[Slot]:
+def changed_keys(copies: list[Copy]) -> list[Hashable]:
     """Return the key of each copy that differs from its original."""
     originals = list(map(_original, copies))
     different = dict.fromkeys(originals)
-    decoded = dict(zip(different, decode_value(b"[%b]" % b",".join(different)), strict=False))
-    if _are_equal(list(map(_object, copies)), list(map(decoded.get, originals))):
-        return []
-    return [slot for slot, _, original, value in copies if _differs(value, original)]
+    with suppress(RecursionError):  # a peer may have written a value that is nested up to Python's limit
+        decoded = dict(zip(different, _json.decode(b"[%b]" % b",".join(different)), strict=True))
+        if _are_equal(list(map(_object, copies)), list(map(decoded.get, originals))):
+            return []
+    return [key for key, _, original, value in copies if _differs(value, original)]
 
 
 def _differs(value: object, original: bytes) -> bool:
-    """The first comparison is quick. The second one is for defaults with tuples, which come back as lists."""
+    """The first comparison is quick. The second one is for assigned values with tuples, which come back as lists."""
     try:
-        return not _are_equal(value, decode_value(original)) and encode_value("", value) != original
-    except (ValueError, RuntimeError):  # the program has added an array, or is changing the value in another thread
+        return not _are_equal(value, _json.decode(original)) and _json.encode(value) != original
+    except (TypeError, ValueError, RuntimeError):  # the program has added an array, or another thread is changing it
         return True
 
 

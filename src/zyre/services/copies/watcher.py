@@ -1,28 +1,25 @@
 """Notices ``state["items"].append(...)``, which changes only a copy.
 
 A subclass of list would notice it at once, but programs rely on plain lists and dicts. So each list or dict that the
-program gets is kept, and compared with its original, until the program has no reference to it or to any of its parts.
+program reads or assigns is kept, and compared with its original, until the program has no reference to it or to any of
+its parts.
 """
 
 from __future__ import annotations
 
 import logging
 from collections import Counter
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Hashable, Iterable, Mapping
 from itertools import count, repeat
 from typing import Any, Final, TypeVar
 
 from zyre.core.host import Host, Parker
-from zyre.state.copies import CONTAINERS, Copy, changed_keys, split_by_use
-from zyre.state.replica import COUNTER, MAP, Slot
+from zyre.services.copies.inspection import CONTAINERS, Copy, changed_keys, split_by_use
 from zyre.support.signals import ShieldedLock
 
-__all__ = ["ALL_COUNTERS", "ReturnedValues"]
+__all__ = ["CopyWatcher"]
 
 T = TypeVar("T")
-
-#: Stands for the dict ``state.counters``. No counter has an empty name.
-ALL_COUNTERS: Final[Slot] = (COUNTER, "")
 
 #: A thread that reads values checks the copies whenever their number has doubled, and grown by this number. That limits
 #: the memory for copies that the program has dropped.
@@ -44,20 +41,21 @@ _INTERVAL_PER_COPY: Final = 0.0005
 _log = logging.getLogger("zyre")
 
 
-class ReturnedValues:
-    """The lists and dicts that a program has read from one state, such as "the state of 'HOME'". It warns once."""
+class CopyWatcher:
+    """The program's copies of the lists and dicts in one state or document. It warns once. For the key of a changed
+    copy, ``describe`` returns what the program has changed, and the remedy."""
 
-    def __init__(self, host: Host, subject: str) -> None:
+    def __init__(self, host: Host, describe: Callable[[Any], tuple[str, str]]) -> None:
         self._host = host
-        self._subject = subject
+        self._describe = describe
         self._copies: dict[int, Copy] = {}
         """The copies by their ``id``. Readers add to it without the lock."""
         self._serial = count()
-        self._written: dict[Slot, int] = {}
+        self._written: dict[Hashable, int] = {}
         """For each key that the program has written since the last check, the serial number of that write."""
-        self._dropped: Counter[Slot] = Counter()
+        self._dropped: Counter[Hashable] = Counter()
         """For each key, the number of copies that the program has changed and dropped."""
-        self._findings: dict[Slot, int] = {}
+        self._findings: dict[Hashable, int] = {}
         """For each key with a changed copy, the number of checks in the background that have found it."""
         self._check_at = _FIRST_BATCH
         self._guard = ShieldedLock()
@@ -65,12 +63,13 @@ class ReturnedValues:
         self._parker: Parker | None = None
         self._is_over = False
 
-    def watch(self, slot: Slot, value: T, encoded: bytes) -> T:
-        """Remember a value that the program gets, and return it."""
+    def watch(self, key: Hashable, value: T, encoded: bytes) -> T:
+        """Remember a value that the program has read or assigned, and return it. ``encoded`` is its JSON."""
         if type(value) in CONTAINERS and not self._is_over:
-            if len(self._copies) >= self._check_at:
+            # Before the check, which would otherwise take an object that is being assigned again for a changed copy.
+            self._copies[id(value)] = key, next(self._serial), encoded, value
+            if len(self._copies) > self._check_at:
                 self._check_now()
-            self._copies[id(value)] = slot, next(self._serial), encoded, value
             if not self._has_thread:
                 self._start_thread()
         return value
@@ -86,23 +85,21 @@ class ReturnedValues:
             if not self._has_thread:
                 self._start_thread()
 
-    def on_write(self, written: Mapping[Slot, bytes | None], values: Iterable[object] = ()) -> None:
-        """Forget the copies of keys that the program has assigned or deleted. If one of the assigned ``values`` is a
-        copy, it now stands for its new key."""
-        if not (self._copies or self._dropped):
-            return
-        with self._guard:
-            serial = next(self._serial)
-            for slot in written:
-                self._written[slot] = serial
-                self._dropped.pop(slot, None)
-                self._findings.pop(slot, None)
-            for (slot, encoded), value in zip(written.items(), values, strict=False):
-                if encoded is not None and id(value) in self._copies:
-                    self._copies[id(value)] = slot, serial, encoded, value
+    def on_write(self, written: Mapping[Any, bytes | None], values: Iterable[object] = ()) -> None:
+        """Forget the copies of keys that the program has assigned or deleted, and watch the assigned ``values``."""
+        if self._copies or self._dropped:
+            with self._guard:
+                serial = next(self._serial)
+                for key in written:
+                    self._written[key] = serial
+                    self._dropped.pop(key, None)
+                    self._findings.pop(key, None)
+        for (key, encoded), value in zip(written.items(), values, strict=False):
+            if encoded is not None:
+                self.watch(key, value, encoded)
 
     def finish(self) -> None:
-        """Warn if a changed copy was not assigned, because the state is closed now."""
+        """Warn if a changed copy was not assigned, because its state or document is closed now."""
         with self._guard:
             changed = self._find_changed()
         self._warn_of_first(changed)
@@ -124,7 +121,7 @@ class ReturnedValues:
         with self._guard:
             changed = self._find_changed(only_dropped=True)
         if changed:
-            self._warn_of_first(slot for slot in changed if self._dropped[slot] >= _MOST_DROPPED)
+            self._warn_of_first(key for key in changed if self._dropped[key] >= _MOST_DROPPED)
 
     def _start_thread(self) -> None:
         with self._guard:
@@ -143,24 +140,24 @@ class ReturnedValues:
             parker.park(_CHECK_INTERVAL + _INTERVAL_PER_COPY * len(self._copies))
             with self._guard:
                 changed = self._find_changed()
-                self._findings = {slot: self._findings.get(slot, 0) + 1 for slot in changed}
-                overdue = [slot for slot in changed if self._is_overdue(slot)]
+                self._findings = {key: self._findings.get(key, 0) + 1 for key in changed}
+                overdue = [key for key in changed if self._is_overdue(key)]
                 self._has_thread = False  # before the look at the copies: ``watch`` takes the opposite order
                 goes_on = self._has_thread = bool(self._copies or changed)
             self._warn_of_first(overdue)
             if not goes_on:
                 return
 
-    def _is_overdue(self, slot: Slot) -> bool:
-        return self._findings[slot] >= (_CHECKS_IF_DROPPED if slot in self._dropped else _CHECKS_IF_KEPT)
+    def _is_overdue(self, key: Hashable) -> bool:
+        return self._findings[key] >= (_CHECKS_IF_DROPPED if key in self._dropped else _CHECKS_IF_KEPT)
 
-    def _find_changed(self, *, only_dropped: bool = False) -> set[Slot]:
+    def _find_changed(self, *, only_dropped: bool = False) -> set[Hashable]:
         """Return the keys with changed copies, and forget the copies that the program cannot change any more. The
         caller must hold the lock."""
         written, self._written = self._written, {}
         if written:
-            for identity, (slot, serial, _, _) in self._copies.copy().items():
-                if serial < written.get(slot, 0):
+            for identity, (key, serial, _, _) in self._copies.copy().items():
+                if serial < written.get(key, 0):
                     del self._copies[identity]
         # First the references, then the content, because another thread may change a copy and then drop it.
         kept, dropped = split_by_use(list(self._copies.values()))
@@ -170,19 +167,10 @@ class ReturnedValues:
         self._check_at = 2 * len(kept) + _BATCH
         return {*self._dropped, *(() if only_dropped else changed_keys(kept))}
 
-    def _warn_of_first(self, slots: Iterable[Slot]) -> None:
-        slot = min(slots, default=None)
-        if slot is None or self._is_over:
-            return
-        self.end()
-        section, key = slot
-        if slot == ALL_COUNTERS:
-            what, remedy = "the dict state.counters of", "add to the counter: state.counter(name).add(1)"
-        else:
-            owner = f"state.map({section.removeprefix(MAP)!r})" if section else "state"
-            what = f"a list or dict that it read from the key {key!r} in"
-            remedy = f"assign it to the key: {owner}[{key!r}] = value"
-        _log.warning(
-            "the program has changed %s %s, but that was only a copy. To share the change, %s",
-            *(what, self._subject, remedy),
-        )
+    def _warn_of_first(self, keys: Iterable[Hashable]) -> None:
+        key = min(keys, key=repr, default=None)
+        if key is not None and not self._is_over:
+            self.end()
+            _log.warning(
+                "the program has changed %s, but that was only a copy. To share the change, %s", *self._describe(key)
+            )
