@@ -134,13 +134,14 @@ def mapping_hook(annotation: Any, converter: BaseConverter) -> Hook:
 
 
 def _read_key(key: Any, hook: Hook, annotation: Any) -> Any:
-    """In JSON, each key is a text. So if the text does not fit, try the number, boolean or None that it spells."""
+    """In JSON, each key is a text. So if the text does not fit, try the number, boolean or None that it spells. If
+    an integer does not fit, try its text."""
     try:
         return hook(key, annotation)
     except Fault as fault:
         problem = fault.problem
     try:
-        return hook(json.loads(key), annotation)
+        return hook(str(key) if type(key) is int else json.loads(key), annotation)
     except (Fault, ValueError, TypeError):
         raise Fault(f"has a wrong key: it {shorten(problem, 300)}") from None
 

@@ -7,7 +7,9 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import Any, Final
 
 from zyre.arrays.layout import MARK
+from zyre.conversion import integer_keys
 from zyre.conversion.faults import UnsendableValue, WrongValue, mismatch
+from zyre.conversion.integer_keys import may_have_integer_keys
 from zyre.conversion.reading import from_plain
 from zyre.conversion.writing import TOO_DEEP, simplify, to_plain
 from zyre.payload import Join, codec_of
@@ -16,6 +18,8 @@ __all__ = ["MAX_JSON_BYTES", "from_frames", "to_frames"]
 
 #: Parsing JSON holds the GIL, and can take 25 times its size in memory. Bytes and arrays do not count.
 MAX_JSON_BYTES: Final = 16 << 20
+#: Part of each mark of an integer key. To search for one byte is several times faster than to search for the mark.
+_TAB: Final = ord("\t")
 
 
 def _make_encoder() -> Callable[[object, int], Iterable[str]]:
@@ -40,8 +44,12 @@ def to_frames(value: object, name: str = "value", join: Join = b"".join) -> tupl
         raise UnsendableValue(name, TOO_DEEP) from None
     except Exception:  # it has arrays, bytes or NaN; or a faulty part, which the slower way will name
         frame = None
-    if frame is None:
-        return (_pack(to_plain(value, name), name, join),)
+    if frame is None or may_have_integer_keys(frame):  # only the slower way can tell the key 1 from "1"
+        data = to_plain(value, name)
+        try:
+            frame = integer_keys.write_marked(data, lambda marked: "".join(_encode(marked, 0)))
+        except (TypeError, ValueError):  # JSON cannot hold it
+            return (_pack(integer_keys.with_integer_keys(data), name, join),)
     _check_size(len(frame), name)
     return (frame,)
 
@@ -86,7 +94,8 @@ def from_frames(frames: Sequence[bytes | memoryview], annotation: Any = Any, nam
         raise WrongValue(name, _too_large(len(frame)))
     else:
         try:
-            data = _decode(frame if type(frame) is bytes else bytes(frame))
+            text = frame if type(frame) is bytes else bytes(frame)
+            data = integer_keys.read_marked(text, _decode) if _TAB in text else _decode(text)
         except RecursionError:
             raise WrongValue(name, "is nested too deeply") from None
         except ValueError as error:

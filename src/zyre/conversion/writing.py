@@ -11,9 +11,11 @@ from functools import lru_cache
 from operator import attrgetter
 from typing import Any, Final
 
+from zyre.arrays.layout import KEY_LIMIT
 from zyre.arrays.plain import plain_number
 from zyre.arrays.sources import elements_of
 from zyre.conversion.faults import Fault, UnsendableValue, shorten, step_to
+from zyre.conversion.integer_keys import IntegerKey
 from zyre.conversion.kinds import CACHED_TYPES, is_model, is_written_as_text
 from zyre.support.light.dataclasses import field_names
 
@@ -62,7 +64,10 @@ def _to_plain(value: Any) -> Any:
 
 
 def _dict_to_plain(value: dict[Any, Any], step: Callable[[Any], str]) -> dict[str, Any]:
-    return {_key_to_text(key): _part_to_plain(item, key, step) for key, item in value.items()}
+    plain = {_key_to_text(key): _part_to_plain(item, key, step) for key, item in value.items()}
+    if len(plain) < len(value):
+        raise Fault("has two keys with the same text, such as 1 and '1', but JSON can hold only one of them")
+    return plain
 
 
 def _part_to_plain(part: object, key: object, step: Callable[[Any], str]) -> Any:
@@ -77,6 +82,8 @@ def _key_to_text(key: object) -> str:
     plain = _to_plain(key)
     if isinstance(plain, str):
         return plain
+    if isinstance(plain, int) and not isinstance(plain, bool) and abs(plain) < KEY_LIMIT:
+        return IntegerKey(int(plain))
     if plain is None or isinstance(plain, (int, float)):
         return json.dumps(plain)
     raise Fault(f"has the key {shorten(repr(key))}, which JSON cannot hold: send list(the_dict.items()) instead")
