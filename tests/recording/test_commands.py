@@ -35,6 +35,17 @@ def test_messages_are_recorded_and_played(path, place, port):
         assert expect(cam, zyre.Whisper).content == (b"private",)
 
 
+@pytest.mark.parametrize("options", [(), ("--group", "zyre.*")])
+def test_a_wildcard_also_records_groups_that_begin_like_those_of_zyre(path, place, port, options):
+    with (
+        zyre.Node("cam", port=port, interface="lo", groups=["zyre.demo"]) as cam,
+        Command("record", path, *options, "--count", 1, "--for", PATIENCE, *place) as recorder,
+    ):
+        expect(cam, zyre.Join, group="zyre.demo")
+        cam.shout("zyre.demo", "one")
+        recorder.wait_for("recorded 1 message")
+
+
 @pytest.mark.full
 def test_a_killed_recorder_leaves_a_readable_file(path, place, port):
     with (

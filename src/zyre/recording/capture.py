@@ -4,15 +4,18 @@ from __future__ import annotations
 
 import time
 from collections.abc import Iterable, Iterator
+from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
 from zyre.engine import clock
-from zyre.events import Event, Shout, Whisper
+from zyre.errors import InvalidConfig
+from zyre.events import Enter, Event, Join, Shout, Whisper
 from zyre.large_content import frames_of
 from zyre.recording.records import header, iso_time
 from zyre.services.interests import follow
 from zyre.services.runtime import runtime_of
 from zyre.support.event_json import Record, content_record, event_record, presence_record
+from zyre.support.patterns import is_own_group, matches
 
 if TYPE_CHECKING:
     from zyre.node.base import BaseNode
@@ -33,13 +36,14 @@ class Capture:
 
     def __init__(self, node: BaseNode, patterns: Iterable[str]) -> None:
         self._node = node
+        self._patterns = tuple(patterns)
         self._offset = time.time() - clock.now()
         self._dropped = 0
         self.messages = 0
         self.events = 0
         self.lost = 0
         """Number of messages that were lost, because this program or its disk was too slow, or a connection broke."""
-        for pattern in patterns:
+        for pattern in self._patterns:
             follow(node, pattern, as_member=True)  # only members learn of a group's leaders, and get its requests
 
     def now(self) -> str:
@@ -56,6 +60,8 @@ class Capture:
         """The records of events that have just arrived."""
         now = self.now()
         for event in events:
+            if isinstance(event, (Join, Enter)):
+                self._join_own_groups((event.group,) if isinstance(event, Join) else event.groups)
             is_message = isinstance(event, (Whisper, Shout))
             self.messages += is_message
             self.events += not is_message
@@ -69,6 +75,13 @@ class Capture:
             yield {"type": "missing", "time": now, "messages": dropped - self._dropped, "reason": "recorder too slow"}
             self.lost += dropped - self._dropped
             self._dropped = dropped
+
+    def _join_own_groups(self, groups: Iterable[str]) -> None:
+        """A recording also has the matching groups that begin with ``zyre.``, which no subscription's wildcard gets."""
+        for group in filter(is_own_group, groups):
+            if matches(group, self._patterns):
+                with suppress(InvalidConfig):  # too many groups, of which ``follow`` warns
+                    self._node.join(group)
 
 
 def _message_record(event: Whisper | Shout, now: str) -> Record:
