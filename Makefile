@@ -134,6 +134,7 @@ BENCH ?=
 bench: $(VENV)/.bench
 	$(BIN)/python -m bench $(BENCH)
 	$(if $(filter --only% --contestant% --help,$(BENCH)),,$(BIN)/python -m bench.air $(filter --quick,$(BENCH)))
+	$(if $(filter --only% --contestant% --help,$(BENCH)),,$(BIN)/python -m bench.messages.values)
 
 scale: $(VENV)/.run
 	$(BIN)/python -m bench.sim --nodes 1000 --seconds 60

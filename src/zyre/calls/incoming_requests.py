@@ -87,7 +87,7 @@ class Job:
         self.scope: Any = None
         """The ``asyncio.Timeout`` or ``trio.CancelScope`` in which the ``task`` calls the function."""
         self.waits = 0
-        """Number of the function's own requests for whose replies it waits at present."""
+        """Number of requests that the function has sent, and is waiting for now."""
         self.callers: tuple[str, ...] = ()
         """The marks of the calls that wait for this one; see ``nested_requests``."""
         self.overdue = 0.0

@@ -1,4 +1,4 @@
-"""The table of ``zyre topics``: who sends to which topic, who subscribes to it, and how much flows."""
+"""The table of ``zyre topics``: the senders, subscribers and rates of each topic."""
 
 from __future__ import annotations
 

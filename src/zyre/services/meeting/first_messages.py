@@ -52,7 +52,7 @@ class _Task:
 
 
 class FirstMessages:
-    """Holds back the messages of a new node. In all methods, ``group`` or ``name`` tells whom a message is for."""
+    """Holds back the messages of a new node. In all methods, ``group`` or ``name`` names the receivers."""
 
     def __init__(self, host: Host) -> None:
         self.peers = FirstPeers(host)

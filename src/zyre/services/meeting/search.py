@@ -42,8 +42,8 @@ MET: Final = 0.2
 _BACKOFF: Final = 0.2
 #: The longest such pause in seconds: usually, and on an overloaded computer.
 _LONGEST, _STRAINED_LONGEST = 0.2, 3.0
-#: Like ``MET``, if all known peers have just started, too. They cannot tell who else is there, so the node leaves time
-#: for the answers to its second beacon.
+#: Like ``MET``, if all known peers have just started, too. They may not know all other nodes yet, so this node also
+#: waits for the answers to its second beacon.
 _MET_AMONG_NEW: Final = 0.5
 #: Like ``MET``, if an older peer knows no second node with a name. Only guests of gateways may still follow.
 _MET_BY_NAME: Final = 0.05

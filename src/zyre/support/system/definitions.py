@@ -2,7 +2,7 @@
 
 A notebook's cell that runs again, or a reloaded module, registers its function once more, and the new function must
 replace the old one. Two functions of one script that claim one name are a mistake, even if both are called ``handler``.
-The difference is the top-level code that leads to the registration: each cell and each reload is compiled anew.
+The difference is the top-level code that leads to the registration: each cell and each reload is compiled again.
 """
 
 from __future__ import annotations
