@@ -5,9 +5,11 @@ import errno
 import logging
 import socket
 from contextlib import ExitStack
+from unittest.mock import Mock
 
 import httpx
 import pytest
+import uvicorn
 
 from tests.support.nodes import until
 from tests.support.patience import PATIENCE
@@ -90,3 +92,16 @@ def test_the_loss_of_a_page_is_noticed_between_two_frames():
             await write_frame(page, "second")
 
     asyncio.run(main())
+
+
+def test_a_request_that_arrives_after_the_close_is_dropped(caplog):
+    asyncio.run(_close_and_receive())
+    assert not caplog.messages
+
+
+async def _close_and_receive():
+    config = uvicorn.Config(Mock(), log_config=None)
+    connection = connections.PageConnection(config, uvicorn.server.ServerState(), {})
+    connection.connection_made(Mock(get_extra_info=lambda name, default=None: default, is_closing=lambda: True))
+    connection.shutdown()
+    connection.data_received(b"GET / HTTP/1.1\r\nHost: desk\r\n\r\n")

@@ -66,7 +66,7 @@ def test_the_table_has_all_that_the_subclasses_use():
         source = Path(sys.modules[subclass.__module__].__file__).read_text("utf-8")
         inherited = set(re.findall(r"(?:self|super\(\))\.([a-z]\w*)", source))
         own = {name for name in vars(subclass) if not hasattr(internal.load(), name)}
-        of_asyncio = {"connection_made", "pause_writing", "resume_writing"}
+        of_asyncio = {"connection_made", "data_received", "pause_writing", "resume_writing"}
         assert inherited - own - of_asyncio <= {*internal.attributes, *internal.methods}
 
 

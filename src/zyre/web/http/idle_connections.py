@@ -39,14 +39,20 @@ class PageConnection(H11Protocol):
     connections, the one that has waited longest for a request is closed first."""
 
     def connection_made(self, transport: asyncio.Transport) -> None:  # type: ignore[override]
-        self.access_log = False  # uvicorn turns it on whenever the program has a log handler
         """Begin to wait for a request."""
+        self.access_log = False  # uvicorn turns it on whenever the program has a log handler
         super().connection_made(transport)
         self._waits_since = time.monotonic()
         self._look_later()
         if len(self.connections) > most_connections():
             waiting = [one for one in self.connections if isinstance(one, PageConnection) and one.is_waiting]
             min(waiting, key=lambda one: one._waits_since, default=self).transport.abort()
+
+    def data_received(self, data: bytes) -> None:
+        """On Windows, asyncio still delivers a read that was complete when the connection was closed. uvicorn would
+        take it for an invalid request, and fail with a traceback when it answers."""
+        if not self.transport.is_closing():
+            super().data_received(data)
 
     @property
     def is_waiting(self) -> bool:
