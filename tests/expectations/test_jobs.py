@@ -9,6 +9,7 @@ import re
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
+from functools import partial
 
 import pytest
 
@@ -17,7 +18,7 @@ from tests.support.loops import LOOPS
 from tests.support.nodes import maker, until, unused_port
 from tests.support.patience import PATIENCE
 from zyre.config import chosen_extensions
-from zyre.jobs import JobCancelled, JobFailed, JobTimeout, issuer, stuck_jobs, swallowed_errors, working
+from zyre.jobs import JobCancelled, JobFailed, JobTimeout, abandoned_jobs, issuer, stuck_jobs, working
 
 SMALL = zyre.NodeConfig(limits=zyre.Limits.within("16 MB"))
 
@@ -32,7 +33,7 @@ def new():
 @pytest.fixture
 def release(monkeypatch):
     """The event for which hung functions wait. They count as stuck after a moment."""
-    for module in (stuck_jobs, swallowed_errors, working):
+    for module in (stuck_jobs, abandoned_jobs, working):
         monkeypatch.setattr(module, "STUCK_AFTER", 0.1)
         monkeypatch.setattr(module, "_POLL_INTERVAL", 0.05)
     event = threading.Event()
@@ -339,12 +340,73 @@ def test_jobs_fail_if_futures_keep_their_exceptions_but_waiting_and_running_ones
         else:
             futures = [pool.submit(fetch, jobs.get(PATIENCE)) for _ in range(13)]
         for ticket in dead:
-            with pytest.raises(JobFailed, match=r"\(test_jobs.py, line \d+\) has raised an exception"):
+            with pytest.raises(JobFailed, match="ConnectionError"):
                 ticket.result(PATIENCE)
         release.set()
         assert [ticket.result(PATIENCE).text for ticket in slow] == ["page"] * 3
     assert sum(future.exception() is not None for future in futures) == 10
-    assert "call job.fail(error)" in caplog.text
+    assert caplog.text.count("raise ConnectionError") == 10
+
+
+def test_a_job_fails_if_only_the_variable_of_a_waiting_loop_has_it(new, release):
+    def work(jobs):
+        with suppress(zyre.NodeStopped), ThreadPoolExecutor(1) as pool:
+            for _ in range(2):
+                job = jobs.get(PATIENCE)
+                pool.submit(lambda job: 1 / 0, job)
+
+    jobs = new("both")
+    start(work, jobs)
+    with pytest.raises(JobFailed, match="catch that in the function"):
+        jobs.put("x", tries=1).result(PATIENCE)
+
+
+def test_a_job_goes_on_while_its_taker_keeps_an_exception_and_waits_for_a_second_job(new, release):
+    def work(jobs):
+        first = jobs.get(PATIENCE)
+        try:
+            (lambda job: 1 / 0)(first)
+        except ZeroDivisionError:
+            second = jobs.get(PATIENCE)
+            first.done(second.text)
+            second.done()
+
+    jobs = new("both")
+    ticket = jobs.put("first", tries=1)
+    start(work, jobs)
+    until(lambda: ticket.info.state == "running")
+    with pytest.raises(JobTimeout):
+        ticket.result(1)
+    jobs.put("second")
+    assert ticket.result(PATIENCE).text == "second"
+
+
+@pytest.mark.parametrize("end", ["raises", "raises in a thread", "is cancelled"])
+def test_a_job_does_not_outlive_the_task_to_which_it_was_handed(release, end):
+    def fetch(job):
+        raise ConnectionError
+
+    async def handle(job):
+        await asyncio.sleep(PATIENCE if end == "is cancelled" else 0)
+        fetch(job)
+
+    async def main():
+        async with async_node() as node:
+            jobs = node.jobs("G")
+            ticket = jobs.put("x", tries=1)
+            work = partial(asyncio.to_thread, fetch) if "thread" in end else handle
+            task = asyncio.create_task(work(await jobs.get_async(PATIENCE)))
+            await asyncio.sleep(0)
+            if end == "is cancelled":
+                task.cancel()
+                (await jobs.get_async(PATIENCE)).done("again")
+                assert (await ticket.result_async(PATIENCE)).text == "again"
+            else:
+                with pytest.raises(JobFailed, match="ConnectionError"):
+                    await ticket.result_async(PATIENCE)
+                assert isinstance(task.exception(), ConnectionError)
+
+    asyncio.run(main())
 
 
 @pytest.mark.parametrize(

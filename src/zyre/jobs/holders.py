@@ -10,15 +10,17 @@ import gc
 import inspect
 import sys
 from collections.abc import Collection
+from functools import partial
+from traceback import walk_tb
 from types import CellType, CoroutineType, FrameType
 from typing import TYPE_CHECKING, Final
 
-from zyre.support.system.stuck_functions import frames_of_thread, is_of_program, line_of, place_of_task, place_of_thread
+from zyre.support.system.stuck_functions import frames_of_thread, is_of_program, place_of_task, place_of_thread
 
 if TYPE_CHECKING:
     from zyre.jobs.job import Job
 
-__all__ = ["place_of_container", "place_of_holder", "places_in_tracebacks"]
+__all__ = ["errors_that_hold", "has_variable", "place_of_container", "place_of_holder"]
 
 _ELSEWHERE: Final = "another thread or task"
 
@@ -27,7 +29,7 @@ def place_of_holder(job: Job, taker_frames: list[FrameType]) -> str | None:
     """The line of a thread or task that has the job in a variable. The frames of the one that took it do not count."""
     for thread in sys._current_frames():
         frames = [frame for frame in frames_of_thread(thread) if frame not in taker_frames and is_of_program(frame)]
-        if any(_has_variable(frame, job) for frame in frames):
+        if has_variable(frames, job):
             return place_of_thread(thread)
     for holder in _referrers(job):
         frame = holder.cr_frame if isinstance(holder, CoroutineType) else None
@@ -36,23 +38,33 @@ def place_of_holder(job: Job, taker_frames: list[FrameType]) -> str | None:
     return None
 
 
-def place_of_container(job: Job, taker_frames: list[FrameType]) -> str | None:
+def place_of_container(job: Job, taker_frames: list[FrameType], error: BaseException | None = None) -> str | None:
     """A text without a line if an object, such as a queue or a callback, refers to the job. A variable that is left
-    over in the thread or task that took the job does not count, nor does one in a traceback."""
+    over in the thread or task that took the job does not count, nor does one in a traceback. Neither do the arguments
+    that the frames of ``error`` have passed on, as ``asyncio.to_thread`` does."""
+    variables = gc.get_referents(*_frames_of(error))
+    wrapped = (variable.args for variable in variables if isinstance(variable, partial))
+    arguments = {id(variable) for variable in (*variables, *wrapped) if type(variable) is tuple}
+    del variables
     for holder in gc.get_referrers(job):
-        is_global = any(holder is frame.f_globals for frame in taker_frames)
-        if not is_global and not isinstance(holder, CoroutineType | FrameType):
+        is_left_over = id(holder) in arguments or any(holder is frame.f_globals for frame in taker_frames)
+        if not is_left_over and not isinstance(holder, CoroutineType | FrameType):
             return _ELSEWHERE
     return None
 
 
-def places_in_tracebacks(jobs: Collection[Job]) -> dict[Job, str]:
-    """For each job that a function of the program had in a variable when it raised an exception, the line of that
-    function. The garbage collector sees the variables of a frame only after the function has ended."""
+def errors_that_hold(jobs: Collection[Job]) -> dict[Job, BaseException]:
+    """For each job that a function had in a variable when an exception ended it, that exception. The garbage collector
+    sees the variables of a frame only after its function has ended."""
+    if not jobs or not any(isinstance(holder, FrameType) for holder in gc.get_referrers(*jobs)):
+        return {}  # the search below is much slower
     identities = set(map(id, jobs))
-    holders = gc.get_referrers(*jobs) if jobs else ()
-    frames = [holder for holder in holders if isinstance(holder, FrameType) and is_of_program(holder)]
-    return {one: line_of(frame) for frame in frames for one in gc.get_referents(frame) if id(one) in identities}
+    errors = [one for one in gc.get_objects() if issubclass(type(one), BaseException)]
+    return {one: error for error in errors for one in gc.get_referents(*_frames_of(error)) if id(one) in identities}
+
+
+def _frames_of(error: BaseException | None) -> list[FrameType]:
+    return [frame for frame, _ in walk_tb(None if error is None else error.__traceback__)]
 
 
 def _referrers(job: Job) -> list[object]:
@@ -62,7 +74,12 @@ def _referrers(job: Job) -> list[object]:
     return found + gc.get_referrers(*cells) if cells else found
 
 
-def _has_variable(frame: FrameType, job: Job) -> bool:
+def has_variable(frames: list[FrameType], job: Job) -> bool:
+    """Whether one of these running functions has the job in a variable."""
+    return any(map(partial(_is_variable, job), frames))
+
+
+def _is_variable(job: Job, frame: FrameType) -> bool:
     """The garbage collector does not see the variables of a running function, so ask its frame."""
     variables = frame.f_locals
     jobs = {name: value for name, value in variables.copy().items() if type(value) is type(job)}

@@ -141,7 +141,7 @@ class Job(Payload):
 
     def pass_to(self, taker: Taker) -> None:
         """Note that the calling thread or task, ``taker``, does the job."""
-        self._task.taker, self._task.turn = taker, taker.turn
+        self._task.taker, self._task.turn, self._task.site = taker, taker.turn, taker.site
         reference = self._task.job = ref(self)
         taker.latest = taker.latest or reference  # a job for which the first one waits is a part of the same turn
         begun.set(reference)

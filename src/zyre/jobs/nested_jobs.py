@@ -40,6 +40,8 @@ def pieces(ticket: Ticket, timeout: float | None) -> Iterator[float | None]:
     this thread is doing a job itself. Raises UsageError if the awaited job could never be done."""
     reference = begun.get()
     job = None if reference is None else reference()
+    if job is not None and job.id == ticket.id:  # this thread has handed the job to another one
+        job = None
     if job is None or job.ended or timeout == 0:
         if timeout is None:
             yield SILENCE

@@ -207,6 +207,9 @@ class GroupJobs:
         issuer, worker, survey, _, _, _ = self._section
         while worker.warnings:
             _log.warning("%s", worker.warnings.pop(0))
+        while worker.failures:
+            text, error = worker.failures.pop(0)
+            _log.error("%s", text, exc_info=error)
         changed, issuer.changed = issuer.changed, {}
         progress, issuer.progress = issuer.progress, {}
         for number, state in changed.items() if self._tickets else ():

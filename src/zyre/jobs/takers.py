@@ -5,8 +5,8 @@ from __future__ import annotations
 import sys
 import threading
 from contextvars import ContextVar
-from types import FrameType
-from typing import TYPE_CHECKING, Any, Final
+from types import CodeType, FrameType
+from typing import TYPE_CHECKING, Any, Final, TypeAlias
 from weakref import ref
 
 from zyre.support.signals import count_end_signals
@@ -22,7 +22,10 @@ from zyre.support.system.stuck_functions import (
 if TYPE_CHECKING:
     from zyre.jobs.job import Job
 
-__all__ = ["Taker", "asking_taker", "current_taker"]
+__all__ = ["Site", "Taker", "asking_taker", "current_taker"]
+
+#: A function and the number of a line in it.
+Site: TypeAlias = tuple[CodeType, int]
 
 _current: Final[ContextVar[Taker | None]] = ContextVar("zyre_taker", default=None)
 
@@ -36,6 +39,8 @@ class Taker:
         """How often it has asked for a job. If it asks again, it has finished with the former job or passed it on."""
         self.latest: ref[Job] | None = None
         """The job of the present turn."""
+        self.site: Site | None = None
+        """The line of the program that has asked in the present turn; None if a loop or ``work`` has asked."""
         self._task = None if task is None else ref(task)
         self._signals = count_end_signals()
         self._cancellations = 0
@@ -122,7 +127,8 @@ def current_taker() -> Taker:
 
 
 def asking_taker() -> Taker:
-    """Like ``current_taker``, for a caller that asks for its next job."""
-    taker = current_taker()
+    """Like ``current_taker``, for a caller that asks for its next job. Call it directly from a public method."""
+    taker, caller = current_taker(), sys._getframe(2)
     taker.begin_turn()
+    taker.site = (caller.f_code, caller.f_lineno) if is_of_program(caller) else None
     return taker

@@ -17,9 +17,9 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from zyre.core.timers import NEVER
 from zyre.identity import PeerId
 from zyre.jobs import wire
+from zyre.jobs.abandoned_jobs import AbandonedJobs
 from zyre.jobs.stuck_jobs import StuckJobs
-from zyre.jobs.swallowed_errors import SwallowedErrors
-from zyre.jobs.values import id_of
+from zyre.jobs.values import id_of, reason_of
 from zyre.jobs.wire import Assignment, Outcome, Report
 from zyre.services.machine import Frames
 from zyre.services.meeting.transit import RECHECK, Overdue, Transit, Verdict
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from weakref import ref
 
     from zyre.jobs.job import Job
-    from zyre.jobs.takers import Taker
+    from zyre.jobs.takers import Site, Taker
 
 __all__ = ["Task", "Worker"]
 
@@ -46,6 +46,10 @@ _POLLING: Final = 2.0
 #: Largest total size in bytes of the unconfirmed results for issuers that are gone. If there are more, the oldest are
 #: dropped.
 _MOST_KEPT: Final = 64 << 20
+_ABANDONED: Final = (
+    "its function has ended without job.done() or job.fail(). If it has raised an exception in a pool of threads, "
+    "catch that in the function, and call job.fail(error)"
+)
 
 
 class Task:
@@ -62,6 +66,7 @@ class Task:
         "number",
         "peer",
         "queue",
+        "site",
         "taker",
         "takes_late_result",
         "tries",
@@ -81,8 +86,9 @@ class Task:
         self.takes_late_result = False
         """Whether a result is still sent, although the job was given back."""
         self.taker: Taker | None = None
-        """The thread or task that does the job; ``turn`` is its ``Taker.turn`` for this job."""
+        """The thread or task that does the job; ``turn`` and ``site`` are those that it had for this job."""
         self.turn = 0
+        self.site: Site | None = None
         self.job: ref[Job] | None = None
         """The object that the program has got."""
         self.knows_cancellation = False
@@ -116,9 +122,11 @@ class Worker:
         """Members with ``Flag.TAKES_EXITED``."""
         self.warnings: list[str] = []
         """``GroupJobs`` takes these texts from here, and logs them."""
+        self.failures: list[tuple[str, BaseException | None]] = []
+        """The same for errors, with their exceptions."""
         self._is_ending = False
         self._stuck = StuckJobs(self.warnings.append)
-        self._swallowed = SwallowedErrors()
+        self._abandoned = AbandonedJobs()
         self._send = send
         self._own_queue = queue
         """The random number that identifies the list of jobs that this node has put."""
@@ -179,7 +187,7 @@ class Worker:
         task = self._queue.popleft()
         task.begun = self._taken = now
         self._tasks[task.peer, task.number] = task
-        self._swallowed.on_begin(now)
+        self._abandoned.on_begin(now)
         self.readers -= is_waiting
         self.ask(now)
         return task
@@ -188,7 +196,7 @@ class Worker:
         """Begin a job that this node has put and assigned to itself."""
         task = self._tasks[peer, job.number] = Task(peer, name, self._own_queue, job)
         task.begun = now
-        self._swallowed.on_begin(now)
+        self._abandoned.on_begin(now)
         return task
 
     def is_busy_with(self, count: int) -> bool:
@@ -439,16 +447,16 @@ class Worker:
         answer = NEVER if self._request is None else self._request.until
         has_surplus = len(self._queue) > self.readers
         surplus = self._taken + _PATIENCE if has_surplus else NEVER
-        return min(answer, surplus, self._polls_until, self._stuck.next_timeout, self._swallowed.next_timeout)
+        return min(answer, surplus, self._polls_until, self._stuck.next_timeout, self._abandoned.next_timeout)
 
     def handle_timeout(self, now: float) -> None:
         """Return jobs that have waited for too long, and stop waiting for issuers that do not answer."""
         if self._stuck.next_timeout <= now and self._stuck.handle_timeout(now):
             for peer in self._members:
                 self._send(peer, wire.encode_stuck(self.group, self._stuck.jobs))
-        if self._swallowed.next_timeout <= now:
-            for task, place in self._swallowed.search(self._tasks.values(), now):
-                self._fail_swallowed(task, place, now)
+        if self._abandoned.next_timeout <= now:
+            for task, error in self._abandoned.search(self._tasks.values(), now):
+                self._give_up(task, error, now)
         if self._polls_until <= now:
             self._polls_until = NEVER
             self.wait(-1, now)
@@ -458,12 +466,14 @@ class Worker:
             self._on_overdue(self._request, now)
         self.ask(now)
 
-    def _fail_swallowed(self, task: Task, place: str, now: float) -> None:
-        reason = f"{place} has raised an exception, which the program keeps, for example in a Future"
-        self.warnings.append(
-            f"the job {id_of(task.queue, task.number)} has failed: {reason}. Catch it there, and call job.fail(error)"
-        )
-        self.finish(task, Outcome.FAILED, reason.encode("utf-8", "replace"), now)
+    def _give_up(self, task: Task, error: BaseException | None, now: float) -> None:
+        """Report a job that the program has abandoned. The search may be wrong, so a later result still counts."""
+        if error is None or isinstance(error, Exception):
+            reason = _ABANDONED if error is None else reason_of(error)
+            self.failures.append((f"the job {id_of(task.queue, task.number)} has failed: {reason}", error))
+            self.finish(task, Outcome.FAILED, reason.encode("utf-8", "replace"), now)
+        else:  # its task was cancelled
+            self.finish(task, Outcome.INTERRUPTED, b"", now)
         task.takes_late_result = True
 
     def _on_overdue(self, request: _Request, now: float) -> None:

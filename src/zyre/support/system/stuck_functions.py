@@ -14,15 +14,7 @@ from itertools import dropwhile, takewhile
 from types import FrameType
 from typing import Final
 
-__all__ = [
-    "STUCK_AFTER",
-    "frames_of_task",
-    "frames_of_thread",
-    "is_of_program",
-    "line_of",
-    "place_of_task",
-    "place_of_thread",
-]
+__all__ = ["STUCK_AFTER", "frames_of_task", "frames_of_thread", "is_of_program", "place_of_task", "place_of_thread"]
 
 STUCK_AFTER: Final = 5.0
 """A function counts as stuck if it still runs this many seconds after its cancellation."""
@@ -87,12 +79,11 @@ def _describe(frames: list[FrameType]) -> str:
     # If the whole program is installed, its function is the outermost of these frames.
     chosen = own[0] if own else foreign[-1] if foreign else frames[0]
     if chosen is frames[0]:
-        return line_of(chosen)
-    return f"{line_of(chosen)}, inside {line_of(frames[0])}"
+        return _line_of(chosen)
+    return f"{_line_of(chosen)}, inside {_line_of(frames[0])}"
 
 
-def line_of(frame: FrameType) -> str:
-    """Describe one frame, as in ``fetch (crawl.py, line 12)``."""
+def _line_of(frame: FrameType) -> str:
     return f"{frame.f_code.co_name} ({os.path.basename(frame.f_code.co_filename)}, line {frame.f_lineno})"
 
 
