@@ -131,9 +131,19 @@ def test_right_programs_get_no_warning(notes, meta, caplog):
         tags.append(number)
         meta["tags"] = tags
     meta["inner"]["tags"] += ["milk"]
+    tags.append("last")
+    meta["tags"] = tags[1:]
     meta["photo"] = {"data": b"no JSON"}
     meta.to_py()["inner"]["tags"].clear()
     meta["rows"].pop()["tags"].append("milk")
     assert (type(meta), len(meta["tags"]), meta["inner"]["tags"]) == (pycrdt.Map, 100, ["milk"])
     notes.close()
     assert not caplog.messages
+
+
+def test_edits_after_the_stop_are_told_once(caplog):
+    with zyre.Node("alone", interface="lo", port=0) as node:
+        text = node.document("notes")["text"]
+    text += "too"
+    text += " late"
+    assert caplog.messages == ["the node has stopped, so edits of the document 'notes' are neither shared nor stored"]

@@ -96,6 +96,16 @@ def test_a_value_that_is_changed_after_its_assignment_is_told(lan, caplog, in_ba
     assert "state['game'] = value" in warnings_of_copies(caplog)[0]
 
 
+@pytest.mark.parametrize("pause", [0, 3])
+def test_a_later_assignment_of_a_fresh_copy_does_not_hide_a_lost_change(lan, caplog, pause):
+    state = lan.node("desk").state("FARM")
+    state["robot"] = {"errors": [], "beat": 0}
+    state["robot"]["errors"].append("motor")
+    lan.run_for(pause)
+    state["robot"] = state["robot"] | {"beat": 1}
+    assert len(warnings_of_copies(caplog)) == 1
+
+
 def test_one_object_may_be_changed_and_assigned_again_and_again(lan, caplog):
     state = lan.node("desk").state("FARM")
     position = {"x": 0, "way": (1, 2)}

@@ -6,7 +6,6 @@ For pycrdt, a plain list or dict within a map or an array is one value, and each
 from __future__ import annotations
 
 from contextlib import suppress
-from functools import partial
 from typing import Any, Final, TypeVar
 
 import pycrdt
@@ -28,33 +27,46 @@ def describe_mistake(name: str, place: object) -> tuple[str, str]:
     return f"a plain list or dict of the document {name!r}", remedy
 
 
-def watched(value: T, watcher: CopyWatcher) -> T:
-    """Return a value that the program has read from a document, or has written to it. If it is a map or an array of
-    pycrdt, the values that pass through it are watched, too."""
-    if type(value) in CONTAINERS:
-        with suppress(TypeError, ValueError, RecursionError):  # JSON cannot hold it, for example because it has bytes
-            watcher.watch(object(), value, _json.encode(value))
-    elif isinstance(value, (pycrdt.Map, pycrdt.Array)) and "_set" not in vars(value):
-        _intercept(value, watcher)
-    return value
+def watched(shared: T, watcher: CopyWatcher) -> T:
+    """Return the same object. If it is a map or an array of pycrdt, the values that pass through it are watched."""
+    if isinstance(shared, (pycrdt.Map, pycrdt.Array)) and "_set" not in vars(shared):
+        _Interceptor(shared, watcher)
+    return shared
 
 
-def _intercept(shared: Any, watcher: CopyWatcher) -> None:
-    """Replace the two methods that all reads and writes pass in pycrdt 0.14. Only this one object is changed, and it
-    keeps its class. The replacements call a twin, because a reference to the object itself would form a cycle, which
-    would keep the node alive."""
-    twin = object.__new__(type(shared))
-    vars(twin).update(vars(shared))
-    shared._maybe_as_type_or_doc = partial(_read, twin, watcher)
-    shared._set = partial(_write, twin, watcher)
-    # The program expects that the results of these two methods are its own.
-    shared.to_py, shared.pop = twin.to_py, twin.pop
+class _Interceptor:
+    """Replaces the methods that all reads and writes pass in pycrdt 0.14. Only one object is changed, and it keeps its
+    class. The replacements call a twin, because a reference to the object itself would form a cycle, which would keep
+    the node alive."""
+
+    def __init__(self, shared: Any, watcher: CopyWatcher) -> None:
+        self._watcher = watcher
+        self._key = ""
+        """The key that a map is reading. Indexes change, so all values of arrays count as one key."""
+        self._twin = twin = object.__new__(type(shared))
+        vars(twin).update(vars(shared))
+        shared._check_key, shared._maybe_as_type_or_doc, shared._set = self._check_key, self._read, self._write
+        # The program expects that the results of these two methods are its own.
+        shared.to_py, shared.pop = twin.to_py, twin.pop
+
+    def _check_key(self, key: str) -> None:
+        self._twin._check_key(key)
+        self._key = key
+
+    def _read(self, stored: object) -> object:
+        value = self._twin._maybe_as_type_or_doc(stored)
+        if (encoded := _encoded(value)) is not None:
+            self._watcher.watch(self._key, value, encoded)
+        return watched(value, self._watcher)
+
+    def _write(self, key: str | int, value: object) -> None:
+        self._twin._set(key, value)
+        self._watcher.on_write({key if isinstance(key, str) else "": _encoded(value)}, [value])
+        watched(value, self._watcher)
 
 
-def _read(twin: Any, watcher: CopyWatcher, stored: object) -> object:
-    return watched(twin._maybe_as_type_or_doc(stored), watcher)
-
-
-def _write(twin: Any, watcher: CopyWatcher, key: str | int, value: object) -> None:
-    twin._set(key, value)
-    watched(value, watcher)
+def _encoded(value: object) -> bytes | None:
+    """The JSON of a plain list or dict. None for other values, and if JSON cannot hold a part, such as bytes."""
+    with suppress(TypeError, ValueError, RecursionError):
+        return _json.encode(value) if type(value) in CONTAINERS else None
+    return None

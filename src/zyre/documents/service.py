@@ -10,6 +10,7 @@ import logging
 import os
 import threading
 import time
+import weakref
 from collections.abc import Callable, Collection, Iterable, Iterator
 from contextlib import suppress
 from functools import partial
@@ -113,6 +114,21 @@ class _Relay(ServiceMachine):
             self._check_at = now + STUCK_AFTER
 
 
+class _LateEdits:
+    """Warns once if the program edits a document after its node has stopped. pycrdt keeps this object where the garbage
+    collector cannot see it, so it must not keep the node."""
+
+    def __init__(self, documents: Documents, name: str) -> None:
+        self._documents, self._name = weakref.ref(documents), name
+        self._has_warned = False
+
+    def on_edit(self, event: TransactionEvent) -> None:
+        documents = self._documents()
+        if documents is not None and documents.is_too_late() and not self._has_warned:
+            self._has_warned = True
+            _log.warning("the node has stopped, so edits of the document %r are neither shared nor stored", self._name)
+
+
 class Documents:
     """All documents of one node."""
 
@@ -145,6 +161,10 @@ class Documents:
         self._mute: frozenset[PeerId] = frozenset()
         """Peers that had not answered for an earlier document. A peer that begins to use documents sends a message."""
         self._runner.catch_up()  # otherwise the first document could be opened before the present peers are known
+
+    def is_too_late(self) -> bool:
+        """Whether the calling thread is the program's, and the node has stopped."""
+        return self._host.life.over and threading.get_ident() != self._thread
 
     def _warn_of_changed_copies(self, timeout: float) -> None:
         for document in [*self._documents.values()]:
@@ -226,6 +246,7 @@ class Documents:
                     self._jobs.put(replica.take_edits)
 
                 document.follow(on_change)
+                document.follow_always(_LateEdits(self, name).on_edit)
                 answers = partial(self._answers, name)
                 subject, opening = f"the document {name!r}", f"node.document({name!r})"
                 document._first_copy = FirstCopy(self._host, subject, opening, answers)

@@ -206,6 +206,11 @@ class SharedDoc(pycrdt.Doc[Any], SharedData):
         """Call a function of the node for each edit, until ``release``."""
         self._followers.append(self.observe(function))
 
+    def follow_always(self, function: Callable[[pycrdt.TransactionEvent], None]) -> None:
+        """Call a function for each edit, also after ``release``. This bypasses ``observe``, which would give pycrdt a
+        reference to the document, and so keep it in memory."""
+        self._lasting = self._doc.observe(function)
+
     def release(self) -> None:
         """Remove the node's functions that observe the document, because the node has stopped or the program closes the
         document. Python's garbage collector cannot see pycrdt's references to them, so they would keep the node in

@@ -17,15 +17,15 @@ from zyre.payload import codec_of
 
 __all__ = ["CONTAINERS", "Copy", "changed_keys", "split_by_use"]
 
-#: A list or dict of the program: its key, the serial number of the read or write, the original as JSON, and the object.
-Copy: TypeAlias = tuple[Hashable, int, bytes, Any]
+#: A list or dict of the program: its key, the original as JSON, and the object.
+Copy: TypeAlias = tuple[Hashable, bytes, Any]
 
 #: The types of values that a program can change in place.
 CONTAINERS: Final[frozenset[type]] = frozenset((list, dict))
 
 _json: Final = codec_of("json")
-_original: Final = itemgetter(2)
-_object: Final = itemgetter(3)
+_original: Final = itemgetter(1)
+_object: Final = itemgetter(2)
 
 
 def split_by_use(copies: list[Copy]) -> tuple[list[Copy], list[Copy]]:
@@ -37,7 +37,7 @@ def split_by_use(copies: list[Copy]) -> tuple[list[Copy], list[Copy]]:
         return kept, rest
     dropped: list[Copy] = []
     for copy in rest:
-        (kept if _has_kept_part([copy[3]]) else dropped).append(copy)
+        (kept if _has_kept_part([copy[2]]) else dropped).append(copy)
     return kept, dropped
 
 
@@ -76,7 +76,7 @@ def changed_keys(copies: list[Copy]) -> list[Hashable]:
         decoded = dict(zip(different, _json.decode(b"[%b]" % b",".join(different)), strict=True))
         if _are_equal(list(map(_object, copies)), list(map(decoded.get, originals))):
             return []
-    return [key for key, _, original, value in copies if _differs(value, original)]
+    return [key for key, original, value in copies if _differs(value, original)]
 
 
 def _differs(value: object, original: bytes) -> bool:

@@ -8,9 +8,9 @@ its parts.
 from __future__ import annotations
 
 import logging
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Callable, Hashable, Iterable, Mapping
-from itertools import count, repeat
+from itertools import repeat
 from typing import Any, Final, TypeVar
 
 from zyre.core.host import Host, Parker
@@ -50,9 +50,8 @@ class CopyWatcher:
         self._describe = describe
         self._copies: dict[int, Copy] = {}
         """The copies by their ``id``. Readers add to it without the lock."""
-        self._serial = count()
-        self._written: dict[Hashable, int] = {}
-        """For each key that the program has written since the last check, the serial number of that write."""
+        self._by_key: defaultdict[Hashable, list[int]] = defaultdict(list)
+        """The ``id`` of each copy of a key, in the order of the reads. It may have some that are forgotten."""
         self._dropped: Counter[Hashable] = Counter()
         """For each key, the number of copies that the program has changed and dropped."""
         self._findings: dict[Hashable, int] = {}
@@ -67,7 +66,8 @@ class CopyWatcher:
         """Remember a value that the program has read or assigned, and return it. ``encoded`` is its JSON."""
         if type(value) in CONTAINERS and not self._is_over:
             # Before the check, which would otherwise take an object that is being assigned again for a changed copy.
-            self._copies[id(value)] = key, next(self._serial), encoded, value
+            self._copies[id(value)] = key, encoded, value
+            self._by_key[key].append(id(value))
             if len(self._copies) > self._check_at:
                 self._check_now()
             if not self._has_thread:
@@ -78,10 +78,12 @@ class CopyWatcher:
         """Like ``watch`` for many keys of a section. Both dicts have the same keys, in the same order."""
         if len(self._copies) >= self._check_at:
             self._check_now()
-        copies = zip(zip(repeat(section), values), repeat(next(self._serial)), encoded.values(), values.values())
-        found = {id(copy[3]): copy for copy in copies if type(copy[3]) in CONTAINERS}
+        copies = zip(zip(repeat(section), values), encoded.values(), values.values(), strict=True)
+        found = {id(copy[2]): copy for copy in copies if type(copy[2]) in CONTAINERS}
         if found and not self._is_over:
             self._copies.update(found)
+            for identity, copy in found.items():
+                self._by_key[copy[0]].append(identity)
             if not self._has_thread:
                 self._start_thread()
 
@@ -89,14 +91,20 @@ class CopyWatcher:
         """Forget the copies of keys that the program has assigned or deleted, and watch the assigned ``values``."""
         if self._copies or self._dropped:
             with self._guard:
-                serial = next(self._serial)
-                for key in written:
-                    self._written[key] = serial
-                    self._dropped.pop(key, None)
-                    self._findings.pop(key, None)
+                lost = [key for key in written if self._forget(key)]
+            self._warn_of_first(lost)
         for (key, encoded), value in zip(written.items(), values, strict=False):
             if encoded is not None:
                 self.watch(key, value, encoded)
+
+    def _forget(self, key: Hashable) -> bool:
+        """Forget the copies of a key that is being written. The new value may stem from the last copy, or from one that
+        the program still has. Returns whether another one was changed, which is lost then."""
+        identities = self._by_key.pop(key, ())
+        copies = [self._copies.pop(one) for one in identities if self._copies.get(one, (None,))[0] == key]
+        was_dropped = self._dropped.pop(key, 0) > (0 if copies else 1)
+        self._findings.pop(key, None)
+        return was_dropped or (len(copies) > 1 and bool(changed_keys(split_by_use(copies[:-1])[1])))
 
     def finish(self) -> None:
         """Warn if a changed copy was not assigned, because its state or document is closed now."""
@@ -110,6 +118,7 @@ class CopyWatcher:
         with self._guard:
             self._is_over = True
             self._copies.clear()
+            self._by_key.clear()
             self._dropped.clear()
             parker, self._parker = self._parker, None
         if parker is not None:
@@ -154,15 +163,13 @@ class CopyWatcher:
     def _find_changed(self, *, only_dropped: bool = False) -> set[Hashable]:
         """Return the keys with changed copies, and forget the copies that the program cannot change any more. The
         caller must hold the lock."""
-        written, self._written = self._written, {}
-        if written:
-            for identity, (key, serial, _, _) in self._copies.copy().items():
-                if serial < written.get(key, 0):
-                    del self._copies[identity]
         # First the references, then the content, because another thread may change a copy and then drop it.
         kept, dropped = split_by_use(list(self._copies.values()))
         for copy in dropped:
-            del self._copies[id(copy[3])]
+            del self._copies[id(copy[2])]
+        for key in {copy[0] for copy in dropped}:
+            if identities := [one for one in self._by_key.pop(key, ()) if one in self._copies]:
+                self._by_key[key][:0] = identities
         self._dropped.update(changed_keys(dropped))
         self._check_at = 2 * len(kept) + _BATCH
         return {*self._dropped, *(() if only_dropped else changed_keys(kept))}
