@@ -159,3 +159,11 @@ MISTAKES = {
 @pytest.mark.parametrize("text", MISTAKES)
 def test_a_short_mistake_is_loud(port, text):
     assert MISTAKES[text] in program(port, text).stderr
+
+
+def test_a_generator_is_no_callback_and_run_needs_a_started_node():
+    node = zyre.Node(interface="lo", port=0)
+    with pytest.raises(zyre.UsageError, match="leave out 'yield'"):
+        node.subscribe("doors", lambda value: (yield value))
+    with pytest.raises(zyre.NodeNotStarted, match=r"node\.run\(\) needs a running node"):
+        node.run()

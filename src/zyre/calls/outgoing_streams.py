@@ -106,8 +106,8 @@ def _current_request() -> tuple[Calls, Job]:
 
 
 class OutgoingStream:
-    """Turns a running request into a stream. One thread or task sends, and waits with ``new_parker``. The code that runs
-    the request must call ``end``."""
+    """Turns a running request into a stream. One thread or task sends, and waits with ``new_parker``. The code that
+    runs the request must call ``end``."""
 
     def __init__(self, calls: Calls, job: Job, new_parker: NewParker) -> None:
         self.peer = job.request.peer

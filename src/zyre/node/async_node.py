@@ -19,7 +19,7 @@ import zyre.engine.discovery.join_addresses
 import zyre.engine.factory  # noqa: F401
 from zyre.calls.async_services import new_runner
 from zyre.config import NodeConfig, require_ttl
-from zyre.core.host import Host, stop_times
+from zyre.core.host import Host, require_started, stop_times
 from zyre.core.messaging.outcome import Outcome
 from zyre.errors import NodeStopped, RecvTimeout, WouldBlock
 from zyre.events import Event
@@ -407,7 +407,7 @@ class AsyncNode(BaseNode, AsyncBulk, AsyncCaller, AsyncTopics, AsyncFunctions):
         Returns when the node is stopped, or after ``timeout`` seconds. Coroutine functions are awaited in order before
         the next event is read.
         """
-        deadline = deadline_of(self._host.now, timeout)
+        deadline = deadline_of(require_started(self._host, "run").now, timeout)
         while deadline is None or self._host.now() < deadline:
             self._turns += 1
             if self._turns % TURN == 0:

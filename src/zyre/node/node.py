@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Final, Self, overload
 
-from zyre.core.host import Closed, Empty, Life, identify, stop_times, why_ended
+from zyre.core.host import Closed, Empty, Life, identify, require_started, stop_times, why_ended
 from zyre.errors import NodeNotStarted, NodeStopped, RecvTimeout
 from zyre.events import Event
 from zyre.identity import NOBODY, PeerId
@@ -377,5 +377,6 @@ class Node(BaseNode, Bulk, Caller, Topics, Functions):
 
         Returns when the node is stopped, or after ``timeout`` seconds.
         """
+        require_started(self._host, "run")
         for _ in self.stream() if timeout is None else self.stream().until(timeout):
             pass

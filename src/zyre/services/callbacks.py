@@ -47,6 +47,8 @@ class Callback(Generic[T]):
         self.definition = Definition(function)
         if inspect.iscoroutinefunction(function) and not runtime.is_async:
             raise UsageError(_NEEDS_LOOP.format(self.definition))
+        if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
+            raise UsageError(f"{self.definition} is a generator function, which a call does not run: leave out 'yield'")
         self.function = function
         self.before_stop: Callable[[], object] = lambda: None
         """Called when the node is about to stop, unless the callback was closed."""
