@@ -12,7 +12,7 @@ from pathlib import Path
 from zyre.filemq.folder import Scan
 from zyre.files.source import FixedSource, Source
 from zyre.share.disk import Disk
-from zyre.share.ignored_files import Rules
+from zyre.share.ignoring.ignored_files import Rules
 from zyre.share.local_names import Places
 from zyre.web.files.shared_listing import Listing, Sharing
 

@@ -11,7 +11,7 @@ from tests.support.disk import files_up_to, needs_change_time, needs_file_limit,
 from tests.systems.left_out import ON_WINDOWS
 from zyre.errors import DecodeError, InvalidConfig
 from zyre.share.disk import Disk
-from zyre.share.ignored_files import IGNORE_FILE, Rules
+from zyre.share.ignoring.ignored_files import IGNORE_FILE, Rules
 from zyre.share.local_names import Places
 from zyre.share.replica import Task
 from zyre.share.versions import Present, Version

@@ -6,7 +6,7 @@ import pytest
 
 from tests.support.disk import needs_links
 from zyre.errors import InvalidConfig
-from zyre.share.ignored_files import IGNORE_FILE, Rules
+from zyre.share.ignoring.ignored_files import IGNORE_FILE, Rules
 from zyre.support.folders.names import is_system_file
 
 FILES = ("private/diary.txt", "letter.txt")

@@ -14,7 +14,7 @@ from tests.share.hall import fill
 from zyre.share.changed_files import Look, Survey
 from zyre.share.disk import Disk
 from zyre.share.folder import _SCAN, _SCAN_WATCHED, SharedFolder
-from zyre.share.ignored_files import IGNORE_FILE, Rules
+from zyre.share.ignoring.ignored_files import IGNORE_FILE, Rules
 from zyre.share.index import Index, _sealed
 from zyre.share.keeper import _LOCKED, MEMORY, Keeper
 from zyre.share.local_names import Places

@@ -21,7 +21,7 @@ from zyre.errors import DecodeError
 from zyre.files.trash.batches import IN_CONTROL, RESTORED
 from zyre.files.trash.trash_bin import TrashBin
 from zyre.share.changed_files import Look
-from zyre.share.ignored_files import Rules
+from zyre.share.ignoring.ignored_files import Rules
 from zyre.share.local_names import Places
 from zyre.share.mounted_disks import Elsewhere, MountTable, disk_at
 from zyre.share.replica import Task

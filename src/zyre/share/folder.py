@@ -25,7 +25,7 @@ from zyre.share.changed_files import SETTLE
 from zyre.share.disk import Disk
 from zyre.share.fetching import Fetcher
 from zyre.share.folder_lock import Claim
-from zyre.share.ignored_files import Rules
+from zyre.share.ignoring.ignored_files import Rules
 from zyre.share.index import Index
 from zyre.share.keeper import Keeper
 from zyre.share.local_names import Places

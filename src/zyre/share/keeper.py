@@ -26,7 +26,7 @@ from zyre.files.checksums import checksum, without_zeros
 from zyre.files.wire import CHANGED, Message
 from zyre.share.changed_files import Look, Survey, has_earlier_mark, older_files, were_put_back
 from zyre.share.disk import Disk
-from zyre.share.ignored_files import IGNORE_FILE
+from zyre.share.ignoring.ignored_files import IGNORE_FILE
 from zyre.share.index import Entry, Index
 from zyre.share.patching import list_chunks
 from zyre.share.postponed_records import PostponedRecords

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 from zyre.errors import InvalidConfig
-from zyre.share.ignore_lines import decode_lines, intended, loosely
+from zyre.share.ignoring.ignore_lines import decode_lines, intended, loosely
 from zyre.share.versions import folders_of
 from zyre.support.disk.textfiles import read_bytes
 from zyre.support.folders.changes import file_state

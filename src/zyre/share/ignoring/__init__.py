@@ -1,0 +1,1 @@
+"""Decides which files of a shared folder stay on this computer."""
