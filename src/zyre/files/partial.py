@@ -27,6 +27,7 @@ from zyre.process.forks import abandon_in_child
 from zyre.support.disk.busy_files import is_busy, remove_file, replace_file
 from zyre.support.disk.file_attributes import if_supported
 from zyre.support.disk.filelock import lock, unlock
+from zyre.support.disk.holes import occupied_bytes, write_at, write_sparse
 from zyre.support.disk.syncing import sync
 
 __all__ = ["PartialFile", "is_in_use", "open_part", "read_piece", "remove_forgotten", "write_at"]
@@ -46,9 +47,6 @@ _FRAGMENTS: Final = 100
 #: in the folder are counted, because a clock can be wrong by years.
 _FORGOTTEN: Final = 30
 _OCCUPIED: Final = "another program receives it into the same folder"
-#: Windows cannot write at an offset in one step. This lock keeps other threads from moving the file position between
-#: the seek and the write.
-_SEEKING: Final = threading.Lock()
 
 
 class PartialFile:
@@ -151,9 +149,10 @@ class PartialFile:
     def write(self, number: int, data: bytes | memoryview) -> None:
         """Write a piece to the disk. After an OSError, the piece still counts as missing."""
         # Zeros are not written, so that a sparse file stays sparse. But they replace old data.
-        if not is_zeros(data) or self._has_old_data(number):
+        has_old_data = self._has_old_data(number)
+        if has_old_data or not is_zeros(data):
             with self._seal.writing():
-                write_at(self._file, number * PIECE, data)
+                (write_at if has_old_data else write_sparse)(self._file, number * PIECE, data)
         with self._guard:
             self._written.add(number)
             added = len(data) if self.pieces.add(number) else 0
@@ -187,10 +186,7 @@ class PartialFile:
     def occupied(self) -> int:
         """Bytes that the file already occupies on the disk. After a crash, these can be more than the pieces in the
         journal."""
-        about = os.fstat(self._file.fileno())
-        # Windows counts no blocks, and its files have no holes.
-        size = about.st_blocks * 512 if hasattr(about, "st_blocks") else about.st_size
-        return max(self.stored, min(self.entry.size, size))
+        return max(self.stored, min(self.entry.size, occupied_bytes(os.fstat(self._file.fileno()))))
 
     def read(self, number: int) -> bytes:
         """Return a piece for another receiver. Raises LookupError if the piece has not arrived."""
@@ -339,16 +335,3 @@ def read_piece(path: str | Path, number: int, length: int) -> bytes:
     with open(path, "rb", buffering=0) as file:
         file.seek(number * PIECE)
         return file.read(length)
-
-
-def write_at(file: FileIO, offset: int, data: bytes | memoryview) -> None:
-    """Write data at an offset, from any thread. Raises OSError."""
-    view = memoryview(data)
-    while view:
-        if hasattr(os, "pwrite"):
-            written = os.pwrite(file.fileno(), view, offset)
-        else:  # Windows
-            with _SEEKING:
-                file.seek(offset)
-                written = file.write(view)
-        view, offset = view[written:], offset + written

@@ -44,7 +44,7 @@ class TrashedFile(NamedTuple):
     kind: str
     """``deleted``, ``replaced`` or ``renamed``."""
     by: str
-    """Name of the node that has replaced it, if that is known."""
+    """Name of the node that has deleted or replaced it, if that is known."""
     size: int
     modified: float
     since: float

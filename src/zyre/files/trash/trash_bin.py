@@ -63,10 +63,10 @@ class TrashBin:
         """The bytes in the trash, or more. They are counted only when the disk is nearly full."""
         self._check_at = self._count_at = self._warn_at = -math.inf
 
-    def delete(self, file: str | Path) -> None:
-        """Move a file into the trash, if it exists. Raises OSError."""
+    def delete(self, file: str | Path, by: str = "") -> None:
+        """Move a file into the trash, if it exists. ``by`` names the computer that has deleted it. Raises OSError."""
         with self._guard:
-            if not self._take(os.fspath(file), "deleted", ""):
+            if not self._take(os.fspath(file), "deleted", by):
                 remove_file(file)
 
     @contextmanager
