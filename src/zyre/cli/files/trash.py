@@ -18,6 +18,7 @@ from zyre.cli.common.output import Output, counted, make_output
 from zyre.cli.common.progress import readable
 from zyre.cli.common.terminal import warn
 from zyre.files import Trash, TrashedFile
+from zyre.files.trash.nesting import own_batches
 from zyre.support.system.dates import local_time
 
 __all__ = ["trash"]
@@ -58,17 +59,30 @@ def trash(
     if (empty and restore) or None not in (as_of, version):
         raise click.UsageError("--empty, --as-of and --version exclude each other, and --empty restores nothing")
     found = Trash.around(place)
+    if found is None and place.is_dir() and (inner := Trash(place)).files():  # only subfolders have a trash
+        found = inner
     if found is None:
         raise NoResult(f"{place} has no trash: no other node has deleted or replaced a file there")
     if empty:
         if place != found.folder:
             raise click.UsageError(f"--empty deletes the whole trash, so name its folder: {found.folder}")
-        count = found.empty()
-        output.result("emptied", f"deleted {counted(count, 'file')} for good", files=count)
+        _empty(found, output)
     elif restore:
         _restore(found, place if version is None else _version(found, place, version), as_of, to, output)
     else:
         _list(found.files(place), output)
+
+
+def _empty(found: Trash, output: Output) -> None:
+    count = found.empty()
+    output.result("emptied", f"deleted {counted(count, 'file')} for good", files=count)
+    if left := sum(len(batch.names()) for batch in own_batches(found.folder)):
+        raise SystemFailure(
+            f"{counted(left, 'file')} not deleted: close the programs that use the trash, or make it writable"
+        )
+    if others := found.files():
+        place = others[0].content.parents[1]
+        warn(f"zyre: the trashes of other folders still have {counted(len(others), 'file')} from here, as in {place}")
 
 
 def _version(found: Trash, place: Path, number: int) -> TrashedFile:
@@ -103,7 +117,8 @@ def _restore(found: Trash, what: Path | TrashedFile, as_of: float | None, to: st
     for path, why in restored.problems.items():
         warn(f"zyre: {path} is not restored: {why}")
     if restored.problems:
-        raise SystemFailure(f"{counted(len(restored.problems), 'file')} not restored; --to DIR tries another folder")
+        advice = "if this folder cannot be written, --to DIR tries another one"
+        raise SystemFailure(f"{counted(len(restored.problems), 'file')} not restored; {advice}")
     if not restored.files:
         advice = ". For a replaced file, name it, or add --as-of TIME" * (as_of is None)
         raise NoResult(f"there is nothing to restore here{advice}")

@@ -12,7 +12,7 @@ import re
 from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
-from typing import Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 from zyre.support.disk.busy_files import remove_file
 from zyre.support.disk.checked_text import checksum_of
@@ -20,7 +20,20 @@ from zyre.support.disk.damage import report_damage
 from zyre.support.folders.marks import CONTROL
 from zyre.support.folders.names import OWN
 
-__all__ = ["BY_RESTORE", "IN_CONTROL", "LIST", "PLAIN", "RESTORED", "Batch", "TrashedFile", "batches_in", "encode_line"]
+__all__ = [
+    "BY_RESTORE",
+    "FOLDER_MODES",
+    "IN_CONTROL",
+    "LIST",
+    "PLAIN",
+    "RESTORED",
+    "Batch",
+    "TrashedFile",
+    "WAS_RESTORED",
+    "batches_in",
+    "encode_line",
+    "encode_note",
+]
 
 #: The place of the trash in a shared folder, and in other folders.
 IN_CONTROL: Final = f"{CONTROL}/trash"
@@ -30,6 +43,9 @@ RESTORED: Final = f"{CONTROL}/restored"
 LIST: Final = f"{OWN}list"
 #: Stands for the name of a node if a restore has replaced a file.
 BY_RESTORE: Final = "a restore"
+#: The topics of notes: the modes of the folders in the path of a file, and that a restore has taken the file out.
+FOLDER_MODES: Final = "folders"
+WAS_RESTORED: Final = "restored"
 _BATCH: Final = re.compile(r"(\d{1,12})-[0-9a-f]{8}", re.ASCII)
 _TYPES: Final = (int, str, float, str, str, int, float, float)
 
@@ -54,10 +70,29 @@ class TrashedFile(NamedTuple):
 
 
 def encode_line(number: int, path: str, time: float, kind: str, by: str, about: os.stat_result) -> bytes:
-    """Return the line for a file. It begins with a line break, so that a torn line does not spoil the next one."""
+    """Return the line for a file."""
     since = min(about.st_mtime, about.st_ctime)
-    text = json.dumps((number, path, time, kind, by, about.st_size, about.st_mtime, since))
+    return _encode((number, path, time, kind, by, about.st_size, about.st_mtime, since))
+
+
+def encode_note(number: int, topic: str, text: str = "") -> bytes:
+    """Return a line with a further fact about a file. Release 1.0 passes over such lines."""
+    return _encode((number, topic, text))
+
+
+def _encode(fields: tuple[object, ...]) -> bytes:
+    """A line begins with a line break, so that a torn line does not spoil the next one."""
+    text = json.dumps(fields)
     return f"\n{checksum_of(text)} {text}".encode()
+
+
+def _decode(line: bytes, types: tuple[type, ...]) -> list[Any]:
+    """Return the fields of an intact line that has these types, and otherwise none."""
+    with suppress(ValueError, TypeError, RecursionError):
+        fields: list[Any] = json.loads(line[9:])
+        if tuple(map(type, fields)) == types and line[:8].decode() == checksum_of(line[9:]):
+            return fields
+    return []
 
 
 class Batch(NamedTuple):
@@ -75,11 +110,10 @@ class Batch(NamedTuple):
 
     def read(self) -> Iterator[tuple[TrashedFile, bool]]:
         """Yield each listed file in order, and whether it is still here. Then yield files without a line."""
-        left, data = self.names(), b""  # the names first, because a line is written before its file arrives
-        with suppress(OSError):
-            data = (self.folder / LIST).read_bytes()
-        for line in data.split(b"\n"):
-            if file := self._decode(line):
+        left = self.names()  # the names first, because a line is written before its file arrives
+        for line in self._lines():
+            if fields := _decode(line, _TYPES):
+                file = TrashedFile._make([*fields[1:], self.folder / f"{OWN}{fields[0]}"])
                 yield file, file.content.name in left
                 left.discard(file.content.name)
         if left:
@@ -91,12 +125,21 @@ class Batch(NamedTuple):
                 path = f"unknown/{self.folder.name}-{name.removeprefix(OWN)}"
                 yield TrashedFile(path, about.st_ctime, "deleted", "", about.st_size, about.st_mtime, 0, content), True
 
-    def _decode(self, line: bytes) -> TrashedFile | None:
-        with suppress(ValueError, TypeError, RecursionError):
-            fields = json.loads(line[9:])
-            if line[:8].decode() == checksum_of(line[9:]) and tuple(map(type, fields)) == _TYPES:
-                return TrashedFile._make([*fields[1:], self.folder / f"{OWN}{fields[0]}"])
-        return None
+    def notes(self) -> dict[tuple[str, str], str]:
+        """Return the texts of all notes, by the name of the file in this batch and the topic."""
+        notes = filter(None, (_decode(line, (int, str, str)) for line in self._lines()))
+        return {(f"{OWN}{number}", topic): text for number, topic, text in notes}
+
+    def _lines(self) -> list[bytes]:
+        try:
+            return (self.folder / LIST).read_bytes().split(b"\n")
+        except OSError:
+            return []
+
+    @property
+    def is_locked(self) -> bool:
+        """Whether the batch belongs to another user, so that its files cannot be listed."""
+        return self.folder.is_dir() and not os.access(self.folder, os.R_OK | os.X_OK)
 
     def delete(self) -> None:
         """Delete the batch for good. Files that another program has open stay."""

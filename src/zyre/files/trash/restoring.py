@@ -4,27 +4,45 @@ from __future__ import annotations
 
 import errno
 import json
+import logging
 import os
 from collections import defaultdict
 from contextlib import suppress
 from datetime import datetime
+from functools import cache
 from pathlib import Path, PurePath
 from typing import Final, NamedTuple
 
 from zyre.errors import InvalidConfig
 from zyre.files.names import free_name
-from zyre.files.trash.batches import BY_RESTORE, IN_CONTROL, PLAIN, RESTORED, Batch, TrashedFile, batches_in
+from zyre.files.trash.batches import (
+    BY_RESTORE,
+    FOLDER_MODES,
+    IN_CONTROL,
+    LIST,
+    PLAIN,
+    RESTORED,
+    WAS_RESTORED,
+    Batch,
+    TrashedFile,
+    encode_note,
+)
+from zyre.files.trash.nesting import has_trash, is_trusted, own_batches, related_batches
 from zyre.files.trash.trash_bin import TrashBin
 from zyre.support.disk.busy_files import remove_file, rename_file, replace_file
 from zyre.support.disk.file_attributes import copy_file
+from zyre.support.disk.modes import decode_modes, make_folders, mode_of, narrow, narrow_to_replaced
 from zyre.support.disk.textfiles import user_path
 from zyre.support.folders.left_out import reason_of
 from zyre.support.folders.marks import CONTROL
-from zyre.support.folders.names import composed
+from zyre.support.folders.names import OWN, composed
 
 __all__ = ["Restored", "Trash"]
 
-_PLACES: Final = (IN_CONTROL, PLAIN)
+_GONE: Final = "that version is no longer in the trash"
+_LOCKED: Final = "this part of the trash belongs to another user, so try again as that user"
+
+_log = logging.getLogger("zyre")
 
 
 class Restored(NamedTuple):
@@ -35,9 +53,32 @@ class Restored(NamedTuple):
     """The paths that could not be restored, and the reasons."""
 
 
+class _Notes:
+    """The further facts about files in their lists. Each list is read once."""
+
+    def __init__(self) -> None:
+        self._of_batch = cache(lambda folder: Batch(0, folder).notes())
+
+    def _text(self, file: TrashedFile, topic: str) -> str | None:
+        return self._of_batch(file.content.parent).get((file.content.name, topic))
+
+    def was_restored(self, file: TrashedFile) -> bool:
+        return self._text(file, WAS_RESTORED) is not None
+
+    def folder_modes(self, file: TrashedFile, folder: Path) -> list[int]:
+        """Return the modes that the folders in the path of a file had. For those that its trash does not know, return
+        their present modes in ``folder``."""
+        places = reversed((folder / file.path).parents[: file.path.count("/")])
+        modes = [*map(mode_of, places)]
+        if noted := decode_modes(self._text(file, FOLDER_MODES))[::-1][: len(modes)]:
+            modes[-len(noted) :] = reversed(noted)
+        return modes
+
+
 class Trash:
     """The files that peers have deleted or replaced in a folder within the last 30 days. It needs no node, and works
-    while the folder is shared. Paths are relative to the folder. Raises InvalidConfig if the folder is missing."""
+    while the folder is shared. It includes the folder's files in the trashes of outer and inner folders. Paths are
+    relative to the folder. Raises InvalidConfig if the folder is missing."""
 
     def __init__(self, folder: str | os.PathLike[str]) -> None:
         self.folder = Path(user_path(folder)).absolute()
@@ -50,12 +91,15 @@ class Trash:
     @classmethod
     def around(cls, path: Path) -> Trash | None:
         """Return the nearest trash at or above an absolute path, which need not exist."""
-        found = (one for one in (path, *path.parents) if any(os.path.isdir(one / name) for name in (CONTROL, PLAIN)))
-        return next(map(cls, found), None)
+        return next(map(cls, filter(has_trash, (path, *path.parents))), None)
 
     def files(self, path: str | os.PathLike[str] = "") -> list[TrashedFile]:
         """Return the versions of a file, or of all files in a folder, the latest first."""
-        return [file for file, is_here in reversed(self._history(path)) if is_here]
+        locked: dict[str, str] = {}
+        files = [file for file, is_here in reversed(self._history(path, locked)) if is_here]
+        if locked:
+            _log.warning("%s is not listed: %s", *locked.popitem())
+        return files
 
     def restore(
         self,
@@ -70,36 +114,39 @@ class Trash:
         goes into the trash itself; a folder in the place of a file, or the reverse, gets a number. With ``to``, the
         files are copied into that folder, and nothing else changes.
         """
-        result = Restored([], {})
-        chosen = [path] if isinstance(path, TrashedFile) else self._choose(path, as_of, to is not None, result.problems)
+        result, notes = Restored([], {}), _Notes()
+        if isinstance(path, TrashedFile):
+            chosen = [path]
+        elif as_of is None:
+            chosen = self._choose_latest(path, notes, result.problems)
+        else:
+            time = as_of.timestamp() if isinstance(as_of, datetime) else as_of
+            chosen = self._choose_at(path, time, to is not None, result.problems)
         trash_bin = TrashBin(self.folder, IN_CONTROL if (self.folder / CONTROL).is_dir() else PLAIN, loses_nothing=True)
         try:
             for file in chosen:
                 try:
-                    result.files.append(self._move_back(file, trash_bin) if to is None else _copy_out(file, to))
+                    modes = notes.folder_modes(file, self.folder)
+                    if to is None:
+                        result.files.append(self._move_back(file, modes, trash_bin))
+                        _note_restore(file, result.files[-1], self.folder)
+                    else:
+                        result.files.append(_copy_out(file, [mode_of(self.folder), *modes], to))
                 except (OSError, ValueError) as error:
                     result.problems[file.path] = reason_of(error)
-                    continue
-                if to is None:
-                    self._note(result.files[-1])
         finally:
             trash_bin.rest()
         return result
 
     def empty(self) -> int:
-        """Delete all files in the trash for good. Returns their number."""
-        before = len(self.files())
-        for batch in self._batches():
+        """Delete all files in the folder's own trash for good. Returns their number. The trashes of outer and inner
+        folders stay as they are."""
+        count = 0
+        for batch in own_batches(self.folder):
+            before = len(batch.names())
             batch.delete()
-        return before - len(self.files())
-
-    def _note(self, restored: Path) -> None:
-        """If the folder is shared, tell it of a file at once: it may scan before a long restore has ended."""
-        with suppress(OSError), open(self.folder / RESTORED, "a", encoding="ascii") as note:
-            note.write(f"\n{json.dumps(restored.relative_to(self.folder).as_posix())}")
-
-    def _batches(self) -> list[Batch]:
-        return [batch for place in _PLACES for batch in batches_in(self.folder / place)]
+            count += before - len(batch.names())
+        return count
 
     def _relative(self, path: str | os.PathLike[str]) -> str:
         whole = Path(os.path.normpath(self.folder / path))
@@ -107,19 +154,26 @@ class Trash:
             raise InvalidConfig(f"{os.fspath(path)} is not in the folder {self.folder}")
         return composed("/".join(whole.relative_to(root).parts))
 
-    def _history(self, path: str | os.PathLike[str]) -> list[tuple[TrashedFile, bool]]:
-        """Return all listed versions at or below a path, the oldest first, and whether each is still here."""
-        start = f"{self._relative(path)}/".lstrip("/")
-        listed = (pair for batch in self._batches() for pair in batch.read())
+    def _history(self, path: str | os.PathLike[str], problems: dict[str, str]) -> list[tuple[TrashedFile, bool]]:
+        """Return all listed versions at or below a path, the oldest first, and whether each is still here. Batches that
+        cannot be read are added to ``problems``."""
+        named = self._relative(path)
+        batches, start = related_batches(self.folder, named), f"{named}/".lstrip("/")
+        problems |= {str(one.batch.folder): _LOCKED for one in batches if one.batch.is_locked and not one.above}
+        listed = (pair for batch in batches for pair in batch.read())
         wanted = (pair for pair in listed if f"{composed(pair[0].path)}/".startswith(start))
         return sorted(wanted, key=lambda pair: pair[0].time)
 
-    def _choose(
-        self, path: str | os.PathLike[str], as_of: datetime | float | None, is_copy: bool, problems: dict[str, str]
+    def _choose_latest(
+        self, path: str | os.PathLike[str], notes: _Notes, problems: dict[str, str]
     ) -> list[TrashedFile]:
-        if as_of is not None:
-            return self._choose_at(path, as_of.timestamp() if isinstance(as_of, datetime) else as_of, is_copy, problems)
-        latest, named = {file.path: file for file in reversed(self.files(path))}, self._relative(path)
+        history, named = self._history(path, problems), self._relative(path)
+        latest = {file.path: file for file, is_here in history if is_here}
+        for file, is_here in {pair[0].path: pair for pair in history}.values():
+            # A full disk can have displaced the last version. Then the file stays missing, or returns outdated.
+            is_lost = not is_here and file.kind == "deleted" and not notes.was_restored(file)
+            if is_lost and not os.path.lexists(self._place(file)):
+                problems[file.path] = "only an earlier version is left" if file.path in latest else _GONE
         return [
             file
             for file in latest.values()
@@ -130,7 +184,7 @@ class Trash:
         self, path: str | os.PathLike[str], time: float, is_copy: bool, problems: dict[str, str]
     ) -> list[TrashedFile]:
         later: defaultdict[str, list[tuple[TrashedFile, bool]]] = defaultdict(list)
-        for file, is_here in self._history(path):
+        for file, is_here in self._history(path, problems):
             if file.time > time:
                 later[file.path].append((file, is_here))
         chosen = []
@@ -146,32 +200,45 @@ class Trash:
             elif equal:
                 chosen.append(equal[0])
             elif first.kind != "renamed":  # a disk without hard links keeps no former names
-                problems[first.path] = "that version is no longer in the trash"
+                problems[first.path] = _GONE
         return chosen
 
     def _place(self, file: TrashedFile) -> Path:
         return self.folder / file.path
 
-    def _move_back(self, file: TrashedFile, trash_bin: TrashBin) -> Path:
+    def _move_back(self, file: TrashedFile, modes: list[int], trash_bin: TrashBin) -> Path:
         target = _inside(self.folder, file)
         has_other_names = file.content.lstat().st_nlink > 1  # as after a rename, or a crash
         files = (one for one in target.parents if one.is_file() and one.is_relative_to(self.folder))
         if obstacle := target if target.is_dir() else next(files, None):
             rename_file(obstacle, free_name(obstacle))
-        target.parent.mkdir(parents=True, exist_ok=True)
+        limit = make_folders(target.parent, modes)
         if not has_other_names and file.content.stat().st_dev == target.parent.stat().st_dev:
+            narrow(file.content, limit)
+            narrow_to_replaced(file.content, target)
             with trash_bin.replacing(target, BY_RESTORE):
                 replace_file(file.content, target)
             return target
         draft = target.with_name(f".zyre-{os.urandom(6).hex()}.part")
         try:
-            copy_file(file.content, draft)
+            copy_file(file.content, draft, limit & mode_of(target))
             with trash_bin.replacing(target, BY_RESTORE):
                 replace_file(draft, target)
         finally:
             remove_file(draft)
         remove_file(file.content)
         return target
+
+
+def _note_restore(file: TrashedFile, restored: Path, root: Path) -> None:
+    """Note in the file's list that it is not lost. Tell each shared folder around it at once, because that may scan
+    before a long restore has ended."""
+    with suppress(OSError), open(file.content.with_name(LIST), "ab") as lines:
+        lines.write(encode_note(int(file.content.name.removeprefix(OWN)), WAS_RESTORED))
+    for folder in restored.parents:
+        if os.path.isdir(folder / CONTROL) and (folder.is_relative_to(root) or is_trusted(folder / CONTROL, root)):
+            with suppress(OSError), open(folder / RESTORED, "a", encoding="ascii") as note:
+                note.write(f"\n{json.dumps(restored.relative_to(folder).as_posix())}")
 
 
 def _is_at(file: TrashedFile, path: Path) -> bool:
@@ -187,11 +254,11 @@ def _inside(folder: Path, file: TrashedFile) -> Path:
     return target
 
 
-def _copy_out(file: TrashedFile, folder: str | os.PathLike[str]) -> Path:
+def _copy_out(file: TrashedFile, modes: list[int], folder: str | os.PathLike[str]) -> Path:
     target = free_name(_inside(Path(user_path(folder)).absolute(), file))
-    target.parent.mkdir(parents=True, exist_ok=True)
+    limit = make_folders(target.parent, modes)
     try:
-        copy_file(file.content, target)
+        copy_file(file.content, target, limit)
     except OSError:
         remove_file(target)
         raise

@@ -15,11 +15,13 @@ from pathlib import Path
 from typing import Final
 
 from zyre.files.trash import space
-from zyre.files.trash.batches import LIST, PLAIN, Batch, TrashedFile, batches_in, encode_line
+from zyre.files.trash.batches import FOLDER_MODES, LIST, PLAIN, Batch, TrashedFile, batches_in, encode_line, encode_note
 from zyre.services.storage.lived_time import LivedTime
 from zyre.support.disk.busy_files import FileBusy, link_file, remove_file, rename_file
 from zyre.support.disk.file_attributes import copy_file
 from zyre.support.disk.free_space import disk_space
+from zyre.support.disk.holes import occupied_bytes
+from zyre.support.disk.modes import encode_modes, folder_modes
 from zyre.support.disk.syncing import sync
 from zyre.support.folders.names import OWN
 
@@ -120,7 +122,10 @@ class TrashBin:
         lines = self._open_list()
         try:
             self._number, self._is_synced = self._number + 1, False
-            line = encode_line(self._number, file[self._start :].replace(os.sep, "/"), time.time(), kind, by, about)
+            path = file[self._start :].replace(os.sep, "/")
+            line = encode_line(self._number, path, time.time(), kind, by, about)
+            if modes := folder_modes(self._folder, path.split("/")[:-1]):  # a restore may have to create the folders
+                line += encode_note(self._number, FOLDER_MODES, encode_modes(modes))
             if os.write(lines, line) != len(line):
                 raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
         finally:
@@ -222,12 +227,17 @@ class TrashBin:
         """Delete the excess: versions in between first, so that a file that changes all the time displaces no other
         one, and then the oldest files of ``batches``."""
         files, between = self._read()
-        # Deleting a second name makes no room.
-        files = [file for file in files if file.kind != "renamed" or file.content.lstat().st_nlink == 1]
-        self._size = sum(space.weight(file.size) for file in files)
-        spare = [file for file in files if file in between or file.content.parent in batches]
+        sizes = {}
+        for file in files:
+            with suppress(FileNotFoundError):  # a restore has just taken it
+                about = file.content.lstat()
+                if file.kind != "renamed" or about.st_nlink == 1:  # deleting a second name makes no room
+                    sizes[file] = occupied_bytes(about)
+        self._size = sum(map(space.weight, sizes.values()))
+        spare = [file for file in sizes if file in between or file.content.parent in batches]
         spare.sort(key=lambda file: file not in between)
-        self._destroy(space.fewest_for(space.excess(self._size, free, wanted), spare))
+        without_holes = (file._replace(size=sizes[file]) for file in spare)
+        self._destroy(space.fewest_for(space.excess(self._size, free, wanted), without_holes))
 
     def _destroy(self, files: Iterable[TrashedFile]) -> None:
         lost = []
@@ -266,7 +276,7 @@ def _move(file: str, kept: str, *, may_stay: bool) -> None:
         if error.errno != errno.EXDEV:
             raise
         disk = disk_space(os.path.dirname(kept))
-        if disk is not None and disk.free - os.path.getsize(file) < space.reserve(disk.total) + _ROOM:
+        if disk is not None and disk.free - occupied_bytes(os.stat(file)) < space.reserve(disk.total) + _ROOM:
             raise OSError(errno.EXDEV, "the trash is on another disk, which has no room for the old file") from None
         draft = f"{kept}.new"
         try:

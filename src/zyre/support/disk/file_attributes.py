@@ -36,32 +36,42 @@ def if_supported() -> Iterator[None]:
             raise
 
 
-def copy_attributes(source: _Path, target: _Path) -> None:
-    """Like ``shutil.copystat``, for the attributes that the drive accepts. Raises OSError."""
+def copy_attributes(source: _Path, target: _Path, limit: int = 0o777) -> None:
+    """Like ``shutil.copystat``, for the attributes that the drive accepts. Group and others get no rights that the mode
+    ``limit`` lacks. Raises OSError."""
     original = os.stat(source)
+    mode = stat.S_IMODE(original.st_mode) & (limit | ~0o077)
     set_owner(Path(target), os.stat(target).st_uid, original.st_gid)
     if os.stat(target).st_gid != original.st_gid:
-        # The rights of the original's group must not pass to another group. That one gets what all other users have.
-        with if_supported():
-            os.chmod(target, stat.S_IMODE(original.st_mode) & (0o707 | (original.st_mode & 0o007) << 3))
-        with if_supported():
-            os.utime(target, ns=(original.st_atime_ns, original.st_mtime_ns))
-        return
-    with if_supported():  # copystat stops at a refused time, and the copy would stay more open than its original
-        shutil.copymode(source, target)
+        mode &= ~0o070 | (mode & 0o007) << 3  # another group gets only the rights that all other users have
+    with if_supported():  # copystat stops at a refused time, before it has set the mode
+        os.chmod(target, mode)
     with if_supported():
-        shutil.copystat(source, target)
+        if mode == stat.S_IMODE(original.st_mode):
+            shutil.copystat(source, target)
+        else:
+            os.utime(target, ns=(original.st_atime_ns, original.st_mtime_ns))
 
 
-def copy_file(source: _Path, target: _Path) -> None:
-    """Copy a file with its holes and attributes. At no time is the copy more open than the source. It is synced, so
-    that the caller may delete the source. Raises OSError."""
+def copy_file(source: _Path, target: _Path, limit: int = 0o777) -> None:
+    """Copy a file with its holes and attributes. At no time is the copy more open than the source, or than the mode
+    ``limit``. It is synced, so that the caller may delete the source. Raises OSError."""
     copy_content(source, target)
     with open(target, "r+b") as copy:
         sync(copy.fileno())
-    copy_attributes(source, target)
+    copy_attributes(source, target, limit)
 
 
 def move_file(source: _Path, target: _Path) -> None:
     """Like ``shutil.move``, also to a drive without modes or times. Raises OSError."""
-    shutil.move(source, target, copy_function=copy_file)
+    if os.path.isdir(source) and not os.path.islink(source) and not os.path.lexists(target):
+        try:
+            return os.rename(source, target)
+        except OSError as error:
+            if error.errno != errno.EXDEV:
+                raise
+        os.mkdir(target, 0o700)  # copytree gives a folder its mode only after it has copied the content
+        shutil.copytree(source, target, symlinks=True, copy_function=copy_file, dirs_exist_ok=True)
+        shutil.rmtree(source)
+    else:
+        shutil.move(source, target, copy_function=copy_file)

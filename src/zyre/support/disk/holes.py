@@ -9,12 +9,15 @@ import sys
 import threading
 from collections.abc import Iterator
 from io import FileIO
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from zyre.support.disk.busy_files import remove_file
 from zyre.support.disk.syncing import create_private
 
-__all__ = ["copy_content", "occupied_bytes", "write_at", "write_sparse"]
+if TYPE_CHECKING:
+    from _typeshed import ReadableBuffer
+
+__all__ = ["SparseFile", "append_sparse", "copy_content", "occupied_bytes", "write_at", "write_sparse"]
 
 #: The smallest hole, in bytes. Usual file systems store files in blocks of this size.
 _BLOCK: Final = 4096
@@ -35,15 +38,16 @@ def write_at(file: FileIO, offset: int, data: bytes | memoryview) -> None:
         else:  # Windows
             with _SEEKING:
                 file.seek(offset)
-                written = file.write(view)
+                written = FileIO.write(file, view)
         view, offset = view[written:], offset + written
 
 
 def write_sparse(file: FileIO, offset: int, data: bytes | memoryview) -> None:
     """Like ``write_at``, but skips the blocks that contain only zeros. So the file must be new, or have zeros at this
     place. The caller must set its size with ``truncate``, because skipped zeros at the end do not make it longer."""
-    view, begin = memoryview(data), 0
-    for start in _zero_blocks(view, -offset % _BLOCK):
+    view, first = memoryview(data), -offset % _BLOCK
+    begin = first if _ZEROS.startswith(view[:first]) else 0  # the rest of a block that the previous write has begun
+    for start in _zero_blocks(view, first):
         if start > begin:
             write_at(file, offset + begin, view[begin:start])
         begin = start + _BLOCK
@@ -58,6 +62,29 @@ def _zero_blocks(view: memoryview, first: int) -> Iterator[int]:
         start = first + number * _BLOCK
         if _ZEROS.startswith(view[start : start + _BLOCK]):
             yield start
+
+
+def append_sparse(file: FileIO, size: int, data: bytes | memoryview) -> None:
+    """Add data to the end of a file that has ``size`` bytes, with holes for their zeros. Raises OSError."""
+    write_sparse(file, size, data)
+    if data and data[-1] == 0:
+        file.truncate(size + len(data))
+
+
+class SparseFile(FileIO):
+    """A new file that is written from its beginning to its end, with holes for the zeros. It has ``mode`` from the
+    start, less the umask. Raises OSError, also if the file exists."""
+
+    def __init__(self, path: str | os.PathLike[str], mode: int = 0o666) -> None:
+        super().__init__(path, "x", opener=lambda name, flags: os.open(name, flags, mode))
+        self._size = 0
+
+    def write(self, data: ReadableBuffer, /) -> int:
+        """Add all of ``data`` to the file."""
+        view = memoryview(data)
+        append_sparse(self, self._size, view)
+        self._size += len(view)
+        return len(view)
 
 
 def copy_content(source: str | os.PathLike[str], target: str | os.PathLike[str]) -> None:
