@@ -4,6 +4,7 @@ import json
 
 import pytest
 
+import zyre.filemq
 from tests.cli.command import Command, run
 
 pytestmark = pytest.mark.slow
@@ -42,3 +43,13 @@ def test_wrong_usage(tmp_path):
     code, _, error = run("filemq", "subscribe", "tcp://127.0.0.1:1", tmp_path / "file" / "copy")
     assert code == 2
     assert "files cannot be copied into" in error
+
+
+def test_a_file_that_has_not_arrived_is_an_error(tmp_path):
+    (tmp_path / "source").mkdir()
+    (tmp_path / "source" / "plan").write_text("hello")
+    (tmp_path / "copy" / "plan").mkdir(parents=True)  # a folder is in its way
+    with zyre.filemq.publish(tmp_path / "source", "tcp://127.0.0.1:*", interval=0.02) as publisher:
+        code, _, error = run("filemq", "subscribe", publisher.endpoint, tmp_path / "copy", "--count", "1")
+    assert code == 1
+    assert "1 file not received, such as plan" in error

@@ -174,3 +174,20 @@ def test_members_are_accepted_where_strangers_cannot_be_peers(note, tmp_path):
     with meeting("a", "b", secret="correct horse battery staple") as (a, b):
         b.files.receive(tmp_path / "in", accept="members")
         deliver(a, "b", note)
+
+
+def test_the_progress_counts_only_members_that_get_the_files(tmp_path, monkeypatch):
+    monkeypatch.setattr("zyre.files.outgoing._OFFERS", 1)
+    with meeting("a", "b", "refuses", "listens", groups=["LAB"]) as (a, b, refuses, _):
+        b.files.receive(tmp_path / "in", accept="always")
+        refuses.files.receive(tmp_path / "other", accept=lambda offer: False)
+        transfer = send(a, "LAB", write(tmp_path, film=os.urandom(1000)) / "film")
+    assert transfer.progress[:2] == (1000, 1000)
+
+
+def test_both_ends_count_the_new_size_of_a_changed_file(a, inbox, note, monkeypatch):
+    before_reading(monkeypatch, "note", lambda: note.stat().st_size == 9 or note.write_bytes(b"much more"))
+    assert deliver(a, "b", note).progress[:2] == (9, 9)
+    incoming = inbox.next(PATIENCE)
+    assert incoming.wait(PATIENCE)
+    assert incoming.progress[:2] == (9, 9)

@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 from typing import Any, Final, NamedTuple, TypeAlias
 
 from zyre.errors import DecodeError
-from zyre.filemq.server import DIGEST_HEADER, DIGEST_OPTION, MARKS_HEADER, ORIGIN_HEADER, VOLUME_HEADER
+from zyre.filemq.server import DIGEST_HEADER, DIGEST_OPTION, MARKS_HEADER, MODES_HEADER, ORIGIN_HEADER, VOLUME_HEADER
 from zyre.filemq.wire import (
     HUGZ,
     HUGZ_OK,
@@ -30,6 +30,7 @@ from zyre.filemq.wire import (
     Refusal,
     decode,
 )
+from zyre.support.disk.modes import decode_modes
 
 __all__ = ["Client", "Complete", "Connect", "Delete", "Disconnect", "Discard", "Effect", "Say", "Write"]
 
@@ -76,6 +77,7 @@ class Write(NamedTuple):
     name: str
     offset: int
     data: bytes
+    modes: tuple[int, ...] = ()
 
 
 class Complete(NamedTuple):
@@ -85,6 +87,7 @@ class Complete(NamedTuple):
     digest: str
     marks: tuple[tuple[str, str], ...] = ()
     origin: str = ""
+    modes: tuple[int, ...] = ()
 
 
 class Discard(NamedTuple):
@@ -108,6 +111,7 @@ Effect: TypeAlias = Connect | Disconnect | Say | Write | Complete | Discard | De
 @dataclass(slots=True)
 class _Arriving:
     name: str
+    modes: tuple[int, ...]
     offset: int = 0
     sha1: Any = field(default_factory=hashlib.sha1)
 
@@ -236,14 +240,14 @@ class Client:
             ]
         if part.offset == 0:
             effects += self._drop("its end did not arrive")
-            self._arriving, self._skipped = _Arriving(name), ""
+            self._arriving, self._skipped = _Arriving(name, decode_modes(part.headers.get(MODES_HEADER))), ""
         arriving = self._arriving
         if arriving is None or arriving.name != name or arriving.offset != part.offset:
             return effects + self._on_gap(name)
         if part.chunk:
             arriving.sha1.update(part.chunk)
             arriving.offset += len(part.chunk)
-            effects.append(Write(name, part.offset, part.chunk))
+            effects.append(Write(name, part.offset, part.chunk, arriving.modes))
         if part.eof or not part.chunk:
             effects.append(self._end(arriving, part.headers))
         return effects
@@ -282,7 +286,7 @@ class Client:
         if expected is None or expected == digest:
             self.counters["files"] += 1
             marks = self._marks(headers.get(MARKS_HEADER, "[]"))
-            return Complete(arriving.name, digest, marks, _origin(headers, self._endpoint))
+            return Complete(arriving.name, digest, marks, _origin(headers, self._endpoint), arriving.modes)
         self._skipped = arriving.name
         return Discard(arriving.name, "it arrived damaged" if expected else "")
 

@@ -9,6 +9,7 @@ from itertools import islice
 from pathlib import Path
 from typing import Final
 
+from zyre.support.disk.modes import NO_LIMIT
 from zyre.support.folders.changes import State, state_of
 from zyre.support.folders.walk import Walk
 
@@ -27,6 +28,8 @@ class Scan:
         self.files: dict[str, State] = {}
         self.devices: dict[str, int] = {}
         """The number of the device on which each folder lies, by the folder's name."""
+        self.modes: dict[str, int] = {}
+        """The permission bits of each file and folder, by name."""
         self.walk, self._prefix = Walk(folder, needs_utf8=True), prefix
         self._files = self._visit()
 
@@ -40,6 +43,7 @@ class Scan:
     def _visit(self) -> Iterator[tuple[str, State]]:
         self.devices[self._prefix[:-1]] = os.stat(self.walk.root).st_dev
         for name, about in self.walk:
+            self.modes[self._prefix + name] = about.st_mode & NO_LIMIT
             if name[0] == "." or "/." in name:
                 self.walk.left_out[name] = "the name begins with a dot"
             elif stat.S_ISDIR(about.st_mode):

@@ -13,11 +13,11 @@ import hashlib
 import json
 import logging
 import os
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 from contextlib import suppress
 from itertools import islice
 from pathlib import Path
-from typing import IO, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from zyre.errors import DecodeError, UsageError
 from zyre.files.names import forbids_characters, free_name, numbered, place
@@ -27,6 +27,8 @@ from zyre.support.disk.checked_text import read_records, write_records
 from zyre.support.disk.damage import give_up
 from zyre.support.disk.drives import DriveFolder
 from zyre.support.disk.filelock import lock
+from zyre.support.disk.holes import SparseFile
+from zyre.support.disk.modes import file_mode, limit_along, mode_of, narrow, prepare_copy
 from zyre.support.disk.syncing import replace_text
 from zyre.support.folders.litter import remove_emptied
 from zyre.support.folders.marks import COPIED, marks_in, without_echo
@@ -71,10 +73,11 @@ class _Received(NamedTuple):
 
 
 class Inbox:
-    """The folder of a subscription. A lock keeps other subscriptions from using it at the same time."""
+    """The folder of a subscription. A lock keeps other subscriptions from using it at the same time. The trash
+    names ``server`` as the computer that has deleted or replaced a file."""
 
-    def __init__(self, folder: Path) -> None:
-        self.folder = folder
+    def __init__(self, folder: Path, server: str = "") -> None:
+        self.folder, self._server = folder, server
         self._drive = DriveFolder(folder)
         self.trash = TrashBin(folder)
         self.digests: dict[str, str] = {}
@@ -93,7 +96,7 @@ class Inbox:
         self._forbids = forbids_characters(folder)
         self._received = self._load()
         self._is_saved = not (folder / _EARLIER_RECORD).exists()
-        self._part: IO[bytes] | None = None
+        self._part: SparseFile | None = None
         self._remaining: set[Path] = set()
         self._names: dict[str, str] = {}
         """The names of the received files, by their paths without case."""
@@ -152,26 +155,35 @@ class Inbox:
 
     # -- files -------------------------------------------------------------------------------------------------------
 
-    def write(self, name: str, offset: int, data: bytes) -> None:
+    def write(self, name: str, offset: int, data: bytes, modes: Sequence[int] = ()) -> None:
         """Write a part of a file that is being received. Until ``complete``, it has a hidden name. Raises OSError,
         DecodeError."""
         if offset == 0:
-            self._begin(name)
+            self._begin(name, modes)
         assert self._part is not None, "a file begins at offset 0"
         self.trash.make_room(len(data))
         self._part.write(data)
 
-    def _begin(self, name: str) -> None:
+    def _begin(self, name: str, modes: Sequence[int]) -> None:
         self._drive.make()
-        self._place(name)
+        path = self._place(name)
         self.discard()
-        self._part = open(self.folder / _PART, "wb")  # noqa: SIM115  # closed by complete() or discard()
+        remove_file(self.folder / _PART)  # an earlier subscription may have left it, with another mode
+        # The hidden file lies outside of its later folders, so it must keep out the same users as they do.
+        self._part = SparseFile(self.folder / _PART, file_mode(limit_along(modes) & mode_of(path)))
 
-    def complete(self, name: str, digest: str, marks: Collection[tuple[str, str]] = (), origin: str = "") -> Path:
+    def complete(
+        self,
+        name: str,
+        digest: str,
+        marks: Collection[tuple[str, str]] = (),
+        origin: str = "",
+        modes: Sequence[int] = (),
+    ) -> Path:
         """Rename the received file from its hidden name to ``name``. An earlier version from the server is replaced;
         another file with this name gets a number. Returns the path. Raises OSError, DecodeError."""
         if self._part is None:  # an empty file has no parts
-            self._begin(name)
+            self._begin(name, modes)
         assert self._part is not None
         self._part.close()
         self._part = None
@@ -192,10 +204,11 @@ class Inbox:
         # change, and send the file again without end.
         if _are_equal(part, path):
             remove_file(part)
+            narrow(path, limit_along(modes))
         else:
-            path.parent.mkdir(parents=True, exist_ok=True)
+            prepare_copy(path, name, modes)
             self._keep_own(name, path, origin)
-            with self.trash.replacing(path):
+            with self.trash.replacing(path, self._server):
                 replace_file(part, path)
         about = path.stat()
         own_name = "" if path.name == self._usual_place(name).name else path.name
@@ -267,7 +280,7 @@ class Inbox:
             self._undeleted[name] = origin
             return None
         if not (is_changed := self._is_changed(name, path)):
-            self.trash.delete(path)
+            self.trash.delete(path, self._server)
         del self._received[name]
         self.digests.pop(name, None)
         self._is_saved = False

@@ -177,6 +177,7 @@ class Publisher(Worker):
 
     def _publish(self, scan: Scan, now: float) -> None:
         self._server.marks = [(mark, self._prefix + place) for mark, place in scan.walk.marks]
+        self._server.modes = scan.modes
         self._server.update(scan.files, scan.unseen | self._unmounted(scan), scan.empty, now)
         self._retry_unread()
         self._report_left_out(scan.walk.left_out)

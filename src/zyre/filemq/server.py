@@ -32,6 +32,7 @@ from zyre.filemq.wire import (
     Refusal,
     decode,
 )
+from zyre.support.disk.modes import encode_modes, modes_along
 from zyre.support.folders.changes import State
 from zyre.support.folders.settling import Settling
 
@@ -39,6 +40,7 @@ __all__ = [
     "DIGEST_HEADER",
     "DIGEST_OPTION",
     "MARKS_HEADER",
+    "MODES_HEADER",
     "ORIGIN_HEADER",
     "Job",
     "Read",
@@ -59,6 +61,8 @@ MARKS_HEADER: Final = "MARKS"
 ORIGIN_HEADER: Final = "ORIGIN"
 #: Comes with that header. It identifies the folder by its disk, which stays the same under a new host name.
 VOLUME_HEADER: Final = "VOLUME"
+#: Header of the first message of a file: the permission bits of the folders in its name, and then those of the file.
+MODES_HEADER: Final = "MODES"
 
 #: Largest number of clients at the same time: each needs memory for the names of the files that it waits for.
 _MOST_CLIENTS: Final = 1000
@@ -141,6 +145,8 @@ class Server:
         self.counters: Counter[str] = Counter()
         self.marks: Collection[tuple[str, str]] = ()
         """The marks of the last listing; see ``zyre.support.folders.marks``."""
+        self.modes: Mapping[str, int] = {}
+        """The permission bits of the files and folders of the last listing, by name."""
         self.settling = Settling()
         self.too_long: set[str] = set()
         """Files with a name that the messages of some client cannot hold."""
@@ -376,7 +382,14 @@ class Server:
             return None
         client.credit -= len(data)
         self.counters["bytes"] += len(data)
-        return self._part(read.client, client, read.name, offset=read.offset, chunk=data)
+        headers = self._first_headers(client, read.name, read.offset)
+        return self._part(read.client, client, read.name, offset=read.offset, chunk=data, headers=headers)
+
+    def _first_headers(self, client: _Client, name: str, offset: int) -> dict[str, str]:
+        """The modes come before the content, so that the incomplete copy is not too open either."""
+        if offset or not client.wants_digests or name not in self.modes:
+            return {}
+        return {MODES_HEADER: encode_modes(modes_along(name, self.modes)[1:])}  # the name begins with "/"
 
     def _end(self, identity: bytes, client: _Client, transfer: _Transfer) -> Send | None:
         """Called when all parts of a file were read. Returns the message that ends its transfer. If the file was only
@@ -392,6 +405,7 @@ class Server:
         headers = {DIGEST_HEADER: digest, **self._origin} if client.wants_digests else {}
         if headers and (marks := [mark for mark in self.marks if transfer.name.startswith(mark[1])]):
             headers[MARKS_HEADER] = json.dumps(marks)
+        headers |= self._first_headers(client, transfer.name, transfer.offset)  # an empty file has no other message
         return self._part(identity, client, transfer.name, offset=transfer.offset, eof=True, headers=headers)
 
     def _part(self, identity: bytes, client: _Client, name: str, **fields: Any) -> Send:

@@ -60,7 +60,7 @@ class Subscriber(Worker):
             raise UsageError(f"subscribe(path={path!r}): a path begins with '/'")
         self.folder = Path(user_path(folder)).absolute()
         self._keep_deleted = keep_deleted
-        self._inbox = Inbox(self.folder)
+        self._inbox = Inbox(self.folder, self._server.host)
         self._client = Client(path, self._inbox.digests, str(self._server))
         self._counters: Counter[str] = Counter()
         self._refusal = ""
@@ -166,7 +166,7 @@ class Subscriber(Worker):
         does not allow it."""
         try:
             if isinstance(effect, Write):
-                self._inbox.write(effect.name, effect.offset, effect.data)
+                self._inbox.write(*effect)
             elif isinstance(effect, Complete):
                 self._report(Change("updated", effect.name, self._inbox.complete(*effect)))
             elif isinstance(effect, Discard):

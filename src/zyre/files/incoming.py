@@ -154,6 +154,8 @@ class Incoming(Tracked):
                 self._status.look += 1  # a file has changed: use the sender's new list for the files that are missing
                 self._status.is_alone |= self._status.look >= _ALONE_FROM
             status, why = "done", ""
+            if self._status.look:  # the offer has the size of the files before their change
+                self._total = self._status.have
         except Ended as end:
             status, why = end.status, end.why
         except NodeStopped:

@@ -22,7 +22,7 @@ from zyre.files.names import numbered, similar_names
 from zyre.files.trash.trash_bin import TrashBin
 from zyre.files.wire import Entry
 from zyre.support.disk.busy_files import FileBusy, hard_link, remove_file, rename_to_new, replace_file
-from zyre.support.disk.file_attributes import if_supported
+from zyre.support.disk.modes import NO_LIMIT, file_mode, narrow_to_replaced
 from zyre.support.disk.syncing import fsync, sync, sync_folder
 from zyre.support.system.dates import set_file_time
 from zyre.support.system.wide_hash import wide_hash
@@ -86,6 +86,7 @@ def take_name(part: str, path: str, entry: Entry | None = None, former: str = ""
     if former and entry is not None and _is_version(path, former, entry):
         trash = TrashBin(inbox or Path(path).parent)
         try:
+            narrow_to_replaced(part, path)
             with suppress(FileBusy), trash.replacing(path):  # if it is busy, both versions stay
                 replace_file(part, path)
                 return path
@@ -205,7 +206,7 @@ class Landing:
         for path, entry, data in files:
             part = f"{path.rpartition(os.sep)[0]}{os.sep}{hidden_name(entry)}"
             try:
-                write_small(part, data, entry.mtime_ns, executable=entry.executable)
+                write_small(part, data, entry.mtime_ns, executable=entry.executable, limit=entry.mode)
                 written.append((part, path, entry, os.stat(part)))
             except OSError as error:
                 self._refused(entry, error)
@@ -258,18 +259,24 @@ def _is_changed(part: str, before: os.stat_result) -> bool:
 
 
 def write_small(
-    part: str, data: bytes | memoryview, mtime_ns: int, *, executable: bool = False, is_single: bool = False
+    part: str,
+    data: bytes | memoryview,
+    mtime_ns: int,
+    *,
+    executable: bool = False,
+    is_single: bool = False,
+    limit: int = NO_LIMIT,
 ) -> None:
     """Create or replace a file, and set its modification time. It is on the disk after ``sync_disk``, or at once if it
-    ``is_single``. Raises OSError."""
+    ``is_single``. It is no more open than the mode ``limit``. Raises OSError."""
     try:
-        descriptor = os.open(part, _NEW_FILE, 0o666)
+        descriptor = os.open(part, _NEW_FILE, file_mode(limit, executable=executable))
     except FileExistsError:
         # Write to a new file, and then replace ``part``. After a crash, ``part`` can be a second name of a file that
         # the user has changed since. Another program that writes the same file now must not find an incomplete one.
         fresh = f"{part}-{secrets.token_hex(4)}.part"
         try:
-            write_small(fresh, data, mtime_ns, executable=executable, is_single=is_single)
+            write_small(fresh, data, mtime_ns, executable=executable, is_single=is_single, limit=limit)
             replace_file(fresh, part)
         except OSError:
             Path(fresh).unlink(missing_ok=True)
@@ -279,9 +286,6 @@ def write_small(
         written = os.write(descriptor, data)
         while written < len(data):
             written += os.write(descriptor, memoryview(data)[written:])
-        if executable and hasattr(os, "fchmod"):
-            with if_supported():
-                os.fchmod(descriptor, os.fstat(descriptor).st_mode | 0o111)
         if _HAS_FUTIME:
             set_time(descriptor, mtime_ns)
         if is_single:

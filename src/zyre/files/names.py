@@ -15,6 +15,7 @@ from typing import Final
 
 from zyre.errors import DecodeError
 from zyre.support.disk.busy_files import remove_file
+from zyre.support.disk.modes import NO_LIMIT, limit_in_folder
 from zyre.support.folders.names import as_text
 from zyre.support.folders.other_names import refuse_short_names
 
@@ -102,20 +103,23 @@ class Places:
             raise DecodeError(f"the name {name!r} leads through a link out of the folder for received files")
         return path, about
 
-    def make_folder(self, name: str) -> None:
+    def make_folder(self, name: str, limit: int = NO_LIMIT) -> int:
         """Create the folder with this name from the peer, if it does not exist. If a file has the name, the folder gets
         a number, and so do the paths of all files in it. If the disk refuses the name, the folder gets a similar one.
-        Raises DecodeError as ``look`` does, and OSError."""
+        A new folder is no more open than the mode ``limit``. Returns the limit for its content; see
+        ``limit_in_folder``. Raises DecodeError as ``look`` does, and OSError."""
         path, about = self.look(name)
         if about is not None and not stat.S_ISDIR(about.st_mode):
             path = str(free_name(Path(path), is_folder=True))
+        mode = limit | stat.S_IRWXU
         try:
-            os.makedirs(path, exist_ok=True)
+            os.makedirs(path, mode, exist_ok=True)
         except OSError:
-            path = next(filter(_is_made, similar_names(path)), "")
+            path = next((similar for similar in similar_names(path) if _is_made(similar, mode)), "")
             if not path:
                 raise
         self._folders[name] = path
+        return limit_in_folder(path, limit)
 
     def _check(self, folder: str, name: str) -> str:
         path = self._inbox.joinpath(*(self._part(part, name) for part in folder.split("/")) if folder else ())
@@ -148,9 +152,9 @@ def _escaped(part: str) -> str:
     return f"%{ord(part[0]):02X}{part[1:]}" if _RESERVED.match(part) else part
 
 
-def _is_made(folder: str) -> bool:
+def _is_made(folder: str, mode: int) -> bool:
     try:
-        os.makedirs(folder, exist_ok=True)
+        os.makedirs(folder, mode, exist_ok=True)
     except OSError:
         return False
     return True

@@ -16,7 +16,7 @@ from zyre.files.pieces import PIECE, Digests, Pieces
 from zyre.files.source import MOST_LOOKS, Source
 from zyre.files.swarm import Swarm
 from zyre.files.values import RECEIVES_NO_FILES, Tracked
-from zyre.files.wire import CHANGED, ENDED, PAGE, Message, encode_entries, encode_news, encode_share
+from zyre.files.wire import CHANGED, ENDED, PAGE, Entry, Message, encode_entries, encode_news, encode_share
 from zyre.identity import PeerId
 from zyre.roster import Peer
 from zyre.support.folders.changes import Changed
@@ -60,6 +60,9 @@ class _Receiver:
 
     peer: PeerId
     name: str
+    size: int
+    """Total size of the files in its list, which is the one with the number ``look``."""
+    look: int = 0
     have: int = 0
     status: str = "waiting"
     why: str = ""
@@ -67,6 +70,10 @@ class _Receiver:
     """Time when the receiver was last connected."""
     understands: bool = False
     """Whether its node is known to understand offers of files."""
+    is_deaf: bool = False
+    """Whether its program has ignored the offer so far, so that it probably receives no files."""
+    is_warned_of: bool = False
+    """Whether a warning has said that its release ignores the modes of private files."""
     heard: float = 0.0
     """Time of the receiver's last request."""
     offer_at: float = float("inf")
@@ -77,8 +84,9 @@ class Outgoing(Tracked):
     """Files that are being sent to one or several peers."""
 
     def __init__(self, own_node: OwnNode, source: Source, transfer: str, peers: Iterable[Peer]) -> None:
-        self._receivers = [_Receiver(peer.uuid, peer.name, seen=time.monotonic()) for peer in peers]
-        super().__init__(source.size * len(self._receivers))
+        size = source.size
+        self._receivers = [_Receiver(peer.uuid, peer.name, size, seen=time.monotonic()) for peer in peers]
+        super().__init__(size * len(self._receivers))
         self.transfer = transfer
         self._own_node = own_node
         self._source = source
@@ -157,7 +165,9 @@ class Outgoing(Tracked):
 
     def _state(self) -> tuple[int, str, str, bool]:
         receivers = self._receivers
-        done = sum(receiver.have for receiver in receivers)
+        # The progress covers the receivers that get the files. If there are none, it shows how far the others have got.
+        counted = [one for one in receivers if one.status in ("done", *_UNFINISHED) and not one.is_deaf] or receivers
+        done, self._total = sum(one.have for one in counted), sum(one.size for one in counted)
         for status in _UNFINISHED:
             found = next((one for one in receivers if one.status == status), None)
             if found is not None:
@@ -202,11 +212,14 @@ class Outgoing(Tracked):
         try:
             self._own_node.request(receiver.peer, offer, _ANSWER)
         except NoSuchService:
+            receiver.is_deaf = not receiver.heard
             self.wait(_LOOK)
         except RequestTimeout:
             if receiver.understands:
                 raise
+            receiver.is_deaf = not receiver.heard
         else:
+            receiver.is_deaf = False
             return True
         return False
 
@@ -257,7 +270,7 @@ class Outgoing(Tracked):
             if self._is_stopped:  # after ENDED, the receiver would not fetch the rest from other receivers
                 raise NodeStopped("files")
             return ENDED, (b"the transfer has ended" if receiver is None else receiver.why.encode())
-        receiver.heard = time.monotonic()
+        receiver.heard, receiver.is_deaf = time.monotonic(), False
         if message.do == "end":
             self._take_end(receiver, message)
             return ()
@@ -281,14 +294,18 @@ class Outgoing(Tracked):
     def _take_end(self, receiver: _Receiver, message: Message) -> None:
         status, why = message.status, message.why
         if status == "done":
-            receiver.have = self._source.size
+            receiver.have = receiver.size
             if self._source.missing:
                 status, why = "failed", f"this computer {self._source.missing}"
         self._end(receiver, status, why)
 
     def _list(self, receiver: _Receiver, message: Message) -> tuple[bytes, ...]:
         page = self._source.listing(message.look)[message.first : message.first + PAGE]
-        return (encode_entries(page, with_stamps=bool(message.proof)),)
+        if message.look != receiver.look:
+            receiver.look, receiver.size = message.look, self._source.total_size(message.look)
+        if not message.modes and not receiver.is_warned_of:
+            _warn_of_private_files(receiver, page)
+        return (encode_entries(page, with_stamps=bool(message.proof), with_modes=bool(message.modes)),)
 
     def _tell_news(self, receiver: _Receiver, message: Message) -> tuple[bytes, ...]:
         others = [one.peer for one in self._receivers if one is not receiver and one.status in ("done", *_UNFINISHED)]
@@ -340,6 +357,18 @@ class Outgoing(Tracked):
             if (look, number) not in self._digests:
                 self._digests[look, number] = Digests(Pieces(self._source.size_of(look, number)).count)
             return self._digests[look, number]
+
+
+def _warn_of_private_files(receiver: _Receiver, entries: Iterable[Entry]) -> None:
+    """A receiver with an earlier release gives each copy its usual mode."""
+    if private := next((entry.name for entry in entries if not entry.mode & 0o044), ""):
+        receiver.is_warned_of = True
+        _log.warning(
+            "%s has an earlier version of zyre, so other users of that computer may be able to read its copy of %s: "
+            "update zyre there, or close the copy with chmod",
+            receiver.name,
+            private,
+        )
 
 
 def _has_ended(receiver: _Receiver) -> bool:

@@ -28,6 +28,7 @@ from zyre.support.disk.busy_files import is_busy, remove_file, replace_file
 from zyre.support.disk.file_attributes import if_supported
 from zyre.support.disk.filelock import lock, unlock
 from zyre.support.disk.holes import occupied_bytes, write_at, write_sparse
+from zyre.support.disk.modes import NO_LIMIT, file_mode, narrow
 from zyre.support.disk.syncing import sync
 
 __all__ = ["PartialFile", "is_in_use", "open_part", "read_piece", "remove_forgotten", "write_at"]
@@ -66,15 +67,16 @@ class PartialFile:
             raise OSError(errno.EBUSY, _OCCUPIED)
         self._drop_second_name()
         try:
-            self._file = open_part(self.part)
+            self._file = open_part(self.part, entry.mode)
         except PermissionError:  # another user has received it, for example with sudo
             self.part.unlink()
-            self._file = open_part(self.part)
+            self._file = open_part(self.part, entry.mode)
         abandon_in_child(self)
         self._require_alone()
         self.pieces = Pieces(entry.size)
         """The pieces that have arrived, or that equal the original."""
-        self._is_new = not os.fstat(self._file.fileno()).st_size
+        about = os.fstat(self._file.fileno())
+        self._is_new = not about.st_size
         self._written = Pieces(entry.size, () if self._is_new else self._read_journal())
         """The pieces on the disk, including those of an earlier transfer that were not compared yet."""
         self._unsynced = 0
@@ -82,6 +84,8 @@ class PartialFile:
         self._synced: list[tuple[int, int]] = []
         self._unnoted = 0
         try:
+            if about.st_mode & 0o077 & ~entry.mode:  # an earlier transfer has left it, when the original was more open
+                narrow(self.part, entry.mode)
             if os.name != "nt":  # Windows would write the whole size in zeros, before the room for it is checked
                 self._file.truncate(entry.size)
         except OSError:  # on most USB drives, a file has less than 4 GiB
@@ -268,10 +272,10 @@ class PartialFile:
         return self.path
 
 
-def open_part(part: Path) -> FileIO:
-    """Open a hidden file for reading and writing, and create it if it is missing."""
+def open_part(part: Path, limit: int = NO_LIMIT) -> FileIO:
+    """Open a hidden file for reading and writing. If it is missing, create it, no more open than the mode ``limit``."""
     flags = os.O_RDWR | os.O_CREAT | getattr(os, "O_BINARY", 0)
-    return open(part, "r+b", buffering=0, opener=lambda name, _: os.open(name, flags, 0o666))
+    return open(part, "r+b", buffering=0, opener=lambda name, _: os.open(name, flags, file_mode(limit)))
 
 
 def is_in_use(path: Path, entry: Entry) -> bool:
@@ -325,7 +329,8 @@ def _land(part: Path, path: Path, entry: Entry, former: str, inbox: Path | None)
     with suppress(FileNotFoundError):  # if another program has just completed the file, ``take_name`` finds it
         if entry.executable:
             with if_supported():
-                part.chmod(part.stat().st_mode | 0o111)
+                mode = part.stat().st_mode
+                part.chmod(mode | (mode & 0o444) >> 2 & file_mode(entry.mode, executable=True))
         set_time(part, entry.mtime_ns)
     return Path(take_name(str(part), str(path), entry, former, inbox))
 

@@ -17,6 +17,7 @@ from zyre.files.packs import Packs
 from zyre.files.pieces import PIECE
 from zyre.files.wire import Entry
 from zyre.support.disk.busy_files import FileBusy, is_busy
+from zyre.support.disk.modes import NO_LIMIT
 from zyre.support.folders.changes import Changed, read_part, state_of
 from zyre.support.folders.left_out import LeftOut, reason_of
 from zyre.support.folders.names import composed
@@ -80,8 +81,8 @@ class Source:
                     else:
                         left_out[name] = "a symbolic link that leads out of the folder"
                 elif not (obstacle := _obstacle(path, is_folder)):
-                    is_executable = about.st_mode & stat.S_IXUSR != 0
-                    entries.append(Entry(name, -1 if is_folder else size, mtime_ns, is_executable, "", stamp))
+                    is_executable, mode = about.st_mode & stat.S_IXUSR != 0, about.st_mode & NO_LIMIT
+                    entries.append(Entry(name, -1 if is_folder else size, mtime_ns, is_executable, "", stamp, mode))
                     paths.append(path)
                 elif os.path.lexists(path):  # otherwise, it was deleted a moment ago
                     unreadable[name] = obstacle
@@ -138,7 +139,11 @@ class Source:
     @property
     def size(self) -> int:
         """Total size of all files in bytes."""
-        return sum(max(0, entry.size) for entry in self._listings[0][0])
+        return self.total_size(0)
+
+    def total_size(self, look: int) -> int:
+        """Return the total size in bytes of the files in list ``look``."""
+        return sum(max(0, entry.size) for entry in self.listing(look))
 
     def listing(self, look: int = 0) -> list[Entry]:
         """Return a list of all files. List 0 is made at the start. After a file has changed, the receiver asks for the

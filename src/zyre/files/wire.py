@@ -9,7 +9,7 @@ a message is the number of an entry. Large files are divided into pieces of 960 
 ``offer``  sender       offers files: ``transfer`` (16 random bytes), the number of ``files``, their total size in
                         ``bytes``, and the ``names`` of the first ones
 ``list``   receiver     asks for the entries from ``first`` on; the reply has up to ``PAGE`` of them, with ``proof``
-                        including their stamps
+                        including their stamps, and with ``modes`` also their permissions
 ``read``   receiver     asks for ``length`` bytes of entry ``first``, beginning at ``offset``; the reply has a checksum
                         and the data. For a file in a shared folder, ``transfer`` is the name of the folder's group, and
                         ``content`` the digest of the file
@@ -54,6 +54,7 @@ from typing import Final, NamedTuple
 from zyre.errors import DecodeError, InvalidPeer
 from zyre.files.swarm import Share
 from zyre.identity import PeerId
+from zyre.support.disk.modes import NO_LIMIT
 from zyre.support.event_json import json_object
 
 __all__ = [
@@ -102,6 +103,7 @@ class Message:
     look: int = 0
     shared: int = 0
     proof: int = 0
+    modes: int = 0
     got: tuple[int, ...] = ()
     status: str = ""
     why: str = ""
@@ -129,6 +131,8 @@ class Entry(NamedTuple):
     stamp: int = 0
     """Changes with each change of the file, also if a program has restored its modification time. It is 0 if the sender
     has an earlier release."""
+    mode: int = NO_LIMIT
+    """The permission bits of the original. The copy gives group and others no further rights."""
 
 
 def encode(message: Message) -> bytes:
@@ -193,9 +197,10 @@ def decode_ranges(frame: bytes) -> list[tuple[int, int]]:
         raise DecodeError(f"the pieces of a receiver cannot be read: {error}") from None
 
 
-def encode_entries(entries: Sequence[Entry], *, with_stamps: bool = False) -> bytes:
-    """Encode a part of the list of files. Receivers with an earlier release do not understand stamps."""
-    return json.dumps([entry if with_stamps else entry[:5] if entry.link else entry[:4] for entry in entries]).encode()
+def encode_entries(entries: Sequence[Entry], *, with_stamps: bool = False, with_modes: bool = False) -> bytes:
+    """Encode a part of the list of files. Receivers with an earlier release do not understand stamps or modes."""
+    fields = 7 if with_modes else 6 if with_stamps else 4
+    return json.dumps([entry[: max(fields, 5) if entry.link else fields] for entry in entries]).encode()
 
 
 def decode_entries(frame: bytes) -> list[Entry]:
@@ -209,8 +214,9 @@ def decode_entries(frame: bytes) -> list[Entry]:
         sound = (
             isinstance(entry.name, str)
             and isinstance(entry.link, str)
-            and all(type(number) is int for number in (entry.size, entry.mtime_ns, entry.stamp))
+            and all(type(number) is int for number in (entry.size, entry.mtime_ns, entry.stamp, entry.mode))
             and entry.size >= -1
+            and 0 <= entry.mode <= NO_LIMIT
         )
         if not sound:
             raise DecodeError("an entry in a list of files has a field of the wrong type")

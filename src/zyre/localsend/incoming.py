@@ -19,13 +19,14 @@ from zyre.errors import DecodeError
 from zyre.files.landing import set_time, take_name
 from zyre.files.names import place
 from zyre.files.outside_changes import Disturbed, Seal
-from zyre.files.partial import write_at
 from zyre.files.values import Begun, Tracked
 from zyre.localsend.http_server import Body, Refusal
 from zyre.localsend.wire import File, RemoteDevice
 from zyre.support.disk.busy_files import remove_file
 from zyre.support.disk.drives import DriveFolder
 from zyre.support.disk.free_space import disk_space
+from zyre.support.disk.holes import SparseFile
+from zyre.support.disk.modes import prepare_copy
 from zyre.support.disk.textfiles import user_path
 from zyre.support.folders.changes import is_unchanged
 from zyre.support.folders.left_out import LeftOut, reason_of
@@ -197,21 +198,21 @@ class Incoming(Tracked):
         complete."""
         self._drive.make()
         path = place(self.folder, _visible(file.name))
-        path.parent.mkdir(parents=True, exist_ok=True)
+        mode = prepare_copy(path, file.name, file.modes)
         part = path.with_name(f".zyre-{secrets.token_hex(8)}.part")
         digest = hashlib.sha256() if file.sha256 else None
         size = 0
         try:
-            with open(part, "xb", buffering=0) as output:
+            with SparseFile(part, mode) as output:
                 seal = Seal(output)
                 for block in body:
-                    offset, size = size, size + len(block)
+                    size += len(block)
                     if self.ended:
                         raise DecodeError(self._why)
                     if size > file.size:
                         raise DecodeError(f"{file.name} is longer than announced")
                     with seal.writing():
-                        write_at(output, offset, block)
+                        output.write(block)
                     if digest:
                         digest.update(block)
                     self._have[file.id], self._heard = size, time.monotonic()

@@ -14,6 +14,7 @@ from zyre.files.source import BLOCK, Source
 from zyre.files.values import Ended, Tracked, summary
 from zyre.localsend.http_client import Connection, OtherDevice
 from zyre.localsend.wire import File, RemoteDevice, decode_object
+from zyre.support.disk.modes import modes_along
 from zyre.support.folders.changes import Changed
 from zyre.support.folders.names import readable
 
@@ -46,6 +47,7 @@ class Outgoing(Tracked):
     ) -> None:
         super().__init__(source.size)
         self.device = device
+        modes = {one.name: one.mode for one in source.listing()}
         self.files = tuple(
             File(
                 readable(one.name),
@@ -54,6 +56,7 @@ class Outgoing(Tracked):
                 _type_of(one.name, device),
                 one.mtime_ns,
                 stamp=str(one.stamp),
+                modes=modes_along(one.name, modes),
             )
             for number, one in enumerate(source.listing())
             if one.size >= 0  # the others are folders

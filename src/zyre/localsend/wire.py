@@ -23,6 +23,7 @@ from ipaddress import ip_address
 from typing import Any, Final
 
 from zyre.errors import DecodeError
+from zyre.support.disk.modes import decode_modes, encode_modes
 from zyre.support.event_json import json_object
 from zyre.support.system.dates import utc_time
 
@@ -109,6 +110,8 @@ class File:
     sha256: str = ""
     stamp: str = ""
     """Changes with each change of the file, also if its time was restored. Only devices of this package send it."""
+    modes: tuple[int, ...] = ()
+    """The permission bits of the folders in ``name``, and then of the file. Only devices of this package send them."""
 
     def fields(self) -> dict[str, Any]:
         """Return the description of the file, as it is sent in JSON."""
@@ -119,6 +122,8 @@ class File:
                 fields["metadata"] = {"modified": changed.strftime("%Y-%m-%dT%H:%M:%SZ")}
                 if self.stamp:
                     fields["metadata"]["stamp"] = self.stamp
+        if self.modes:
+            fields.setdefault("metadata", {})["modes"] = encode_modes(self.modes)
         return fields
 
 
@@ -175,14 +180,13 @@ def _file(key: str, fields: object) -> File:
     if not name or type(size) is not int or size < 0:
         raise DecodeError("a file lacks its name or its size")
     metadata = fields.get("metadata")
-    stamp = _text(metadata, "stamp") if isinstance(metadata, dict) else ""
-    return File(name, size, key, _text(fields, "fileType"), _changed(metadata), _text(fields, "sha256"), stamp)
+    metadata = metadata if isinstance(metadata, dict) else {}
+    stamp, modes = _text(metadata, "stamp"), decode_modes(metadata.get("modes"))
+    return File(name, size, key, _text(fields, "fileType"), _changed(metadata), _text(fields, "sha256"), stamp, modes)
 
 
-def _changed(metadata: object) -> int | None:
+def _changed(metadata: Mapping[str, Any]) -> int | None:
     """Return the modification time of a file in nanoseconds since 1970, or None if it is missing or invalid."""
-    if not isinstance(metadata, dict):
-        return None
     try:
         return int(datetime.fromisoformat(_text(metadata, "modified")).timestamp()) * 10**9
     except (ValueError, OverflowError, OSError):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+from collections.abc import Iterable
 from contextlib import suppress
 from pathlib import Path
 from typing import Final
@@ -13,6 +14,8 @@ from zyre.cli.common.errors_and_exit_codes import SystemFailure
 from zyre.files.names import Places
 from zyre.jobs import JobInfo, Result
 from zyre.support.disk.busy_files import remove_file, replace_file
+from zyre.support.disk.holes import SparseFile
+from zyre.support.disk.modes import NO_LIMIT, file_mode, mode_of
 
 __all__ = ["ResultFiles"]
 
@@ -35,6 +38,13 @@ class ResultFiles:
         if not os.path.isdir(self._folder or "."):
             raise click.UsageError(f"there is no directory {self._folder} for the results")
         self._taken: set[str] = set()
+        self._limits: dict[str, int] = {}
+
+    def derive_from(self, files: Iterable[str]) -> None:
+        """Note the files that become jobs, so that the result of each is no more open than the file itself."""
+        for file in files:
+            name = os.path.basename(file)
+            self._limits[name] = self._limits.get(name, NO_LIMIT) & mode_of(file)
 
     def path(self, info: JobInfo) -> str:
         """Return the path of the file for a job. The file name contains the job's ID if an earlier job has the same
@@ -57,11 +67,14 @@ class ResultFiles:
             name = os.path.basename(Places(Path(self._folder)).find(name))
         return os.path.join(self._folder, name)
 
-    def save(self, path: str, result: Result) -> None:
-        """Write the last frame of a result. Other programs never see an incomplete file. Raises SystemFailure."""
+    def save(self, path: str, result: Result, text: str = "") -> None:
+        """Write the last frame of the result of the job ``text``. Other programs never see an incomplete file. Raises
+        SystemFailure."""
         partial = Path(path + _PARTIAL)
         try:
-            partial.write_bytes(b"".join(result.content[-1:]))
+            remove_file(partial)
+            with SparseFile(partial, file_mode(self._limits.get(text, NO_LIMIT) & mode_of(path))) as file:
+                file.writelines(result.content[-1:])
             replace_file(partial, path)
         except OSError as error:
             with suppress(OSError):

@@ -115,6 +115,8 @@ def put(
         raise click.UsageError("give at least one TEXT, or '-' for the lines of standard input")
     left_out = LeftOut("not put")
     contents = _files(_inputs(texts, files, store), left_out) if as_files else _contents(texts)
+    if as_files and files is not None:
+        files.derive_from(texts)
     output = make_output(as_json)
     with settings.node("jobs", store=store) as node, refusals_reported(node):
         if as_files:
@@ -310,7 +312,7 @@ class _Waiting:
             result = None
         if result is not None and self._files is not None:
             path = path or self._files.path(info)
-            self._files.save(path, result)
+            self._files.save(path, result, info.text)
             self._output.result("job", _sentence(info, path), **_record(info), path=path)
         elif result is not None:
             what = shown(result.content) if result.content else ""

@@ -9,7 +9,7 @@ import click
 import zyre.filemq
 from zyre.cli.common.errors_and_exit_codes import NoResult
 from zyre.cli.common.options import DrivePath, ending_options, for_option, json_option
-from zyre.cli.common.output import make_output
+from zyre.cli.common.output import counted, make_output
 from zyre.cli.common.privacy import tell_open
 from zyre.cli.common.waiting import deadline_after, sleep_until
 from zyre.cli.files.paths import reports_itself
@@ -55,11 +55,12 @@ def subscribe(
 ) -> None:
     """Copy the files published at ENDPOINT into FOLDER, and all later changes, until Ctrl-C.
 
-    Other files of the same name get a number. Exit code 1 if no server answers.
+    Other files of the same name get a number. Exit code 1 if no server answers, or if a file has not arrived intact.
     """
     output = make_output(as_json)
     deadline = deadline_after(seconds)
     seen = 0
+    damaged: dict[str, str] = {}
     with zyre.filemq.subscribe(endpoint, folder, path, keep_deleted=keep_deleted) as subscriber:
         tell_open("FILEMQ has no keys, so any computer here can pose as the server", as_json)
         output.hint(f"changes at {endpoint} go to {subscriber.folder}; Ctrl-C ends it")
@@ -72,6 +73,9 @@ def subscribe(
             if change is None:
                 break
             seen += 1
+            damaged.pop(change.name, None)
+            if change.kind == "damaged":
+                damaged[change.name] = change.why
             sentence = f"{change.kind}: {change.name}" + (f" ({change.why})" if change.why else "")
             if change.why or not reports_itself(change.path, change.name):
                 output.result(change.kind, sentence, name=change.name, path=str(change.path), why=change.why)
@@ -81,3 +85,6 @@ def subscribe(
         raise NoResult(f"{seen} of {count} changes arrived within {seconds:g} s" + (problem and f": {problem}"))
     if not seen and problem:
         raise NoResult(problem)
+    if damaged:
+        name, why = damaged.popitem()
+        raise NoResult(f"{counted(len(damaged) + 1, 'file')} not received, such as {name}: {why}")

@@ -51,7 +51,7 @@ class Planner:
         shared: dict[int, SmallFile] = {}
         begin = packed = count = 0
         is_present = False
-        for number, entry in enumerate(self._sender.entries()):
+        for number, entry in enumerate(map(self._target.limited, self._sender.entries())):
             count = number + 1
             path, state = self._target.look_for(entry)
             if is_small(entry) and not self._status.is_alone and path:

@@ -23,6 +23,7 @@ from zyre.files.receiving.status import Status
 from zyre.files.wire import Entry
 from zyre.support.disk.drives import DriveFolder
 from zyre.support.disk.free_space import disk_space
+from zyre.support.disk.modes import NO_LIMIT, narrow
 from zyre.support.folders.left_out import reason_of
 from zyre.support.system.wide_hash import wide_hash
 
@@ -56,6 +57,8 @@ class Target:
         self._drive = DriveFolder(folder) if drive is None else drive
         self.landing = Landing(folder, self.landed, self.refuse)
         self._places = Places(folder)
+        self._limits: dict[str, int] = {}
+        """The limits for the content of folders that were here before and are more open than their originals."""
         self.open: set[InPieces] = set()
         self._outdated: dict[Path, PartialFile] = {}
         """The pieces of files that have changed at the sender, by the paths of the files."""
@@ -122,6 +125,12 @@ class Target:
 
     # -- single files ---------------------------------------------------------------------------------------------
 
+    def limited(self, entry: Entry) -> Entry:
+        """Return an entry of the sender's list with the mode that its copy may have in its folder here."""
+        if self._limits and (limit := self._limits.get(entry.name.rpartition("/")[0])):
+            return entry._replace(mode=entry.mode & limit)
+        return entry
+
     def look_for(self, entry: Entry) -> tuple[str, str]:
         """Return the path for a file, and whether it is here. The path is empty if the name is not allowed."""
         try:
@@ -141,6 +150,8 @@ class Target:
     def settle(self, path: str, entry: Entry, *, is_equal: bool) -> None:
         """Note whether the file at ``path``, which was here before, equals the original."""
         if is_equal:
+            with suppress(OSError):  # the original may have been closed since its first transfer
+                narrow(path, entry.mode)
             self.landed.setdefault(path, "")
             self.landing.arrived.add(wide_hash(entry))
         else:
@@ -165,7 +176,9 @@ class Target:
                 self._link(path, entry)
                 return None
             if entry.size < 0:
-                self._write(partial(self._places.make_folder, entry.name))
+                limit = self._write(partial(self._places.make_folder, entry.name, entry.mode))
+                if limit != NO_LIMIT:
+                    self._limits[entry.name] = limit
                 return None
             outdated = self._outdated.pop(Path(path), None)
             if outdated is not None:

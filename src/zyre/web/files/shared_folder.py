@@ -37,6 +37,7 @@ from zyre.errors import DecodeError, InvalidConfig
 from zyre.files.landing import take_name
 from zyre.files.names import numbered, place
 from zyre.support.disk.busy_files import remove_file
+from zyre.support.disk.holes import append_sparse
 from zyre.support.disk.textfiles import user_path
 from zyre.support.folders.changes import State
 from zyre.support.folders.left_out import LeftOut, reason_of
@@ -337,6 +338,8 @@ class _Writer:
     def _store(self, batch: bytearray, size: int) -> None:
         """The file is open only during this call. On Windows, a broken connection that kept it open would prevent the
         next connection from completing the upload."""
-        with self._path.open("r+b") as file:
-            file.write(batch[: max(0, size - file.seek(0, os.SEEK_END))])
-            self._have = file.tell()
+        with self._path.open("r+b", buffering=0) as file:
+            have = file.seek(0, os.SEEK_END)
+            data = memoryview(batch[: max(0, size - have)])
+            append_sparse(file, have, data)
+            self._have = have + len(data)

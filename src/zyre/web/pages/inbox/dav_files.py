@@ -22,7 +22,9 @@ from wsgidav.fs_dav_provider import FileResource, FilesystemProvider, FolderReso
 from zyre.errors import DecodeError
 from zyre.files.names import Places
 from zyre.support.disk.busy_files import remove_file, rename_file
-from zyre.support.disk.file_attributes import if_supported, move_file
+from zyre.support.disk.file_attributes import copy_file, if_supported, move_file
+from zyre.support.disk.holes import SparseFile
+from zyre.support.disk.modes import file_mode, mode_of
 from zyre.support.disk.syncing import sync
 from zyre.support.folders.left_out import LeftOut
 from zyre.support.folders.other_names import refuse_short_names
@@ -152,8 +154,17 @@ class _File(_Entry, FileResource):  # type: ignore[misc]
         self._file_path, self.name = str(place), place.name
         self._draft = place.with_name(f"{_OWN}-{os.urandom(8).hex()}.part")
 
+    def copy_move_single(self, dest_path: str, *, is_move: bool) -> None:
+        """wsgidav's own copy would fill the holes of the file, and be open to other users until it is complete."""
+        copy_file(self.place, self.provider.place_of(dest_path, self.environ))
+        urls = self.get_ref_url(), self.provider.get_resource_inst(dest_path, self.environ).get_ref_url()
+        if is_move:
+            self.provider.prop_manager.move_properties(*urls, with_children=False, environ=self.environ)
+        else:
+            self.provider.prop_manager.copy_properties(*urls, self.environ)
+
     def begin_write(self, *, content_type: str | None = None) -> IO[bytes]:
-        self._file = self._draft.open("xb")
+        self._file = SparseFile(self._draft, file_mode(mode_of(self.place)))
         return self._file
 
     def end_write(self, *, with_errors: bool) -> None:

@@ -20,6 +20,7 @@ from typing import Final
 from zyre.files.names import free_name, numbered
 from zyre.support.disk.busy_files import remove_file
 from zyre.support.disk.file_attributes import move_file
+from zyre.support.disk.modes import folder_modes, make_folders, narrow, narrow_to_replaced
 from zyre.support.disk.syncing import sync_folder
 from zyre.support.folders.names import is_litter
 from zyre.web.pages.inbox.contents import Contents
@@ -47,6 +48,7 @@ class Storage:
         """Move a file to a name, which may be in use."""
         with self._guard:
             was_complete = self.contents.note(source)
+            narrow_to_replaced(source, place)
             if place.exists() and not _is_same(place, source):
                 self.remove(place)
             move_file(source, place)
@@ -81,9 +83,10 @@ class Storage:
                 remove_file(place)
             else:
                 kept = inbox / _REPLACED / date.today().isoformat()
-                for part in place.parent.relative_to(inbox).parts:  # a deleted file may have had the name of a folder
+                folders = place.parent.relative_to(inbox).parts
+                for part in folders:  # a deleted file may have had the name of a folder
                     kept = free_name(kept / part, is_folder=True)
-                kept.mkdir(parents=True, exist_ok=True)
+                narrow(place, make_folders(kept, folder_modes(inbox, folders)))
                 move_file(place, free_name(kept / place.name))
             self.contents.note(place)
             if is_folder:

@@ -146,7 +146,7 @@ class _Wall:
             path, ticket = self._page.file(name), os.urandom(8).hex()
             if not guest.is_host and self._owners.get(name) != guest.uuid:
                 raise Refusal("You can remove only pictures that you have added.", code="not-your-picture")
-            (trash := self._folder / _TRASH / ticket).mkdir(parents=True)
+            (trash := self._folder / _TRASH / ticket).mkdir(0o700, parents=True)  # its album may be private
             byline = self._bylines.note_of(name)
             rename_file(path, moved := trash / path.name)
             self._removed[ticket] = _Removed(moved, self._owners.pop(name, ""), time.monotonic() + _UNDO, byline)

@@ -237,6 +237,7 @@ class Originals:
         return (read_or_give_up(self._check_of(kept), _TITLE, loss=loss, remedy=remedy) or "").split()
 
     def _write_check(self, kept: Path, digests: list[str]) -> None:
+        self.root.mkdir(0o700, parents=True, exist_ok=True)  # the photos may come from private folders
         (self.root / "checks").mkdir(parents=True, exist_ok=True)
         write_checked(self._check_of(kept), _TITLE, " ".join(digests))
 

@@ -10,6 +10,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
+from zyre.support.disk.holes import copy_content
 from zyre.support.folders.left_out import reason_of
 from zyre.support.markup import html
 from zyre.web.files.digests import FileDigests
@@ -39,7 +40,7 @@ class PdfPages:
         self._folder = Path(tempfile.mkdtemp(dir=cache))
         self._copy = self._folder / "slides.pdf"
         try:
-            shutil.copyfile(path, self._copy)
+            copy_content(path, self._copy)
             self.count: int = read_apart(count_pages, self._copy)
             if self.count > MOST_SLIDES:
                 raise Unreadable(f"it has {self.count} pages, and a talk can have {MOST_SLIDES}")

@@ -13,6 +13,8 @@ from pathlib import Path
 from typing import Final
 
 from zyre.files.names import forbids_characters
+from zyre.support.disk.holes import SparseFile
+from zyre.support.disk.modes import file_mode, mode_of, prepare_copy
 from zyre.support.disk.syncing import publish, sync, sync_folder
 from zyre.support.folders.changes import state_of
 from zyre.support.folders.left_out import reason_of
@@ -125,18 +127,19 @@ class FolderTarget:
         place = self._folder / upload.name
         if place.parent.resolve().is_relative_to(self._inbox):
             raise OSError(errno.ELOOP, "a link leads back into the inbox")
-        place.parent.mkdir(parents=True, exist_ok=True)
+        folders = upload.source.parents[: upload.name.count("/")]
+        modes = [mode_of(path) for path in (*reversed(folders), upload.source)]
+        mode = prepare_copy(place, upload.name, modes) & file_mode(mode_of(place))
         draft = place.with_name(self._draft_name)
         draft.unlink(missing_ok=True)
         try:
-            with draft.open("xb") as file:
+            with SparseFile(draft, mode) as file:
                 if sys.platform == "darwin":  # it cannot drop a file from its cache afterwards
                     import fcntl
 
                     with suppress(OSError):
                         fcntl.fcntl(file, fcntl.F_NOCACHE, 1)
                 file.writelines(blocks_of(upload.source, self._proceed))
-                file.flush()
                 sync(file.fileno())
                 if hasattr(os, "posix_fadvise"):  # the check must read the disk, not the cache
                     os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
