@@ -26,6 +26,7 @@ MAY_LIST = {
     "share.watching": "only tells when to list the folder",
     "support.disk.devices": "/sys",
     "support.disk.drives": "only asks whether a mount point is empty",
+    "support.disk.file_attributes": "moves a folder to another disk as a whole, and fails if any entry does",
     "support.inherited": "/dev/fd",
     "web.files.library": "files of the package",
     "web.pages.results": "names its own last file, and opens nothing",
@@ -38,6 +39,7 @@ MAY_COMPARE = {
     "files.outside_changes": "sets a time of its own as a seal",
     "files.source": "recognizes a renamed file",
     "share.disk": "sets the times of received files",
+    "support.disk.file_attributes": "gives a copy the time of its original",
     "filemq.inbox": "stores the time of a received file",
     "web.pages.review.stars": "finds the later one of two sidecars",
 }

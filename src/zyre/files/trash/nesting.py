@@ -7,13 +7,16 @@ which its deletion has arrived, and the user should not have to know which one t
 from __future__ import annotations
 
 import os
+import stat
 from collections.abc import Iterator
+from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
 from zyre.files.trash.batches import IN_CONTROL, PLAIN, Batch, TrashedFile, batches_in
 from zyre.support.folders.marks import CONTROL
-from zyre.support.folders.names import OWN, composed
+from zyre.support.folders.names import composed
+from zyre.support.folders.walk import Walk
 
 __all__ = ["Related", "has_trash", "is_trusted", "own_batches", "related_batches"]
 
@@ -53,7 +56,7 @@ def related_batches(folder: Path, path: str) -> list[Related]:
     for outer in real.parents:
         batches = (batch for batch in own_batches(outer) if is_trusted(batch.folder, real))
         found += [Related(batch, above=real.relative_to(outer).parts) for batch in batches]
-    for inner in _inner_folders(folder, composed(path).split("/") if path else []):
+    for inner in sorted(_inner_folders(folder, composed(path).split("/") if path else [])):
         found += [Related(batch, below=inner) for batch in own_batches(folder.joinpath(*inner))]
     return found
 
@@ -67,11 +70,14 @@ def is_trusted(outer: Path, folder: Path) -> bool:
         return False
 
 
-def _inner_folders(folder: Path, wanted: list[str]) -> Iterator[tuple[str, ...]]:
-    """Yield the subfolders with a trash that lie on the way to the path ``wanted``, or below it."""
-    for current, names, _ in os.walk(folder):
-        parts = Path(current).relative_to(folder).parts
-        if parts and (CONTROL in names or PLAIN in names):
-            yield parts
-        step = wanted[len(parts) :][:1]
-        names[:] = [name for name in names if not name.startswith(OWN) and step in ([], [composed(name)])]
+def _inner_folders(folder: Path, wanted: list[str]) -> set[tuple[str, ...]]:
+    """Return the subfolders with a trash that lie on the way to the path ``wanted``, or below it."""
+    walk = Walk(folder)
+    with suppress(OSError):  # the folder cannot be listed
+        for name, about in walk:
+            if stat.S_ISDIR(about.st_mode):
+                parts = composed(name).split("/")
+                if parts[: len(wanted)] != wanted[: len(parts)]:
+                    walk.left_out[name] = "it lies beside the path"
+    places = (name.split("/") for name in walk.own)
+    return {tuple(above) for *above, last in places if above and last in (CONTROL, PLAIN)}

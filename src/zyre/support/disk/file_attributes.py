@@ -17,6 +17,7 @@ from typing import Final, TypeAlias
 
 from zyre.support.disk.holes import copy_content
 from zyre.support.disk.syncing import UNSUPPORTED, set_owner, sync
+from zyre.support.system.dates import set_file_time
 
 __all__ = ["copy_attributes", "copy_file", "if_supported", "move_file"]
 
@@ -50,7 +51,7 @@ def copy_attributes(source: _Path, target: _Path, limit: int = 0o777) -> None:
         if mode == stat.S_IMODE(original.st_mode):
             shutil.copystat(source, target)
         else:
-            os.utime(target, ns=(original.st_atime_ns, original.st_mtime_ns))
+            set_file_time(target, original.st_mtime_ns)
 
 
 def copy_file(source: _Path, target: _Path, limit: int = 0o777) -> None:

@@ -9,13 +9,10 @@ import sys
 import threading
 from collections.abc import Iterator
 from io import FileIO
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from zyre.support.disk.busy_files import remove_file
 from zyre.support.disk.syncing import create_private
-
-if TYPE_CHECKING:
-    from _typeshed import ReadableBuffer
 
 __all__ = ["SparseFile", "append_sparse", "copy_content", "occupied_bytes", "write_at", "write_sparse"]
 
@@ -79,7 +76,7 @@ class SparseFile(FileIO):
         super().__init__(path, "x", opener=lambda name, flags: os.open(name, flags, mode))
         self._size = 0
 
-    def write(self, data: ReadableBuffer, /) -> int:
+    def write(self, data: bytes | memoryview, /) -> int:  # type: ignore[override]
         """Add all of ``data`` to the file."""
         view = memoryview(data)
         append_sparse(self, self._size, view)
