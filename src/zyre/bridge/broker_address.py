@@ -9,6 +9,8 @@ from typing import Any
 from urllib.parse import urlsplit
 
 from zyre.errors import InvalidConfig
+from zyre.support.disk.plain_files import pem_mistake
+from zyre.support.disk.textfiles import read_bytes
 
 __all__ = ["parse_address", "refusal_of", "tls_context"]
 
@@ -37,7 +39,9 @@ def tls_context(parts: Any, encrypted: str, ca: str | os.PathLike[str] | None) -
     try:
         return ssl.create_default_context(cafile=None if ca is None else os.fspath(ca))
     except OSError as error:  # also ssl.SSLError
-        reason = error.strerror if isinstance(error, FileNotFoundError) else "it has no certificate in PEM format"
+        reason = error.strerror
+        if ca is not None and isinstance(error, ssl.SSLError):
+            reason = pem_mistake(read_bytes(ca)) or "it has no certificate in PEM format"
         raise InvalidConfig(f"{os.fspath(ca or '')} cannot be used: {reason}") from None
 
 

@@ -22,6 +22,7 @@ from typing import Final
 from zyre.errors import InvalidConfig, StoreError
 from zyre.services.own_certificate import damage_in_pem, self_signed
 from zyre.support.disk.damage import report_damage, set_aside
+from zyre.support.disk.plain_files import pem_mistake
 from zyre.support.disk.syncing import make_private, write_file
 from zyre.support.disk.textfiles import user_path
 from zyre.support.folders.walk import files_in
@@ -124,7 +125,7 @@ def _defect_of(path: Path, *, has_key: bool) -> str:
     try:
         _certificate_in(path)
     except InvalidConfig:
-        return "it has no certificate in PEM format"
+        return pem_mistake(path.read_bytes()) or "it has no certificate in PEM format"
     return damage_in_pem(path, _NAME, has_key=has_key)
 
 

@@ -7,6 +7,8 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any, Final
 
+from zyre.support.disk.plain_files import pem_mistake
+
 __all__ = ["FIRST_DAY", "LAST_DAY", "damage_in_pem", "self_signed"]
 
 #: A certificate is valid from a fixed day to a fixed day, because any of the computers may have a wrong date.
@@ -48,7 +50,7 @@ def damage_in_pem(path: Path, name: str, *, has_key: bool = True) -> str:
         else:
             context.load_verify_locations(path)
     except ssl.SSLError:
-        return f"it has no {'key and ' if has_key else ''}certificate in PEM format"
+        return pem_mistake(data) or f"it has no {'key and ' if has_key else ''}certificate in PEM format"
     try:
         _verify(data, name, has_key)
     except ImportError:  # a given certificate can be used without the package cryptography

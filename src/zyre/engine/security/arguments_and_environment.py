@@ -126,10 +126,14 @@ class SecretFile:
         return DamagedSettings(self._path, why, "its secrets are not used", remedy)
 
     def _read(self) -> tuple[str, ...]:
+        from zyre.support.disk.plain_files import not_plain
+
         try:
             data = read_bytes(self._path) if os.path.isfile(self._path) else _read_pipe(self._path)
         except OSError as error:
             raise InvalidConfig(f"{self._variable} names {self._path!r}, which cannot be read: {error}") from None
+        if why := not_plain(data):
+            raise InvalidConfig(f"{self._variable} names {self._path!r}, which cannot be used: {why}")
         self._check(decode_text(data, lenient=True))
         try:
             return self._secrets_in(list(io.StringIO(decode_text(data), newline=None)))
@@ -158,15 +162,21 @@ class SecretFile:
 
         If a comment were taken for the secret, an attacker could guess the secret.
         """
-        written = [(number, line.strip()) for number, line in enumerate(lines, 1) if line.strip()]
-        secrets = [(number, line) for number, line in written if not line.startswith("#")]
+        from zyre.engine.security.secret_text import other_than_secret
+        from zyre.support.disk.plain_files import visible
+
+        written = [(number, line.strip()) for number, line in enumerate(lines, 1) if visible(line)]
+        secrets = [(number, line) for number, line in written if not visible(line).startswith("#")]
         if not secrets and len(written) == 1 and written[0][1][1:2].strip():
             secrets = written  # a single line such as "#1-secret" is the secret, and not a comment
         for number, line in secrets:
-            if line.endswith(":") and len(secrets) > 1:
+            # Below a label, a line such as "#1-secret" is no comment.
+            is_alone = len(secrets) == 1 and not (line.endswith(":") and number < written[-1][0])
+            what = other_than_secret(visible(line), is_alone=is_alone)
+            if what and line not in self.secrets:
                 raise InvalidConfig(
-                    f"{self._variable} names {self._path!r}, whose line {number} ends with ':' and looks like a "
-                    "label, not a secret; begin the line with '#'"
+                    f"{self._variable} names {self._path!r}, whose line {number} {what}, not a secret; begin the line "
+                    "with '#'"
                 )
         if not secrets:
             raise InvalidConfig(

@@ -7,6 +7,7 @@ from __future__ import annotations
 import errno
 import logging
 import os
+import re
 import stat
 from collections.abc import Mapping
 from itertools import islice
@@ -21,10 +22,11 @@ from zyre.errors import InvalidConfig, InvalidKey
 from zyre.security.certificate import SECRET_SUFFIX, Certificate, read_certificate, settings_of
 from zyre.security.keys import KeyPair, decode_key, encode_key
 from zyre.support.disk.damage import DamagedSettings
-from zyre.support.disk.textfiles import user_path
+from zyre.support.disk.textfiles import decode_text, read_bytes, user_path
 from zyre.support.folders.changes import file_state
 from zyre.support.folders.left_out import LeftOut
 from zyre.support.folders.walk import Walk
+from zyre.wire.zpl import Setting
 
 __all__ = [
     "CertificateStore",
@@ -40,7 +42,8 @@ Pathname = str | os.PathLike[str]
 
 #: Largest number of certificates in one directory, because all of them are kept in memory.
 _MOST_FILES = 100_000
-#: A file with this suffix causes a warning if it is not a certificate. Other files, such as a README, do not.
+#: A file with this suffix, or with a further one such as ".rtf", causes a warning if it is not a certificate. Other
+#: files, such as a README, do not.
 _USUAL_SUFFIX = ".cert"
 #: Errors that may go away. EIO and ESTALE come from an unreachable network drive, but also from a single damaged file.
 _TEMPORARY = (*EXHAUSTED, errno.EIO, errno.ESTALE)
@@ -107,12 +110,30 @@ def load_one_file(path: Pathname, remedy: str = _REMEDY) -> Certificate:
     """Read the public or the secret file of a certificate. Raises OSError, InvalidConfig, InvalidKey."""
     settings = load_zpl(path, loss=_LOSS, remedy=remedy)
     try:
-        certificate = read_certificate(settings)
+        certificate = _certificate_in(settings, path)
     except InvalidKey as error:
         raise InvalidKey(f"{error.what} in {path}", error.why) from None
     secret = certificate.secret_key  # files of CZMQ and of earlier versions have no checksum, but their keys must match
     if secret is not None and pair_from(decode_key(secret)).public != certificate.public_key:
         raise DamagedSettings(path, "its two keys do not belong together", _LOSS, remedy)
+    return certificate
+
+
+def _certificate_in(settings: Setting, path: Pathname) -> Certificate:
+    """Return the certificate in the settings of a file. Raises InvalidKey, and InvalidConfig if a line that limits its
+    rights would have no effect, because it is misplaced, repeated or in another case."""
+    certificate = read_certificate(settings)
+    waiting = list(settings)
+    for setting in waiting:  # the list grows
+        waiting += setting.children
+        name = setting.name.lower()
+        if name in ("groups", "domains") and certificate.metadata.get(name) != setting.value:
+            lines = enumerate(decode_text(read_bytes(path), lenient=True).splitlines(), 1)
+            number = max((number for number, line in lines if re.match(rf" *{setting.name}\b", line)), default=1)
+            raise InvalidConfig(
+                f"{path}: line {number} would not limit the certificate; write {name!r} once, in small letters, and "
+                "indented by four spaces below the first 'metadata'"
+            )
     return certificate
 
 
@@ -172,14 +193,14 @@ class CertificateStore:
         away: OSError | None = None
         for name in names:
             try:
-                certificate = read_certificate(load_zpl(name))
+                certificate = _certificate_in(load_zpl(name), name)
             except (OSError, InvalidConfig, InvalidKey) as error:
                 if isinstance(error, OSError) and error.errno in _TEMPORARY:
                     away = error
                     if error.errno in EXHAUSTED:
                         break
                 unreadable.append(name)
-                if name.endswith(_USUAL_SUFFIX):
+                if _USUAL_SUFFIX in Path(name.lower()).suffixes:
                     _log.warning("the certificate %s is ignored: %s", name, error)
             else:
                 known.setdefault(certificate.public_key, certificate.public)

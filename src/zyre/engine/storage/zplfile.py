@@ -5,11 +5,13 @@ incomplete file, and has a checksum; see zyre.support.disk.edited_text.
 from __future__ import annotations
 
 import os
+import re
 from pathlib import Path
 
 from zyre.errors import InvalidConfig
 from zyre.support.disk.damage import DamagedSettings
 from zyre.support.disk.edited_text import with_checksum, without_checksum
+from zyre.support.disk.plain_files import not_plain, odd_character
 from zyre.support.disk.syncing import write_file
 from zyre.support.disk.textfiles import decode_text, read_bytes, user_path
 from zyre.wire.zpl import Setting, format_zpl, parse_zpl
@@ -25,7 +27,10 @@ def load_zpl(
 
     Bytes that are not valid UTF-8 are accepted, and stay unchanged when the settings are saved again.
     """
-    text = decode_text(read_bytes(path), lenient=True)
+    data = read_bytes(path)
+    if why := not_plain(data):
+        raise DamagedSettings(path, why, loss, remedy)
+    text = decode_text(data, lenient=True)
     if "\n" not in text:  # old Macs end lines with CR alone; elsewhere, a CR may belong to a value
         text = text.replace("\r", "\n")
     try:
@@ -36,7 +41,9 @@ def load_zpl(
     try:
         return parse_zpl(text)
     except InvalidConfig as error:
-        raise InvalidConfig(f"{os.fspath(path)}: {error}") from None
+        line = re.match(r"line (\d+)", str(error))
+        odd = line and odd_character(text.split("\n")[int(line[1]) - 1])
+        raise InvalidConfig(f"{os.fspath(path)}: {f'{line[0]} {odd}' if line and odd else error}") from None
 
 
 def save_zpl(root: Setting, path: str | os.PathLike[str], *, private: bool = False, checked: bool = True) -> None:

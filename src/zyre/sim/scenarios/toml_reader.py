@@ -12,6 +12,7 @@ from itertools import islice
 from typing import Any, NoReturn
 
 from zyre.errors import UsageError
+from zyre.support.disk.plain_files import odd_character
 from zyre.support.spelling import closest
 
 __all__ = ["Lines", "ScenarioError", "Table", "read_table", "toml_value"]
@@ -41,7 +42,9 @@ def read_table(text: str, name: str) -> Table:
     except ValueError as error:  # invalid TOML, or a number with too many digits
         found = re.search(r"(.*) \(at line (\d+)", str(error))
         why, line = (found[1], int(found[2])) if found else (str(error), text.count("\n") + 1)
-        raise ScenarioError(name, line, "", f"is not valid TOML: {why[:1].lower()}{why[1:]}") from None
+        why = f"is not valid TOML: {why[:1].lower()}{why[1:]}"
+        odd = odd_character(text.split("\n")[line - 1])
+        raise ScenarioError(name, line, "", f"{why}. It {odd}" if odd else why) from None
     return Table(data, Lines(name, text))
 
 

@@ -43,8 +43,8 @@ def without_checksum(content: str, path: str) -> str:
         raise ValueError("it contains zero bytes" if content else "it is empty")
     if not has_checksum(content):
         return content.replace(_LAST_LINE, "")
-    if _HINT not in content:  # an editor on Windows has saved the file
-        content = content.replace("\r\n", "\n")
+    if _HINT not in content:  # an editor on Windows has saved the file, or it was copied from a terminal or a mail
+        content = "\n".join(line.rstrip(" \t\r\xa0") for line in content.split("\n"))
     first = _FIRST_LINE.search(content)
     if first is None:
         raise ValueError("its checksum cannot be read")

@@ -7,6 +7,7 @@ import os
 import ssl
 
 from zyre.errors import InvalidConfig
+from zyre.support.disk.plain_files import pem_mistake
 from zyre.support.disk.textfiles import read_bytes
 from zyre.support.folders.changes import file_state
 
@@ -48,6 +49,10 @@ def check_certificate(certificate: str, key: str) -> None:
         except ssl.SSLError as error:
             is_other = error.reason == "KEY_VALUES_MISMATCH"
             problem = f"the key in {key} belongs to another certificate" if is_other else str(error)
+    if why := pem_mistake(chain):
+        problem = why
+    elif why := pem_mistake(secret):
+        problem = f"its key in {key} cannot be read: {why}"
     raise InvalidConfig(f"the TLS certificate {os.fspath(certificate)} cannot be used: {problem}")
 
 
