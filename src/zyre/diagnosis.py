@@ -61,6 +61,12 @@ def _severity(refusal: RefusalCode) -> Severity:
     return "note" if refusal in _ON_PURPOSE else "warning"
 
 
+#: Users of ``zyre private`` know nothing of certificates and authorities.
+_IF_REMOVED: Final = (
+    " If it was shut out with 'zyre private remove', run 'zyre private off' here, and join again with a code from "
+    "'zyre private invite'. In other clusters, renew the certificate."
+)
+
 COMPLAINTS: Final[Mapping[str, Complaint]] = {
     "no-network": Complaint(
         "warning",
@@ -137,13 +143,13 @@ COMPLAINTS: Final[Mapping[str, Complaint]] = {
     ),
     "certificate-invalid": Complaint(
         "error",
-        "The certificate of this machine {detail}, so the other members of its cluster refuse it.",
+        "The certificate of this machine {detail}, so the other members of its cluster refuse it." + _IF_REMOVED,
         "zyre enroll --renew    # with a code from the authority's machine: zyre invite --renew",
     ),
     "certificate-refused": Complaint(
         "error",
         "The node at {address} accepts connections, but refuses the certificate of this machine: it was revoked, has "
-        "expired by the clock there, or is not known there.",
+        "expired by the clock there, or is not known there." + _IF_REMOVED,
         "zyre enroll --renew    # with a code from 'zyre invite --renew'; without an authority, see access= there",
     ),
     "one-way": Complaint(

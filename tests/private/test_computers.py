@@ -9,7 +9,8 @@ import pytest
 import zyre
 from tests.cli.command import Command, run
 from tests.support.nodes import expect, until
-from zyre.engine.security.authority import load_member
+from zyre.engine.security.authority import Authority, load_member
+from zyre.engine.security.member_certificates import MemberProtection
 from zyre.engine.security.private_computer import PrivateComputer
 from zyre.services.runtime import runtime_of
 
@@ -140,3 +141,11 @@ def test_a_damaged_key_never_gives_an_open_node(at, name):
             path.unlink() if name == "*" else path.write_bytes(b"")
     with pytest.raises(zyre.ZyreError):
         zyre.Node(port=0)
+
+
+def test_a_removed_computer_is_told_so_in_the_words_of_its_guide(at, caplog):
+    computer = private_alone(at, "laptop")
+    Authority(computer.directory).revoke("laptop")
+    MemberProtection(load_member(computer.directory), b"a" * 16, zyre.NodeConfig())._look()
+    assert "was removed with 'zyre private remove'" in caplog.text
+    assert "certificate" not in caplog.messages[-1]

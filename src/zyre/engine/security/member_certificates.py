@@ -14,6 +14,7 @@ The number of strangers is limited (``Limits.strangers``), because libzmq cannot
 from __future__ import annotations
 
 import logging
+import os
 import time
 from collections.abc import Iterable
 from typing import Final
@@ -27,6 +28,7 @@ from zyre.core.own_addresses import Interface
 from zyre.endpoint import Endpoint
 from zyre.engine import clock
 from zyre.engine.discovery.beacon_sockets import BeaconSockets
+from zyre.engine.security.arguments_and_environment import PRIVATE_DIRECTORY
 from zyre.engine.security.authority import (
     ISSUED_FOLDER,
     NODE,
@@ -379,6 +381,14 @@ class MemberProtection(Protection):
         if not state and time.time() >= expires - _REMINDER * (expires - issued):
             state = f"expires on {local_time(expires):%Y-%m-%d}"
         if not state:
+            return
+        is_private = self.member.directory.name == os.path.basename(PRIVATE_DIRECTORY)
+        if self.public_key in self.member_records.revocations.keys and is_private:
+            self._warn(
+                "this computer was removed with 'zyre private remove', so your other computers refuse it. To come "
+                "back, run 'zyre private off' here, 'zyre private invite' on the first computer, and 'zyre private "
+                "join' here"
+            )
             return
         self._warn(
             f"the certificate of this machine {state}; other members refuse nodes without a valid one. To renew it, "
