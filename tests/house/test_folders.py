@@ -23,6 +23,7 @@ MAY_LIST = {
     "files.trash.batches": "its own hidden files",
     "process.limits": "/dev/fd",
     "share.disk": "its own control folder",
+    "share.ignoring.ignored_files": "looks for ignore files by their names, before a scan enters a folder",
     "share.watching": "only tells when to list the folder",
     "support.disk.devices": "/sys",
     "support.disk.drives": "only asks whether a mount point is empty",

@@ -23,14 +23,18 @@ from zyre.cli.common.refused_nodes import refusals_reported
 from zyre.cli.common.terminal import confirm, say
 from zyre.cli.common.waiting import deadline_after
 from zyre.cli.files.paths import reports_itself
+from zyre.cli.files.share_preview import show_preview
+from zyre.engine.security.secured_marks import FOLDER_MARK, refuse_marked
 from zyre.services.runtime import runtime_of
 from zyre.share.access.acquaintances import Acquaintances, Answers, Ask
+from zyre.share.access.secured_parts import refuse_secured_parts
 from zyre.share.folder import SharedFolder
 from zyre.share.own_node import GROUP
 from zyre.share.values import Change, Status
 from zyre.support.closing import Closing
 from zyre.support.disk.textfiles import user_path
 from zyre.support.folders.left_out import LeftOut
+from zyre.support.folders.marks import CONTROL
 from zyre.support.plain_text import safe_join
 
 __all__ = ["share"]
@@ -65,6 +69,7 @@ _SIGNS: Final = {"added": "+", "changed": "~", "deleted": "-", "conflict": "!"}
     "--play", metavar="FILE", help="Print an address at which a video player can watch FILE while it arrives."
 )
 @click.option("--ask-again", is_flag=True, help="Forget which computers were accepted or refused, and ask about each.")
+@click.option("--dry-run", is_flag=True, help="Only show what would be sent, and what is left out and why.")
 @for_option
 @node_options
 def share(
@@ -76,6 +81,7 @@ def share(
     confirm_deletions: bool,
     play: str | None,
     ask_again: bool,
+    dry_run: bool,
     seconds: float | None,
     as_json: bool,
 ) -> None:
@@ -91,8 +97,13 @@ def share(
     if ask_again and not can_ask:
         raise click.UsageError("--ask-again needs a terminal for the answers, and no --json")
     require_drive(user_path(folder))
+    if dry_run:
+        show_preview(folder, share_name, output, as_json=as_json, sends=direction != "receive")
+        return
     with ExitStack() as stack:
-        node = stack.enter_context(tell_privacy(settings.node("share"), as_json))
+        node = settings.node("share")
+        _refuse_secured(node, folder)
+        stack.enter_context(tell_privacy(node, as_json))
         stack.enter_context(refusals_reported(node))
         bar = stack.enter_context(_Bar(as_json))
         with asking:  # a question follows these lines
@@ -114,6 +125,14 @@ def share(
         _follow(
             shared, output, deadline_after(seconds), play, as_json, (_Partners(node, shared, output).check, bar.show)
         )
+
+
+def _refuse_secured(node: zyre.Node, folder: str) -> None:
+    """Refuse a folder that was private before the command says "Open". ``SharedFolder`` would refuse it only later."""
+    path, privacy = Path(user_path(folder)).absolute(), runtime_of(node).privacy
+    if folder and path.is_dir():
+        refuse_marked(path, path / CONTROL / FOLDER_MARK, privacy)
+        refuse_secured_parts(path, privacy)
 
 
 def _keep_strangers_out(node: zyre.Node, folder: str, name: str, ask: Ask | None, ask_again: bool) -> None:

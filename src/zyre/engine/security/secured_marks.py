@@ -15,7 +15,7 @@ from typing import Final
 from zyre.errors import InvalidConfig
 from zyre.support.disk.textfiles import user_path
 
-__all__ = ["FOLDER_MARK", "Privacy", "privacy_of", "refusal_to_open", "using", "using_store"]
+__all__ = ["FOLDER_MARK", "Privacy", "privacy_of", "refusal_to_open", "refuse_marked", "using", "using_store"]
 
 #: The name of the mark in a folder, and the ending of the mark beside a store.
 FOLDER_MARK: Final = ".zyre-secured"
@@ -53,11 +53,16 @@ def refusal_to_open(data: str | os.PathLike[str]) -> InvalidConfig:
     )
 
 
+def refuse_marked(data: str | os.PathLike[str], mark: str | os.PathLike[str], privacy: Privacy) -> None:
+    """Raise InvalidConfig if data with a mark would be opened by accident."""
+    if privacy is Privacy.OPEN_BY_DEFAULT and os.path.lexists(mark) and os.path.lexists(data):
+        raise refusal_to_open(data)
+
+
 @contextmanager
 def using(data: str | os.PathLike[str], mark: str | os.PathLike[str], privacy: Privacy) -> Iterator[None]:
     """Check the mark before a block that opens ``data``, and update it afterwards. Raises InvalidConfig."""
-    if privacy is Privacy.OPEN_BY_DEFAULT and os.path.lexists(mark) and os.path.lexists(data):
-        raise refusal_to_open(data)
+    refuse_marked(data, mark, privacy)
     yield
     if privacy is Privacy.SECURED and not os.path.lexists(mark):
         try:

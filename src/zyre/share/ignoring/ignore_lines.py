@@ -1,27 +1,39 @@
 """Other readings of the lines in ``.zyreignore``.
 
 People write a folder as their system shows it: ``private\\``, ``./private/``, ``"private"``, or with its whole path.
-Such a line is a valid pattern, but matches nothing, and private files would be shared. So a line that matches nothing
-is also read as its author may have meant it.
+Others use the syntax of another program. Such a line is a valid pattern, but matches nothing, and private files would
+be shared. So a line that matches nothing is also read as its author may have meant it.
 """
 
 from __future__ import annotations
 
-import codecs
 import os
 import re
 import unicodedata
 from collections.abc import Iterator
 from typing import Final
+from urllib.parse import unquote
 
-from zyre.support.disk.textfiles import decode_text
+from zyre.support.disk.plain_files import not_plain, utf16_of, visible
 
-__all__ = ["decode_lines", "intended", "loosely"]
+__all__ = ["decode_lines", "intended", "is_remark", "listed", "loosely", "readings"]
 
 _QUOTES: Final = "\"'`\u201c\u201d\u201e\u2018\u2019\u00ab\u00bb"
-_REMARK: Final = re.compile(r"\s+(#|//).*")
+_WHOLE_REMARK: Final = re.compile(r"(?i)[#;]|//(\s|[^/]*$)|::|(rem|--|/\*)\s|<!--")
+_REMARK: Final = re.compile(r"(?i)(\s+|(?<=/))#.*|\s+(//|::|<!--|(rem|--|/\*)\s).*")
+#: What may stand before a pattern: Syncthing's (?i) and (?d), the bullet or number of a list, or rsync's "exclude".
+_PREFIX: Final = re.compile(r"(?i)^((\(\?[id]+\))+\s*|([-*\u2022\u2013]|\d+[.)])\s+|(--)?(exclude|ignore)\s*[ =:]\s*)")
 #: The beginning of a path that is absolute on some computer, but not necessarily on this one.
-_ABSOLUTE: Final = re.compile(r"(?i)(file:/*)?(\.\./|[a-z]:/|//|~/|/(home|users|media|mnt|volumes|run/media)/)")
+_ABSOLUTE: Final = re.compile(
+    r"(?i)(file:/*)?(\.\./|[a-z]:/|//|~/|%\w+%/|\$[\w:{}]+/|/(home|users|media|mnt|volumes|run/media)/)"
+)
+#: What separates patterns in one line. The last two are the "\n" that ``echo`` writes as it is in some shells.
+_SEPARATOR: Final = re.compile(r"[,;|\t]|(?<=/)\\n|\\n(?=[*./])")
+_WORD: Final = re.compile(r'"[^"]+"|(?:\\ |\S)+')
+#: Endings of documents. Windows and macOS hide them, so people leave them out.
+_HIDDEN_ENDINGS: Final = ("pdf", "doc", "docx", "xls", "xlsx", "odt", "ods", "jpg", "jpeg", "kdbx")
+#: Largest number of patterns that the braces of one line may stand for. Each pair multiplies it.
+_MOST_ALTERNATIVES: Final = 1000
 #: Encodings of editors on Windows and older Macs, for all languages that have one.
 _ENCODINGS: Final = (
     *("cp1252", "cp1250", "cp1251", "cp1253", "cp1254", "cp1255", "cp1256", "cp1257", "cp1258"),
@@ -29,37 +41,105 @@ _ENCODINGS: Final = (
 )
 
 
+def is_remark(line: str) -> bool:
+    """Whether a whole line is a remark in the style of a common language."""
+    return _WHOLE_REMARK.match(visible(line)) is not None
+
+
 def intended(line: str, root: str) -> str:
-    """Return the pattern that the author of a line probably meant. ``root`` is the shared folder."""
-    text = _REMARK.sub("", line.strip()).strip(_QUOTES + " ").replace("\\", "/")
+    """Return the pattern that the author of a line probably meant. ``root`` is the folder of the ignore file."""
+    text = _bare(line).strip(_QUOTES + " ").replace("\\ ", " ").replace("\\", "/")
+    if text.lower().startswith("file:"):
+        text = unquote(text)
     for folder in (root, os.path.realpath(root)):
         start = folder.replace("\\", "/").rstrip("/") + "/"
         full = os.path.expanduser(text).replace("\\", "/")
         if full.casefold().startswith(start.casefold()):
             return "/" + full[len(start) :]
     if _ABSOLUTE.match(text):  # the folder has another place on the computer where the line was written
-        return text.rstrip("/").rpartition("/")[2] + "/" * text.endswith("/")
+        found = re.search(r"[^/*]+(/[^/]*\*.*|/?)$", text)
+        return text.rpartition("/")[2] if found is None or text[found.start() - 1] != "/" else found[0]
     text = re.sub(r"/(\./|/)+", "/", text)
     return text[1:] if text.startswith("./") else text
 
 
+def _bare(line: str) -> str:
+    return _PREFIX.sub("", _REMARK.sub("", visible(line)))
+
+
+def readings(line: str, root: str) -> Iterator[str]:
+    """Yield all patterns that a line with one pattern may stand for. Raises ValueError if there are too many."""
+    yield line.strip()
+    yield _bare(line)
+    if re.search(r"^\^|\.\*.|\\\.\w+\$?$|\$$", _bare(line)):  # a regular expression, as in .hgignore
+        yield _bare(line).strip("^$").replace(".*", "*").replace("\\.", ".")
+    for pattern in _without_braces(intended(line, root)):
+        yield pattern
+        yield pattern.replace("[", r"\[")
+        first, _, rest = pattern.strip("/").partition("/")
+        if rest and loosely(first) == loosely(os.path.basename(root)):
+            yield f"/{rest}"
+        elif rest and not pattern.startswith("/"):  # git looks for it only at the top, Syncthing at any depth
+            yield f"**/{pattern}"
+        if re.fullmatch(r"\.\w{2,4}", pattern) and pattern != ".git":
+            yield f"*{pattern}"
+        elif not re.search(r"[.*]|/$", pattern):
+            yield from (f"{pattern}.{ending}" for ending in _HIDDEN_ENDINGS)
+
+
+def _without_braces(pattern: str) -> list[str]:
+    """Return the patterns that alternatives such as ``*.{jpg,png}`` stand for, as in a shell and in Syncthing."""
+    patterns = [pattern]
+    for found in patterns:  # the list grows
+        if braces := re.search(r"\{([^{}]*,[^{}]*)\}", found):
+            patterns += [found[: braces.start()] + one.strip() + found[braces.end() :] for one in braces[1].split(",")]
+        if len(patterns) > _MOST_ALTERNATIVES:
+            raise ValueError("has too many alternatives in braces; write one pattern on each line")
+    return patterns
+
+
+def listed(line: str) -> tuple[list[str], bool]:
+    """Split a line that may have several patterns. Also return whether it looks like a list. If it does not, it is
+    more probably one name with spaces, such as ``Old Photos``."""
+    text = _bare(line)
+    has_separators = _SEPARATOR.search(re.sub(r"\{.*\}", "", text)) is not None
+    words = [word.strip("[] ") for word in (_SEPARATOR.split(text) if has_separators else _WORD.findall(text))]
+    words = [word for word in words if word.strip("*/-")]
+    if not words or words == [text]:
+        return [], False
+    if re.search(r"^[*.\"]|/$|\.\w{2,4}$", words[0]):
+        return words, True
+    is_one_name = text.endswith("/") or words[-1].isdigit()
+    return ([], False) if is_one_name else (words, has_separators)
+
+
 def loosely(text: str) -> str:
     """Return a pattern or a path without accents, and in lower case."""
+    if text.isascii():
+        return text.lower()
     letters = unicodedata.normalize("NFKD", text)
     return "".join(letter for letter in letters if not unicodedata.combining(letter)).casefold()
 
 
 def decode_lines(data: bytes) -> Iterator[list[str]]:
     """Yield the lines of a text file that any common editor has written. Each line is a list, with one text for each
-    encoding in which the line can be read. UTF-8 and UTF-16 are certain; otherwise the first is Windows-1252."""
-    if not data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)) and b"\0" in data[:200]:
-        data = (codecs.BOM_UTF16_BE if data[:1] == b"\0" else codecs.BOM_UTF16_LE) + data
-    try:
-        text = decode_text(data, lenient=data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)))
-        yield from ([line] for line in text.splitlines())
-    except UnicodeDecodeError:
-        for line in data.splitlines():
-            try:
-                yield [line.decode()]
-            except UnicodeDecodeError:
-                yield list(dict.fromkeys(line.decode(encoding, "replace") for encoding in _ENCODINGS))
+    encoding in which the line can be read. UTF-8 is certain; otherwise the first is UTF-16 or Windows-1252.
+
+    Raises ValueError, with the line, the cause and the remedy, if the file is not plain text.
+    """
+    if why := not_plain(data):
+        raise ValueError(why)
+    encoding = utf16_of(data)
+    lines = data.decode(encoding, "replace").encode() if encoding else data
+    for number, line in enumerate(lines.removeprefix("\ufeff".encode()).splitlines(), 1):
+        if b"\0" in line:
+            raise ValueError(f"line {number} contains zero bytes; type it again, and save the file as UTF-8")
+        try:
+            text = line.decode()
+        except UnicodeDecodeError:
+            yield list(dict.fromkeys(line.decode(other, "replace") for other in _ENCODINGS))
+            continue
+        for part in text.splitlines() or [""]:
+            # If ASCII without a line break was appended to UTF-16, it cannot be told from Chinese.
+            appended = part.encode(encoding) if encoding else b""
+            yield [part, appended.decode()] if re.fullmatch(rb"[ -~]+", appended) else [part]

@@ -1,0 +1,213 @@
+"""Reads one ignore file, and decides which paths its lines exclude."""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Iterable
+from pathlib import Path
+from typing import Final, NamedTuple
+
+from zyre.share.ignoring.ignore_lines import decode_lines, intended, is_remark, listed, loosely, readings
+from zyre.support.disk.textfiles import read_bytes
+from zyre.support.folders.changes import file_state
+from zyre.support.folders.names import composed
+from zyre.support.installation import how_to_install
+
+__all__ = ["IgnoreFile", "Line"]
+
+#: A range such as [A-Z] shows that the author cares about case.
+_RANGE: Final = re.compile(r"\[[^]]*[A-Za-z]-[A-Za-z]")
+#: pathspec begins most expressions with this. The search is much faster if it is done once for all of them.
+_ANY_FOLDER: Final = "^(?:.+/)?"
+
+
+class Line(NamedTuple):
+    number: int
+    text: str
+    pattern: str
+    """A valid pattern with the syntax of ``.gitignore``: the text itself, or another reading of it."""
+
+
+class _Patterns:
+    """Patterns with the syntax of ``.gitignore``. With ``is_loose``, case and accents do not count."""
+
+    def __init__(self, lines: Iterable[Line], *, is_loose: bool = False) -> None:
+        from pathspec import GitIgnoreSpec, RegexPattern
+
+        self.lines = list(lines)
+        self._spec = GitIgnoreSpec.from_lines(loosely(one.pattern) if is_loose else one.pattern for one in self.lines)
+        expressions = (one.regex.pattern for one in self._spec.patterns if isinstance(one, RegexPattern) and one.regex)
+        texts = [re.sub(r"\?P<\w+>", "?:", str(text)) for text in expressions]
+        names = "|".join(text.removeprefix(_ANY_FOLDER) for text in texts if text.startswith(_ANY_FOLDER)) or "(?!)"
+        self._any = re.compile("|".join((f"(?:^|/)(?:{names})", *(t for t in texts if not t.startswith(_ANY_FOLDER)))))
+        """Matches if one of the patterns does. This is much faster than to try one after the other."""
+
+    def find(self, path: str) -> Line | None:
+        """Return the line that decides about a path, or None if no pattern matches."""
+        if self._any.search(path) is None:
+            return None
+        index = self._spec.check_file(path).index
+        return None if index is None else self.lines[index]
+
+
+class IgnoreFile:
+    """The patterns in one file, as it was when this object was created.
+
+    A line that misses a file is a risk: its author believes that the file is not shared. So each line also excludes
+    names in another case or with other accents. As long as a line has not matched any file, it is also read as its
+    author may have meant it. ``problems`` has a sentence about each line that excludes a file only in these ways.
+    """
+
+    def __init__(self, path: Path) -> None:
+        self.path = path
+        self.state = file_state(path)
+        self.error = ""
+        """Why the file cannot be used, as a sentence without its subject. It then excludes everything."""
+        self._folder = str(path.parent)
+        self._lines: list[Line] = []
+        self._notes: dict[int, str] = {}
+        """Sentences about lines that are wrong in any folder, by the numbers of the lines."""
+        self._used: set[int] = set()
+        """Numbers of the lines that have matched a file as they are written."""
+        self._guesses: list[Line] = []
+        """Other readings of the lines."""
+        self._doubtful: dict[int, _Patterns] = {}
+        """For each line that may be one name with spaces, its first word. If that matches, the line is a list."""
+        self._words: list[Line] = []
+        """The readings of all words in those lines."""
+        self._guessed: dict[int, str] = {}
+        """By the number of a line, the first file that only another reading of it has matched."""
+        try:
+            self._read()
+        except ImportError:
+            self.error = f"needs pathspec; {how_to_install('share')}"
+        except OSError as error:
+            self.error = f"cannot be read: {error}"
+        except ValueError as error:
+            self.error = f"cannot be used: {error}"
+
+    def _read(self) -> None:
+        if not self.state:
+            raise OSError("is it a link to a file that is missing?")
+        if not self.path.is_file():
+            raise ValueError("it is not a plain text file; save the patterns as one, and remove this")
+        for number, texts in enumerate(list(decode_lines(read_bytes(self.path))), 1):
+            try:
+                self._add(number, [composed(text) for text in texts])
+            except ValueError as error:
+                raise ValueError(f"line {number} {error}") from None
+        self._check_exceptions()
+        self._exact = _Patterns(self._lines)
+        self._guess = _Patterns((), is_loose=True)
+
+    def _add(self, number: int, texts: list[str]) -> None:
+        """Take a line. ``texts`` has it in each possible encoding."""
+        line = texts[0]
+        included = re.fullmatch(r"\s*#include\s+(.+?)\s*", line)
+        if included and (" " not in included[1] or os.path.isfile(os.path.join(self._folder, included[1]))):
+            # The other file could reach a computer later than this one, which would share its files until then.
+            raise ValueError(f"includes {included[1]!r}, which zyre does not read; replace it with those patterns")
+        if not line.strip() or line.startswith("#"):
+            return
+        if _is_valid(line):
+            self._lines.append(Line(number, line, line))
+        elif not is_remark(line):
+            self._notes[number] = f"line {number}, {line!r}, is no valid pattern"
+        if line.startswith("!") or is_remark(line):  # a wrong guess must not share more files
+            return
+        for text in texts:
+            words, is_list = listed(text)
+            self._guesses += self._readings(number, line, [text, *words] if is_list else [text])
+            if words and not is_list:
+                self._doubtful[number] = _Patterns(self._readings(number, line, words[:1]), is_loose=True)
+                self._words += self._readings(number, line, words)
+
+    def _readings(self, number: int, line: str, texts: Iterable[str]) -> list[Line]:
+        patterns = dict.fromkeys(pattern for text in texts for pattern in readings(text, self._folder))
+        usable = (one for one in patterns if not loosely(one).startswith("!") and _is_valid(loosely(one)))
+        return [Line(number, line, one) for one in usable if not (_RANGE.search(one) and one == line)]
+
+    def _check_exceptions(self) -> None:
+        """Find lines with "!" that can have no effect, because their authors know another meaning of that sign."""
+        exceptions = [line for line in self._lines if line.text.startswith("!")]
+        for number, text, _ in exceptions:
+            start = f"line {number}, {text!r},"
+            if len(exceptions) == len(self._lines):  # the author may mean "do not share"
+                self._guesses += self._readings(number, text, [text[1:]])
+                self._notes[number] = f"{start} follows no pattern in its file, so its files are not shared: remove it"
+            elif self._lines[-1].text.strip() in ("*", "**"):  # in Syncthing, the first matching line decides
+                self._notes[number] = f"{start} has no effect, because the last matching line decides: move it down"
+
+    def find(self, path: str) -> Line | None:
+        """Return the line that excludes a path, or None. The path is relative to the folder of this file, and ends with
+        "/" if it is a folder."""
+        if self.error:
+            return Line(0, "", "*")
+        exact, loose = self._exact.find(path), loosely(path)
+        for number, first_word in list(self._doubtful.items()):
+            if first_word.find(loose):
+                self._doubtful.pop(number, None)
+        if exact is not None and not exact.text.startswith("!"):
+            self._used.add(exact.number)
+            return exact
+        guess = self._guess.find(loose)
+        if guess is None or (exact is not None and exact.number > guess.number):
+            return None
+        self._guessed.setdefault(guess.number, path)
+        return guess
+
+    def note_overruled(self, path: str) -> None:
+        """Called with a path that another ignore file excludes. Report a line that tries to share it."""
+        line = None if self.error else self._exact.find(path)
+        if line is not None and line.text.startswith("!"):
+            self._notes[line.number] = (
+                f"line {line.number}, {line.text!r}, cannot share what another ignore file excludes: move it there"
+            )
+
+    def settle(self) -> bool:
+        """Called after a scan, which has shown which lines match a file. Returns whether ``find`` may now exclude more
+        files. It never excludes fewer, because a file that the scan has left out would then count as deleted."""
+        if self.error:
+            return False
+        guesses = self._guesses + [word for word in self._words if word.number not in self._doubtful]
+        wanted = {line for line in guesses if line.number not in self._used or line.pattern == line.text.strip()}
+        if wanted.issubset(self._guess.lines):
+            return False
+        self._guess = _Patterns(sorted(wanted.union(self._guess.lines)), is_loose=True)
+        return True
+
+    @property
+    def unmatched(self) -> list[Line]:
+        """The lines that have excluded no file in any reading."""
+        matched = self._used | self._guessed.keys()
+        patterns = (line for line in self._lines if not (line.text.startswith("!") or is_remark(line.text)))
+        return [line for line in patterns if line.number not in matched]
+
+    @property
+    def problems(self) -> list[str]:
+        """Sentences about the lines that were probably meant in another way than they are written."""
+        found, guessed = {}, dict(self._guessed)
+        lines = [] if self.error else [line for line in self._guess.lines if not line.text.startswith("!")]
+        for number, text in {line.number: line.text.strip() for line in lines}.items():
+            start = f"line {number}, {text!r}, matches nothing as it is written"
+            if number in guessed and number in self._used:
+                path = guessed[number]
+                found[number] = (
+                    f"line {number}, {text!r}, also keeps {path!r} from being shared: add a line with that spelling, "
+                    f"or {'!/' + path!r} to share it"
+                )
+            elif number in guessed:
+                found[number] = f"{start}. {guessed[number]!r} was probably meant, and is not shared"
+            elif number not in self._used and (meant := intended(text, self._folder)) != text.replace("\\ ", " "):
+                found[number] = f"{start}: write {meant!r}"
+        return [sentence for _, sentence in sorted((self._notes | found).items())]
+
+
+def _is_valid(pattern: str) -> bool:
+    from pathspec import GitIgnoreSpec
+
+    try:
+        return any(one.include is not None for one in GitIgnoreSpec.from_lines([pattern]).patterns)
+    except (ValueError, re.error):
+        return False

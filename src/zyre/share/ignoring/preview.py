@@ -1,0 +1,70 @@
+"""Lists what a folder would offer to other nodes, and what it would leave out. Nothing is written."""
+
+from __future__ import annotations
+
+import os
+import stat
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from zyre.share.ignoring.ignored_files import Rules
+from zyre.share.versions import folders_of
+from zyre.support.folders.names import composed, is_system_file
+from zyre.support.folders.walk import Walk
+
+__all__ = ["Preview", "preview"]
+
+
+@dataclass
+class Preview:
+    """The result of ``preview``. Paths of folders end with "/"."""
+
+    sent: dict[str, int] = field(default_factory=dict)
+    """The sizes of the files that would be offered, by path."""
+    left_out: dict[str, str] = field(default_factory=dict)
+    """The reasons, by path. A folder stands for all that is in it."""
+    unmatched: list[str] = field(default_factory=list)
+    """Lines of ignore files that exclude nothing, each with its place."""
+    problem: str = ""
+    """See ``Rules.problem``."""
+
+
+def preview(root: Path, name: str) -> Preview:
+    """Look at a folder as its first scan under this name would. Raises OSError, and InvalidConfig if an ignore file
+    cannot be used."""
+    rules, walk, result = Rules(root), Walk(root, mark=name), Preview()
+    rules.refresh()
+    entries: dict[str, os.stat_result] = {}
+    for place, about in walk:
+        is_folder = stat.S_ISDIR(about.st_mode)
+        if (path := composed(place) + "/" * is_folder) in entries and not is_folder:
+            walk.left_out[place] = "has the name of another file, in another Unicode form"
+        entries.setdefault(path, about)
+        if is_folder and rules.ignores_folder(path[:-1]):
+            walk.left_out[place] = ""
+    rules.settle()
+    inner = {composed(place) for mark, place in walk.marks if place and mark == name}
+    for path, about in entries.items():
+        if any(f"{folder}/" in result.left_out for folder in folders_of(path)):
+            continue
+        if why := (f"shared as {name!r} itself, or a copy of that" if path in inner else _reason(rules, path)):
+            result.left_out[path] = why
+        elif stat.S_ISREG(about.st_mode):
+            result.sent[path] = about.st_size
+    for place, why in walk.left_out.items():
+        if why and not rules.ignores(composed(place)):
+            result.left_out[place] = f"cannot be read: {why}" if place in walk.unread else why
+    for file in rules.files:
+        result.unmatched += [f"{rules.name_of(file)}, line {line.number}: {line.text}" for line in file.unmatched]
+    result.problem = rules.problem
+    return result
+
+
+def _reason(rules: Rules, path: str) -> str:
+    """Return why the rules leave out a file or folder, or an empty text."""
+    if is_system_file(path.rstrip("/").rpartition("/")[2]):
+        return "named like a file of the system or an editor"
+    if found := rules.excluding(path):
+        file, line = found
+        return f"{rules.name_of(file)}, line {line.number}: {line.text.strip()}"
+    return ""

@@ -1,0 +1,55 @@
+"""``zyre share --dry-run``, and the command's first line."""
+
+import json
+
+import pytest
+
+from tests.cli.command import run
+from tests.share.hall import fill
+from zyre.engine.security.secured_marks import FOLDER_MARK
+from zyre.support.folders.marks import CONTROL
+
+pytestmark = pytest.mark.slow
+
+NO_NODE = "import zyre; zyre.Node = None\n"
+
+
+def test_a_large_folder_is_summed_up_and_not_changed(tmp_path):
+    files = {
+        f"{year}/{number}.{kind}": b"1" for year in (2025, 2026) for number in range(50) for kind in ("jpg", "tmp")
+    }
+    root = fill(tmp_path / "photos", files | {".zyreignore": b"*.tmp\nPrivate/\nabsent/", "private/diary": b"1"})
+    before = {path: path.stat().st_mtime_ns for path in (root, *root.rglob("*"))}
+    code, lines, _ = run("share", root, "photos", "--dry-run", first=NO_NODE)
+    assert code == 0
+    assert lines[0].startswith("Would send 101 files")
+    assert lines[1].startswith("  2025/  (50 files")
+    assert {"  .zyreignore, line 1: *.tmp", "   - private/", "  .zyreignore, line 3: absent/"} < set(lines)
+    assert len(lines) < 25
+    assert before == {path: path.stat().st_mtime_ns for path in (root, *root.rglob("*"))}
+
+
+@pytest.mark.parametrize(("direction", "sent"), [("both", ["a"]), ("receive", [])])
+def test_programs_get_each_file(tmp_path, direction, sent):
+    root = fill(tmp_path / "photos", {"a": b"1", "Thumbs.db": b""})
+    lines = run("share", root, "photos", "--dry-run", "--json", "--direction", direction)[1]
+    *entries, last = map(json.loads, lines)
+    assert [entry["path"] for entry in entries if entry["type"] == "send"] == sent
+    assert (last["type"], last["files"], last["left_out"], len(entries)) == ("dry run", len(sent), 2 - len(sent), 2)
+
+
+def test_an_ignore_file_that_would_pause_sharing_is_an_error(tmp_path):
+    code, lines, error = run("share", fill(tmp_path / "a", {".zyreignore": b"{\\rtf1 a}"}), "photos", "--dry-run")
+    assert (code != 0, lines) == (True, [])
+    assert "rich text" in error
+
+
+@pytest.mark.lan
+@pytest.mark.parametrize("part", ["", "inner"])
+def test_a_folder_that_was_private_is_refused_before_it_is_called_open(tmp_path, place, part):
+    root = fill(tmp_path / "a", {f"{CONTROL}/{FOLDER_MARK}": b"", "inner/1": b""})
+    tell_always = "import zyre.cli.common.privacy as module; module._is_read_by_people = lambda: True\n"
+    code, _, error = run("share", root / part, "photos", "--for", "1", *place, first=tell_always)
+    assert code != 0
+    assert "was used in a secured cluster" in error
+    assert "Open:" not in error

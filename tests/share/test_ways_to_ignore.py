@@ -1,0 +1,235 @@
+"""The ways in which people write and save an ignore file. Each is understood, or sharing pauses and names the cause."""
+
+import os
+import unicodedata
+
+import pytest
+
+from tests.share.hall import fill
+from tests.support.disk import needs_links
+from tests.support.saved_files import DOCUMENTS, MIXED
+from zyre.errors import InvalidConfig
+from zyre.share.disk import Disk
+from zyre.share.ignoring.ignored_files import IGNORE_FILE, Rules
+from zyre.share.ignoring.preview import preview
+from zyre.share.local_names import Places
+from zyre.support.folders.marks import CONTROL, label
+
+PRIVATE = ("private/diary.txt", "taxes/2026.pdf")
+OTHERS = ("letter.txt", "music/song.mp3")
+
+
+def scan(disk):
+    """Return the files that a scan offers, in the steps of the keeper."""
+    disk.rules.refresh()
+    seen = disk.scan({})
+    if disk.rules.settle():
+        return {path for path in seen if not disk.rules.ignores(path)}
+    return set(seen)
+
+
+def disk_with(root, ignore_files, files=PRIVATE + OTHERS):
+    contents = {name: text if isinstance(text, bytes) else text.encode() for name, text in ignore_files.items()}
+    fill(root, dict.fromkeys(files, b"1") | contents)
+    (root / CONTROL).mkdir()
+    return Disk(root, Places(root), Rules(root), "photos")
+
+
+def shared(root, ignore_files, files=PRIVATE + OTHERS):
+    """Return those of ``files`` that the first scan offers, and the problem. Later scans and the preview must agree."""
+    disk = disk_with(root, ignore_files, files)
+    seen = scan(disk)
+    assert seen == scan(disk) == preview(root, "photos").sent.keys()
+    return seen - ignore_files.keys(), disk.rules.problem
+
+
+WRITTEN = {
+    "other case": "PRIVATE/\nTaxes",
+    "backslashes": "\\private\\\ntaxes\\*.pdf",
+    "prefixes of Syncthing": "(?i)Private\n(?d)(?i)/taxes",
+    "braces": "{private,taxes}/",
+    "remarks of C": "// my letter.txt, music\nprivate/ // music\ntaxes/ /* music */",
+    "remarks of INI": "; letter.txt, music\nprivate/ ; mine\ntaxes ;ours",
+    "remarks of cmd": "REM music\n:: music\nprivate\\ REM music\ntaxes :: music",
+    "remarks of SQL": "-- music\nprivate -- music\ntaxes/#music",
+    "remarks in brackets": "private (mine)\ntaxes/ - ours",
+    "spaces between folders": "private/ taxes/",
+    "spaces between words": "private taxes",
+    "spaces before a wildcard": "private *.pdf",
+    "commas": "absent, private, taxes",
+    "semicolons": "private;taxes",
+    "tabs": "private\ttaxes",
+    "a list of Python": '["private", "taxes"]',
+    "line breaks of echo": "private/\\ntaxes/",
+    "bullets": "\u2022 private\n* taxes",
+    "numbers": "1. private\n2) taxes",
+    "rsync": "- private/\n--exclude=taxes",
+    "regular expressions": "^private/\n.*\\.pdf$",
+    "an ending without a star": "private\n.pdf",
+    "a hidden ending": "private\ntaxes/2026",
+    "the folder's own name": "Photos/private\nPhotos\\taxes",
+    "variables": "%USERPROFILE%\\Pictures\\private\\*\n$HOME/Pictures/taxes",
+    "an address": "file:///home/ann/My%20Pictures/priv%61te\ntaxes",
+    "invisible characters": "\u200bprivate\u00a0\n\ufefftaxes\x1a",
+    "quotes of cmd": '"private/" \r\n"taxes/" ',
+    "an exclamation mark for 'not'": "!private\n!taxes",
+    "ASCII after UTF-16": "private/\r\n".encode("utf-16") + b"taxes/",
+}
+
+
+@pytest.mark.parametrize("way", WRITTEN)
+def test_lines_are_read_as_they_were_meant_and_reported(tmp_path, way):
+    files, problem = shared(tmp_path / "Photos", {IGNORE_FILE: WRITTEN[way]})
+    assert files == set(OTHERS)
+    assert problem.startswith("line ")
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "utf-16-le", "utf-16-be"])
+@pytest.mark.parametrize("end", ["\n", "\r\n", "\r"])
+def test_plain_text_is_read_in_any_encoding(tmp_path, encoding, end):
+    text = end.join(("private/", "上海/", "海上", "ગુજરાત", "taxes/", ""))
+    files = (*PRIVATE, *OTHERS, "上海/1", "海上", "ગુજરાત")
+    assert shared(tmp_path, {IGNORE_FILE: text.encode(encoding)}, files) == (set(OTHERS), "")
+
+
+@pytest.mark.parametrize(
+    "name",
+    [".ZyreIgnore", "zyreignore.txt", "zyreignore", "_zyreignore", ".zyre-ignore", ".zyreignore.txt.txt"],
+)
+def test_an_ignore_file_counts_under_a_similar_name_and_beside_another(tmp_path, name):
+    if name.lower() == IGNORE_FILE:  # some disks cannot have both
+        files, problem = shared(tmp_path, {name: "private/\ntaxes/"})
+    else:
+        files, problem = shared(tmp_path, {name: "private/", IGNORE_FILE: "taxes/"})
+    assert files == set(OTHERS)
+    assert repr(name) in problem
+
+
+@pytest.mark.parametrize("name", [".zyreignore~", ".zyreignore.bak", "zyreignore.py"])
+def test_backups_and_programs_are_no_ignore_files(tmp_path, name):
+    assert shared(tmp_path, {name: "*"}) == ({*PRIVATE, *OTHERS}, "")
+
+
+@pytest.mark.parametrize("name", [IGNORE_FILE, ".zyreignore.rtf", "zyreignore.docx", "music/.zyreignore"])
+@pytest.mark.parametrize("form", [*DOCUMENTS, *MIXED])
+def test_a_file_that_is_not_plain_text_pauses_sharing_until_it_is_mended(tmp_path, name, form):
+    disk = disk_with(tmp_path, {name: (DOCUMENTS | MIXED)[form]("private/")})
+    for _ in range(2):
+        with pytest.raises(InvalidConfig, match=r"ignore\S* cannot be used: line (1 shows|2 mixes).* save it as"):
+            scan(disk)
+    assert disk.rules.ignores("music/song.mp3")
+    (tmp_path / name).write_text("nothing/")
+    assert scan(disk) >= set(OTHERS)
+
+
+@pytest.mark.parametrize(
+    ("text", "cause"),
+    [("a\n#include more.txt", "line 2 includes 'more.txt'"), ("\0" * 9, "zero bytes"), ("{a,b}" * 30, "too many")],
+)
+def test_patterns_that_cannot_be_known_pause_sharing(tmp_path, text, cause):
+    with pytest.raises(InvalidConfig, match=cause):
+        scan(disk_with(tmp_path, {IGNORE_FILE: text}))
+
+
+def test_a_line_that_matches_one_file_also_holds_another_spelling(tmp_path):
+    files = ("a.jpg", "B.JPG", "C.Jpg", "letter.txt")
+    seen, problem = shared(tmp_path, {IGNORE_FILE: "*.jpg\n!/C.Jpg"}, files)
+    assert seen == {"letter.txt", "C.Jpg"}
+    assert problem.startswith("line 1, '*.jpg', also keeps 'B.JPG' from being shared")
+
+
+@pytest.mark.parametrize(
+    "line", ["Old music", "music old/", "music 2020", "music\\ old", "[A-Z]*", "#include the music later", "// music"]
+)
+def test_right_lines_hold_no_other_files(tmp_path, line):
+    """On the other computers, a right line matches nothing, because its files never arrive there."""
+    assert shared(tmp_path, {IGNORE_FILE: line}, OTHERS) == (set(OTHERS), "")
+
+
+def test_a_name_with_spaces_that_exists_is_no_list(tmp_path):
+    assert shared(tmp_path, {IGNORE_FILE: "music old"}, (*OTHERS, "music old/1")) == (set(OTHERS), "")
+
+
+def test_the_order_of_syncthing_shares_too_little_and_is_reported(tmp_path):
+    files, problem = shared(tmp_path, {IGNORE_FILE: "!/music\n*"})
+    assert not files
+    assert "line 1, '!/music', has no effect" in problem
+
+
+@pytest.mark.parametrize("form", ["NFC", "NFD"])
+def test_an_ignore_file_in_a_subfolder_counts_for_that_folder(tmp_path, form):
+    folder = unicodedata.normalize(form, "Entwürfe")
+    files = (f"{folder}/private/1", f"{folder}/deep/private/1", "private/1")
+    seen, problem = shared(tmp_path, {f"{folder}/{IGNORE_FILE}": "/private/"}, files)
+    assert (seen - {f"Entwürfe/{IGNORE_FILE}"}, problem) == ({"Entwürfe/deep/private/1", "private/1"}, "")
+
+
+def test_a_subfolder_cannot_share_what_the_top_excludes(tmp_path):
+    files, problem = shared(tmp_path, {IGNORE_FILE: "*.pdf", f"taxes/{IGNORE_FILE}": "*.tmp\n!2026.pdf"})
+    assert "taxes/2026.pdf" not in files
+    assert problem.startswith("in 'taxes/.zyreignore', line 2, '!2026.pdf', cannot share")
+
+
+def test_a_wrong_ignore_file_in_an_ignored_folder_stops_nothing(tmp_path):
+    disk = disk_with(tmp_path, {f"private/{IGNORE_FILE}": "#include more"})
+    with pytest.raises(InvalidConfig):
+        scan(disk)
+    (tmp_path / IGNORE_FILE).write_text("private/\ntaxes/")
+    assert scan(disk) == {IGNORE_FILE, *OTHERS}
+
+
+def test_a_scan_never_excludes_less_than_at_its_start(tmp_path):
+    """Otherwise, the files that it has left out would count as deleted."""
+    disk = disk_with(tmp_path, {f"private/{IGNORE_FILE}": "diary.txt"})
+    scan(disk)
+    disk.rules.refresh()
+    os.remove(tmp_path / "private" / IGNORE_FILE)
+    disk.scan({})
+    disk.rules.settle()
+    assert disk.rules.ignores("private/diary.txt")
+    assert "private/diary.txt" in scan(disk)
+
+
+@needs_links
+def test_the_preview_gives_a_reason_for_all_that_a_scan_leaves_out(tmp_path):
+    disk = disk_with(
+        tmp_path, {IGNORE_FILE: "Private\nabsent/"}, (*PRIVATE, "Thumbs.db", f"copy/{CONTROL}/x", "copy/1")
+    )
+    label(tmp_path / "copy" / CONTROL, "photos")
+    (tmp_path / "link").symlink_to("taxes")
+    found = preview(tmp_path, "photos")
+    assert found.sent.keys() == scan(disk)
+    assert found.left_out == {
+        "Thumbs.db": "named like a file of the system or an editor",
+        "copy/": "shared as 'photos' itself, or a copy of that",
+        "link": "a symbolic link",
+        "private/": ".zyreignore, line 1: Private",
+    }
+    assert found.unmatched == [".zyreignore, line 2: absent/"]
+
+
+@pytest.mark.lan
+@pytest.mark.parametrize("times", [(1000, 2000), (2000, 1000)])
+def test_the_patterns_that_lose_a_conflict_still_count(hall, tmp_path, times):
+    """The ignore file of the other computer replaced this one, and the private files were sent."""
+    for name, time in zip("ab", times, strict=True):
+        fill(tmp_path / name, {IGNORE_FILE: f"of-{name}/\n".encode(), f"of-{name}/diary": b"1"}, 1.7e9 + time)
+    a, b = hall.share("a"), hall.share("b")
+    hall.until(lambda: all(len(list(folder.glob(".zyreignore*"))) == 2 for folder in (a, b)))
+    fill(a, {"x": b"1"})
+    fill(b, {"y": b"2"})
+    hall.until(lambda: (b / "x").exists() and (a / "y").exists())
+    assert all(folder.status.files == 4 for folder in hall.folders)
+    assert not (b / "of-a").exists()
+    assert not (a / "of-b").exists()
+
+
+@pytest.mark.lan
+def test_a_new_ignore_file_in_a_subfolder_deletes_nothing(hall):
+    a, b = hall.share("a", {"work/old.log": b"1"}), hall.share("b")
+    hall.until((b / "work" / "old.log").exists)
+    fill(a, {f"work/{IGNORE_FILE}": b"*.log", "work/new.log": b"2"})
+    hall.until((b / "work" / IGNORE_FILE).exists)
+    fill(b, {"last": b"3"})
+    hall.until((a / "last").exists)
+    assert {path.name for path in (b / "work").iterdir()} == {IGNORE_FILE, "old.log"}
