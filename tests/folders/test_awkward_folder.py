@@ -166,9 +166,11 @@ OTHERS = {
         "web.pages.inbox.backup.disk",
     },
     "passes no file on, and says no if one is left out": {"web.pages.inbox.fingerprints"},
+    "passes no file on": {"share.ignoring.preview", "share.programs.git_branches"},
     "tested below": {"engine.security.certificate_files", "web.pages.films.posters", "web.pages.films.subtitles"},
     "reads only its own files": {
         "cli.watch_and_test.dir_files",
+        "files.trash.nesting",
         "share.access.secured_parts",
         "web.pages.music.program",
         "web.pages.review.originals",

@@ -75,7 +75,7 @@ def test_a_file_gives_way_to_a_folder_of_another_case(paths, disk, root):
 
 
 def test_a_file_in_an_ignored_folder_of_another_case_is_not_deleted(disk, root):
-    fill(root, {".zyreignore": b"build/", "build/log": b""})
+    fill(root, {".zyreignore": b"build/\n!/Build/", "build/log": b""})
     disk.rules.refresh()
     disk.scan({})
     disk.rules.settle()

@@ -329,14 +329,16 @@ def test_a_file_without_its_line_can_still_be_restored(tmp_path):
     assert [path.read_bytes() for path in Trash(tmp_path).restore("unknown").files] == [b"1"]
 
 
-def test_both_computers_say_that_a_file_stays_different(hall):
-    copies = {f"layout (ann, 2026-05-01 12.0{number}).json": b"%d" % number for number in range(5)}
-    fill(hall._root / "ann", copies | {"layout.json": b"hers"})
-    fill(hall._root / "bob", copies | {"layout.json": b"his"})
-    hall.share("ann"), hall.share("bob")
-    hall.until(
-        lambda: all("many conflict copies" in one.status.problems.get("layout.json", "") for one in hall.folders)
-    )
+def test_folders_become_equal_after_any_number_of_conflicts_and_lose_no_version(hall):
+    ann, bob = hall.share("ann"), hall.share("bob")
+    for number in range(8):
+        for folder in (ann, bob):
+            fill(folder, {"layout.json": f"{folder.name} {number}".encode()}, 1_777_637_000 + 60 * number)
+        hall.until(lambda: content(ann) == content(bob) and len(content(ann)) > 1)
+    assert len(content(ann)) <= 7
+    trashed = {file.content.read_bytes() for folder in (ann, bob) for file in Trash(folder).files()}
+    assert {text[-1] for text in (*content(ann).values(), *trashed)} == set(b"01234567"), "each loser is kept"
+    assert any("oldest conflict copies" in one.status.problems.get("layout.json", "") for one in hall.folders)
 
 
 @pytest.mark.slow

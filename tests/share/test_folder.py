@@ -33,7 +33,7 @@ def test_files_appear_change_and_vanish_on_all_nodes(hall):
     (b / "trip" / "größe.jpg").write_bytes(b"two")
     (c / "new").write_bytes(b"")
     hall.until(lambda: content(a).get("trip/größe.jpg") == b"two" and content(a) == content(b) == content(c))
-    (a / "trip" / "größe.jpg").unlink()
+    shutil.rmtree(a / "trip")
     hall.until(lambda: not (b / "trip").exists() and not (c / "trip").exists())
     assert content(c).keys() == {"film", "new"}
 

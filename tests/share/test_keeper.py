@@ -14,7 +14,7 @@ from tests.share.hall import fill
 from zyre.share.changed_files import Look, Survey
 from zyre.share.disk import Disk
 from zyre.share.folder import _SCAN, _SCAN_WATCHED, SharedFolder
-from zyre.share.ignoring.ignored_files import IGNORE_FILE, Rules
+from zyre.share.ignoring.ignored_files import Rules
 from zyre.share.index import Index, _sealed
 from zyre.share.keeper import _LOCKED, MEMORY, Keeper
 from zyre.share.local_names import Places
@@ -144,30 +144,6 @@ def test_files_are_not_read_again_if_only_their_inodes_change(tmp_path):
     shutil.copy2(tmp_path / "film", tmp_path / "new")
     (tmp_path / "new").replace(tmp_path / "film")
     assert share_once(tmp_path) == ["film"], "only this file is another one"
-
-
-def conflict(keeper, number):
-    """Let a peer win a conflict about the file "layout.json". Returns whether the file was replaced."""
-    file = Present(f"{number:064}", 1, 10**18 + number * 10**9)
-    keeper.replica.report({"layout.json": file}, time.time())
-    peer = Replica(f"peer{number}", "hall")
-    peer.report({"layout.json": Present(f"{number:063}f", 1, file.mtime_ns + 1)}, time.time())
-    keeper.replica.merge("layout.json", peer.records["layout.json"])
-    (task,) = keeper.replica.tasks()
-    assert task.keep is not None
-    keeper._begin(task, defaultdict(list))
-    if "layout.json" in keeper.problems:
-        return False
-    keeper.replica.done(task, Present(*peer.records["layout.json"].versions[0][:4]))
-    return True
-
-
-def test_a_file_that_is_rewritten_all_the_time_gets_few_conflict_copies(tmp_path):
-    """It got a new copy every few seconds, on all nodes, without end."""
-    keeper = open_keeper(tmp_path)
-    assert [conflict(keeper, number) for number in range(1, 7)] == [True] * 5 + [False]
-    assert IGNORE_FILE in keeper.problems["layout.json"]
-    assert len(keeper.replica.present) == 6
 
 
 def test_a_file_arrives_when_its_folder_has_become_writable(tmp_path, monkeypatch):

@@ -12,7 +12,7 @@ from typing import Final, NamedTuple
 from zyre.share.versions import Present
 from zyre.support.folders.settling import Settling
 
-__all__ = ["SETTLE", "Look", "Survey", "has_earlier_mark", "older_files", "were_put_back"]
+__all__ = ["SETTLE", "Look", "Survey", "has_earlier_mark", "is_same", "older_files", "were_put_back"]
 
 #: Seconds for which a file must stay unchanged before it is sent. Programs that are still writing a file make shorter
 #: pauses.
@@ -31,6 +31,8 @@ class Look(NamedTuple):
     mark: int
     """Changes whenever the file is written or replaced, also if its size and time stay; see ``Disk.look``. It is 0 if
     the disk has nothing like it."""
+    mode: int = 0
+    """See ``Present.mode``."""
 
 
 class Survey(Settling):
@@ -49,18 +51,37 @@ class Survey(Settling):
         whether other files are still changing.
         """
         different: dict[str, Look | None] = {
-            path: look for path, look in seen.items() if not _is(known.get(path), look)
+            path: look for path, look in seen.items() if not is_same(known.get(path), look)
         }
         different |= dict.fromkeys(known.keys() - seen.keys())
         settled = self.settled(different, now)
         last = max((self.since[path] for path, look in different.items() if look is None), default=now)
         calm = 0.0 if now - last >= self._settle else _MOST_WAITS * self._settle
         stable = {path: different[path] for path in settled if path in seen or now - self.since[path] >= calm}
+        _pair_renames(stable, different, known)
         return stable, len(stable) < len(different)
 
 
-def _is(file: Present | None, look: Look) -> bool:
-    return file is not None and file[1:4] == look[:3] and (file.mark == look.mark or not file.mark or not look.mark)
+def _pair_renames(
+    stable: dict[str, Look | None], different: Mapping[str, Look | None], known: Mapping[str, Present]
+) -> None:
+    """Let the old name of a renamed file leave exactly when its new name is reported. Otherwise, the other nodes would
+    have it twice for a while, or not at all. Mail programs rename each message that they show."""
+    missing = {path: known[path][1:3] for path, look in different.items() if look is None and known[path].size}
+    new = {look[:2]: path in stable for path, look in different.items() if missing and look and path not in known}
+    for path, size_and_time in missing.items():
+        if new.get(size_and_time):
+            stable[path] = None
+        elif size_and_time in new:
+            stable.pop(path, None)
+
+
+def is_same(file: Present | None, look: Look) -> bool:
+    """Whether a file is unchanged. A mark or a mode counts only if both states have one."""
+    if file is None or file[1:4] != look[:3]:
+        return False
+    has_same_mark = file.mark == look.mark or not file.mark or not look.mark
+    return has_same_mark and (file.mode == look.mode or not file.mode or not look.mode)
 
 
 def has_earlier_mark(file: Present, look: Look) -> bool:
@@ -71,6 +92,7 @@ def has_earlier_mark(file: Present, look: Look) -> bool:
 def were_put_back(known: Mapping[str, Present], seen: Mapping[str, Look]) -> bool:
     """Whether a backup seems to be restored: of the files with their former size and time, most were rewritten."""
     alike = [(file, look) for path, file in known.items() if (look := seen.get(path)) and file[1:3] == look[:2]]
+    alike = [(file, look) for file, look in alike if file.mtime_ns]  # the marks of folders have no time
     rewritten = sum(look.mark not in (0, file.mark) and not has_earlier_mark(file, look) for file, look in alike)
     return 2 * rewritten > len(alike)
 

@@ -10,9 +10,9 @@ import errno
 import filecmp
 import json
 import os
-import shutil
 import stat
-from collections.abc import Callable, Iterable, Iterator, Mapping
+import time
+from collections.abc import Callable, Container, Iterable, Iterator, Mapping
 from contextlib import nullcontext, suppress
 from pathlib import Path
 from typing import Final
@@ -20,12 +20,15 @@ from typing import Final
 from zyre.errors import DecodeError
 from zyre.files.trash.batches import IN_CONTROL, RESTORED
 from zyre.files.trash.trash_bin import TrashBin
-from zyre.share.changed_files import Look
+from zyre.share.changed_files import Look, is_same
 from zyre.share.ignoring.ignored_files import Rules
 from zyre.share.local_names import Places
 from zyre.share.mounted_disks import Elsewhere, MountTable, disk_at
+from zyre.share.programs import git_paths, sqlite
 from zyre.share.replica import Task
-from zyre.share.versions import Present, Version, folders_of, has_attributes
+from zyre.share.subfolders import Subfolder, Subfolders, folder_of, is_mark, mark_of, present_mark
+from zyre.share.together.snapshots import Snapshots
+from zyre.share.versions import Present, Version, folders_of, has_attributes, mode_of
 from zyre.share.wire import PIECE, digest_of, piece_digest
 from zyre.support.disk.busy_files import (
     FileBusy,
@@ -37,6 +40,7 @@ from zyre.support.disk.busy_files import (
     replace_file,
 )
 from zyre.support.disk.file_attributes import copy_file, if_supported
+from zyre.support.disk.holes import copy_content
 from zyre.support.folders.changes import Changed, State, is_unchanged, read_part, state_of
 from zyre.support.folders.litter import remove_emptied, remove_if_empty
 from zyre.support.folders.marks import CONTROL, without_echo
@@ -78,6 +82,15 @@ class Disk:
         self._mounted: dict[str, str] = {}
         """Folders of the last scan in which another disk is mounted, and these disks; see ``disk_at``."""
         self.has_modes = _has_modes(self.control)
+        self._usual_mode = _usual_mode(self.control) if self.has_modes else 0
+        self._modes: dict[Path, int] = {}
+        """The modes for temporary copies that stand for a file of this folder."""
+        self.subfolders = Subfolders(_with_execution(self._usual_mode), folds=places.folds)
+        self.snapshots = Snapshots(self.control / "snapshots", self.look, lambda: self.is_stopped)
+        self.databases: set[str] = set()
+        """The databases of the last scan that are only whole together with their journals."""
+        self._with_sent_sidecars: set[str] = set()
+        """Databases with the sidecars that a peer with version 1.0 has sent. These count as ordinary files."""
         self.has_inodes = self.has_modes or os.name == "nt"
         """Whether files keep their inodes. On Linux, files on FAT get new ones each time the drive is connected."""
         self.is_stopped = False
@@ -92,10 +105,11 @@ class Disk:
     def clean(self, before: float) -> None:
         """Delete old temporary files: copies, and partly received files that have not grown since the time
         ``before``."""
+        self.snapshots.clear()
         journals = set(self.control.glob("*.pieces"))  # a partly received large file itself has a fixed time
         for path in self.control.iterdir():
             journal = path.with_suffix(".pieces")
-            if path.suffix == ".copy" or (path.suffix == ".part" and journal not in journals):
+            if path.suffix in (".copy", ".staged") or (path.suffix == ".part" and journal not in journals):
                 remove_file(path)
         for journal in journals:
             if journal.stat().st_mtime < before:
@@ -138,10 +152,11 @@ class Disk:
         places: dict[str, str] = {}
         clashes: dict[str, str] = {}
         self._plain, self._written = {""}, set()
-        walk, has_rules = Walk(self._start, mark=self._name), self.rules.has_any
-        for place, about in self._files(walk):
+        walk = Walk(self._start, mark=self._name)
+        folders: dict[str, int] = {}
+        for place, about in self._files(walk, folders):
             path = self.places.path_of(place)
-            if (has_rules or path != place) and self.rules.ignores(path):
+            if (self.rules.has_any or path != place or ".git/" in path) and self.ignores(path):
                 continue
             if path in places:
                 usual = self.places.irregular(path) or path
@@ -164,12 +179,58 @@ class Disk:
         for place, why in walk.left_out.items():
             if why and not self.rules.ignores(self.places.path_of(place)):
                 clashes[place] = f"cannot be read: {why}" if place in walk.unread else f"is left out: it is {why}"
+        self._join_databases(found, known)
+        found |= self.subfolders.marks(self._subfolders(walk, folders), known)
         found |= self._out_of_sight(walk, known, found, clashes, confirmed=confirmed)
         self.clashes = clashes
         return found
 
-    def _files(self, walk: Walk) -> Iterator[tuple[str, os.stat_result]]:
-        """Yield the files outside of ignored folders. Note the system's files and the mounted disks on the way."""
+    def ignores(self, path: str) -> bool:
+        """Whether a file, or the mark of a folder, is neither sent nor received."""
+        if is_mark(path):
+            return self.rules.ignores(f"{folder_of(path)}/")
+        return self.rules.ignores(path) or git_paths.is_private(path)
+
+    def _subfolders(self, walk: Walk, modes: Mapping[str, int]) -> dict[str, Subfolder]:
+        """Return the folders of a scan by their paths. One that is about to be deleted does not count as empty."""
+        empty = walk.empty - {self._place(str(file.parent)) for file in tuple(self.removed)}
+        return {
+            path: Subfolder(os.path.join(self._start, place), mode, place in empty)
+            for place, mode in modes.items()
+            if not self.ignores(mark_of(path := self.places.path_of(place)))
+        }
+
+    def _join_databases(self, found: dict[str, Look], known: Mapping[str, Present]) -> None:
+        """Take the sidecars of databases out of ``found``. A change of a journal counts as a change of its database."""
+        databases, with_sent_sidecars = set(), set()
+        for path in found.keys() & {sqlite.database_of(path) for path in found if path.endswith(sqlite.SIDECARS)}:
+            sidecars = {path + suffix: found[path + suffix] for suffix in sqlite.SIDECARS if path + suffix in found}
+            if all(is_same(known.get(sidecar), look) for sidecar, look in sidecars.items()):
+                with_sent_sidecars.add(path)
+            elif sqlite.is_database(location := self.locate(path)):
+                for sidecar in sidecars:
+                    del found[sidecar]
+                journals = [look for name, look in sidecars.items() if look.size and name.endswith(sqlite.JOURNALS)]
+                if self.snapshots.is_current(path, known.get(path), location):
+                    found[path] = Look(*known[path][1:])
+                elif journals:
+                    mtime_ns = max(look.mtime_ns for look in (found[path], *journals))
+                    found[path] = found[path]._replace(mtime_ns=mtime_ns, mark=hash((found[path], *journals)))
+                    databases.add(path)
+        self.databases, self._with_sent_sidecars = databases, with_sent_sidecars
+
+    def list_repository(self, repository: str) -> dict[str, Look]:
+        """Return the shared files of a git repository as they are now. Raises Changed if some vanish during that."""
+        start = self.subfolders.location_of(repository) or self.locate(repository)
+        walk, place = Walk(start), self._place(start)
+        files = {self.places.path_of(f"{place}/{name}"): about for name, about in walk if stat.S_ISREG(about.st_mode)}
+        if any(not self.ignores(f"{repository}/{name}") for name in walk.unread):
+            raise Changed
+        return {path: self.look(about) for path, about in files.items() if not self.ignores(path)}
+
+    def _files(self, walk: Walk, folders: dict[str, int]) -> Iterator[tuple[str, os.stat_result]]:
+        """Yield the files outside of ignored folders, and add the modes of the other folders to ``folders``. Note the
+        system's files and the mounted disks on the way."""
         mounts, system_files, self._mounted = MountTable(self._start), [], {}
         for place, about in walk:
             if is_system_file(place.rpartition("/")[2]):
@@ -183,6 +244,7 @@ class Disk:
                 walk.marks.add((self._name, f"{place}/"))
             else:
                 self.places.notice_folder(place)
+                folders[place] = about.st_mode
                 if mounts.has(path := os.path.join(self._start, place)):
                     with suppress(OSError):  # then the folder cannot be read either
                         self._mounted[place] = disk_at(path)
@@ -203,7 +265,8 @@ class Disk:
         if not self.has_modes:
             executable = before is not None and before.executable
         size, mtime_ns, mark = state_of(about, with_inode=True)
-        return Look(size, mtime_ns, executable, mark if self.has_inodes else 0)
+        mode = about.st_mode & 0o666 | 0o600 if self.has_modes else 0
+        return Look(size, mtime_ns, executable, mark if self.has_inodes else 0, mode)
 
     def _state(self, file: Look | Present) -> State:
         return file.size, file.mtime_ns, file.mark if self.has_inodes else 0
@@ -242,11 +305,13 @@ class Disk:
         for path in missing if unscanned else ():
             for folder in folders_of(self.places.place_of(path)):
                 place = unscanned.get(folded(folder))
-                if place and not path.startswith(f"{self.places.path_of(place)}/") and not self.rules.ignores(path):
+                if place and not path.startswith(f"{self.places.path_of(place)}/") and not self.ignores(path):
                     yield path, place
 
     def digest(self, path: str, look: Look) -> Present:
         """Read a file to calculate the digest of its content. Raises Changed if the file changes while it is read."""
+        if is_mark(path):
+            return present_mark(path, look.mode)
         return Present(digest_of(self._digests(self.path(path), look)), *look)
 
     def _digests(self, target: str, look: Look) -> Iterator[bytes]:
@@ -277,19 +342,26 @@ class Disk:
             self._plain.add(folder)
         return os.path.join(self._start, place)
 
+    def locate(self, path: str) -> str:
+        """Like ``path``, without its checks, for a look at a file that a scan has found."""
+        return os.path.join(self._start, self.places.place_of(path))
+
     def check(self, path: str, file: Present | None) -> None:
         """Check that a file can be replaced, before its new content is fetched. Raises the errors of ``perform``."""
-        self._require(self.path(path), file)
+        if is_mark(path):
+            return
+        self._require_whole(path, target := self.path(path), file)
+        self._require(target, file)
         if file is not None and self.is_busy(path):
             raise FileBusy.at(path)
 
     def is_busy(self, path: str) -> bool:
         """Whether a file cannot be changed, because a program has it open."""
-        return is_busy(os.path.join(self._start, self.places.place_of(path)))
+        return is_busy(self.locate(path))
 
     def is_writable(self, path: str) -> bool:
         """Whether the permissions allow to create or replace a file."""
-        folder = os.path.dirname(os.path.join(self._start, self.places.place_of(path)))
+        folder = os.path.dirname(self.locate(path))
         while not os.path.lexists(folder) and len(folder) > len(self._start):
             folder = os.path.dirname(folder)
         return os.access(folder, os.W_OK | os.X_OK)
@@ -299,6 +371,11 @@ class Disk:
 
     def read(self, path: str, file: Present, offset: int, length: int) -> bytes:
         """Return a part of a file. Raises Changed if the file has changed since the last scan."""
+        if (snapshot := self.snapshots.get(path, file)) is not None:
+            snapshot.read_at = time.monotonic()
+            with open(snapshot.content, "rb") as content:
+                content.seek(offset)
+                return content.read(length)
         return read_part(self.path(path), (file.size, file.mtime_ns, 0), offset, length)  # the peer compares the digest
 
     def copy(self, path: str, file: Present, version: Version) -> Path:
@@ -308,8 +385,13 @@ class Disk:
         source = self.path(path)
         content = self.control / f"{version.digest}.copy"
         remove_file(content)
-        _copy(source, content)
-        self._check(os.lstat(source), file)
+        if (snapshot := self.snapshots.get(path, file)) is not None:
+            _copy(snapshot.content, content)
+        else:
+            _copy(source, content)
+            self._check(os.lstat(source), file)
+        # If the peer tells no mode, it has probably copied or renamed this file.
+        self._modes[content] = self._usual_mode & (mode_of(version) or file.mode or 0o666)
         return content
 
     def move(self, path: str, file: Present, version: Version) -> Path:
@@ -318,10 +400,11 @@ class Disk:
         if not has_attributes(file, version) or self.is_busy(path):
             return self.copy(path, file, version)
         source = self.path(path)
-        self._check(os.lstat(source), file)
+        self._check(about := os.lstat(source), file)
         content = self.control / f"{version.digest}.copy"
         remove_file(content)
         _duplicate(source, content)
+        self._modes[content] = stat.S_IMODE(about.st_mode)
         return content
 
     def duplicate(self, content: Path) -> Path:
@@ -332,11 +415,15 @@ class Disk:
 
     # -- changing -------------------------------------------------------------------------------------------------
 
-    def perform(self, task: Task, content: Path | None) -> Present | None:
+    def perform(self, task: Task, content: Path | None, deleter: str = "") -> Present | None:
         """Replace, create or delete the file that a task names. ``content`` is a file with the new content, or None if
-        the content does not change. Returns the new state of the file, or None if it was deleted. Raises Changed if the
-        file has changed since the last scan."""
+        the content does not change. ``deleter`` is the node that has deleted the file. Returns the new state of the
+        file, or None if it was deleted. Raises Changed if the file has changed since the last scan."""
+        if is_mark(task.path):
+            return self._perform_for_folder(task)
         target = self.path(task.path)
+        inherited = None if content is None else self._modes.pop(content, None)
+        self._require_whole(task.path, target, task.replaces)
         mode = self._require(target, task.replaces)
         self._written.add(task.path)
         if task.keep is not None:
@@ -347,28 +434,55 @@ class Disk:
             if task.keep is not None:
                 remove_file(target)
             elif task.replaces is not None:
-                self.trash.delete(target)
+                self.trash.delete(target, deleter)
             self.places.forget(task.path)
             self._give_name(self.places.displaced_by(task.path))
             self.removed.add(Path(target))
             return None
+        if task.path.endswith(sqlite.SIDECARS):
+            self._with_sent_sidecars.add(sqlite.database_of(task.path))
         about = os.stat(target if content is None else content)
-        mode = about.st_mode if mode is None or content is None else mode & ~0o7000  # no setuid for new content
         if content is not None and about.st_mtime_ns != version.mtime_ns:
             with if_supported():
                 set_file_time(content, version.mtime_ns)
             about = os.stat(content)
-        if bool(mode & stat.S_IXUSR) != version.executable:
-            mode = mode | (mode & 0o444) >> 2 if version.executable else mode & ~0o111
-        if self.has_modes and mode != about.st_mode:
-            os.chmod(target if content is None else content, stat.S_IMODE(mode))
+        if mode is not None and content is not None:
+            mode &= ~0o7000  # no setuid for new content
+        mode = _mode_for(version, stat.S_IMODE(mode or inherited or self._usual_mode))
+        if self.has_modes and mode != stat.S_IMODE(about.st_mode):
+            os.chmod(target if content is None else content, mode)
         if content is not None:
             is_lost = task.replaces is not None and task.keep is None
             with self.trash.replacing(target, version.author) if is_lost else nullcontext():
                 if self._put(task.path, content, target, is_new=task.replaces is None):
                     about = _stat_of_written(target, about)
         mark = self._new_mark(target, about)
-        return Present(version.digest, about.st_size, about.st_mtime_ns, version.executable, mark)
+        mode = mode & 0o666 | 0o600 if self.has_modes else 0
+        return Present(version.digest, about.st_size, about.st_mtime_ns, version.executable, mark, mode)
+
+    def _perform_for_folder(self, task: Task) -> Present | None:
+        folder = folder_of(task.path)
+        location = os.path.dirname(self.path(task.path))
+        if not os.path.isdir(location):  # it may have another Unicode form here
+            found = self.subfolders.location_of(folder)
+            location = found if found is not None and os.path.isdir(found) else location
+        if task.version is None:
+            self.removed.add(Path(location, os.path.basename(task.path)))
+            return None
+        if not self.is_there:  # the drive is gone: a folder would be created in its place
+            raise FileNotFoundError(self.root)
+        self._make_way(self._place(f"{location}/"))
+        self.subfolders.create(location)
+        mode = self.subfolders.limit(folder, location, mode_of(task.version))
+        return Present(task.version.digest, 0, 0, task.version.executable, 0, mode)
+
+    def _require_whole(self, path: str, target: str, file: Present | None) -> None:
+        """Before a database is replaced or deleted, let its main file take in the journals. Otherwise SQLite would
+        apply them to the new file. Raises FileBusy while a program has the database open."""
+        if file is None or path in self._with_sent_sidecars:
+            return
+        if any(os.path.exists(target + suffix) for suffix in sqlite.JOURNALS) and sqlite.is_database(target):
+            sqlite.fold(target)
 
     def _put(self, path: str, content: Path | str, target: str, *, is_new: bool) -> bool:
         """Like ``_replace``. The name is stored first, or a scan could take ``name (2)`` for a new file."""
@@ -398,13 +512,14 @@ class Disk:
         source, target = self.path(path), self.path(new)
         if is_busy(source):
             raise FileBusy.at(path)
-        about = os.lstat(source)
-        self._check(about, file)
+        self._require_whole(path, source, file)
+        self._check(about := os.lstat(source), file)
         self._require(target, None)
         self._written.update((path, new))
         self.trash.note_rename(source, about)
         if self._put(new, source, target, is_new=True):
             about = _stat_of_written(target, about)
+        self.subfolders.inherit(source, target)
         self.removed.add(Path(source))
         self.places.forget(path)
         self._give_name(self.places.displaced_by(path))
@@ -468,7 +583,7 @@ class Disk:
         except FileNotFoundError:
             if not self.is_there:  # the drive is gone: ``makedirs`` would create a folder in its place
                 raise
-            os.makedirs(os.path.dirname(target), exist_ok=True)
+            self.subfolders.create(os.path.dirname(target))
             return _rename(content, target)
 
     def _require(self, target: str, file: Present | None) -> int | None:
@@ -490,11 +605,17 @@ class Disk:
             raise FileExistsError(errno.EEXIST, "a symbolic link or a device has this name")
         return None
 
-    def drop_empty_folders(self) -> None:
-        """Delete the folders that have become empty because ``perform`` and ``rename`` have removed their files. A
-        folder that other nodes have renamed to another case is not empty on every disk, and is renamed then."""
-        removed, self.removed = self.removed, set()
-        self.removed.update(remove_emptied(self.root, removed))
+    def drop_empty_folders(self, marks: Container[str] = ()) -> None:
+        """Delete the folders that have become empty because ``perform`` and ``rename`` have removed their files, except
+        for those with one of the ``marks``. A folder that other nodes have renamed to another case is not empty on
+        every disk, and is renamed then."""
+
+        def stays(folder: Path) -> bool:
+            return mark_of(self.places.path_of(self._place(str(folder)))) in marks
+
+        removed = set(self.removed)
+        self.removed = remove_emptied(self.root, removed, stays=stays)
+        self.subfolders.created.clear()
         for folder, name in self._misspelled(self._place(str(path)) for path in removed).items():
             with suppress(OSError):  # a file in it is open: the next scan names the folder
                 os.rename(self.root / folder, (self.root / folder).with_name(name))
@@ -545,13 +666,34 @@ def _duplicate(source: str, target: str | Path) -> None:
             remove_file(draft)
 
 
-def _copy(source: str | Path, target: str | Path, copy: Callable[..., object] = shutil.copyfile) -> None:
+def _copy(source: str | Path, target: str | Path, copy: Callable[..., object] = copy_content) -> None:
     """Copy a file. If that fails, for example because the disk is full, no part of the copy stays."""
     try:
         copy(source, target)
     except OSError:
         Path(target).unlink(missing_ok=True)
         raise
+
+
+def _with_execution(mode: int) -> int:
+    """Let all users run a file, or enter a folder, who may read it."""
+    return mode | (mode & 0o444) >> 2
+
+
+def _mode_for(version: Version, mode: int) -> int:
+    """Return the mode for a file with this version, which would otherwise have ``mode``."""
+    if bool(mode & stat.S_IXUSR) != version.executable:
+        mode = _with_execution(mode) if version.executable else mode & ~0o111
+    return mode & (_with_execution(limit) | 0o7700) if (limit := mode_of(version)) else mode
+
+
+def _usual_mode(folder: Path) -> int:
+    """Return the mode that a new file gets. It depends on the umask, and on the folder's default rights."""
+    probe = folder / "probe"
+    probe.touch()
+    mode = stat.S_IMODE(probe.stat().st_mode)
+    probe.unlink()
+    return mode | 0o600
 
 
 def _has_modes(folder: Path) -> bool:

@@ -22,16 +22,18 @@ from typing import TYPE_CHECKING, Final, TypeVar
 from zyre.errors import CallError, DecodeError, NodeStopped, RequestTimeout
 from zyre.files.landing import sync_disk, write_small
 from zyre.files.outside_changes import Disturbed, Seal
-from zyre.files.partial import open_part, write_at
+from zyre.files.partial import open_part
 from zyre.files.window import MOST_AT_ONCE
 from zyre.identity import PeerId
 from zyre.share.fetching_pieces import Pieces
 from zyre.share.own_node import Members
 from zyre.share.patching import Patcher
-from zyre.share.versions import Version
+from zyre.share.versions import Version, mode_of
 from zyre.share.wire import CHUNKS, PIECE, SMALL, Question, digest_of, piece_digest
 from zyre.support.disk.busy_files import remove_file
 from zyre.support.disk.free_space import disk_space
+from zyre.support.disk.holes import write_at, write_sparse
+from zyre.support.disk.modes import NO_LIMIT
 from zyre.support.disk.syncing import sync
 
 if TYPE_CHECKING:
@@ -268,7 +270,7 @@ class Fetcher:
                 contents = self._request_small(
                     peer.uuid, [version.digest for version in chosen if version.digest in missing]
                 )
-                self._write(partial(self._save, contents, {version.digest: version.mtime_ns for version in chosen}))
+                self._write(partial(self._save, contents, {version.digest: version for version in chosen}))
                 ready |= contents.keys()
                 missing -= contents.keys()
                 if not missing:
@@ -300,10 +302,11 @@ class Fetcher:
         self.received += sum(map(len, frames))
         return {digest: frame for digest, frame in contents.items() if digest in wanted}
 
-    def _save(self, contents: dict[str, bytes], times: dict[str, int]) -> None:
+    def _save(self, contents: dict[str, bytes], versions: dict[str, Version]) -> None:
         is_few = len(contents) < _FEW
         for digest, data in contents.items():
-            write_small(f"{self._folder}{os.sep}{digest}.part", data, times[digest], is_single=is_few)
+            part, version = f"{self._folder}{os.sep}{digest}.part", versions[digest]
+            write_small(part, data, version.mtime_ns, is_single=is_few, limit=mode_of(version) or NO_LIMIT)
         if not is_few:
             with self._changed:
                 self._is_unsynced = True
@@ -348,12 +351,18 @@ class Fetcher:
         digests = self._resume(path, journal)[:count]
         self._wait_for_room(version, version.size - len(digests) * PIECE)
         syncing: Future[None] | None = None
-        with open_part(path) as file, open_part(journal) as notes, ThreadPoolExecutor(1, "zyre-share") as background:
+        with (
+            open_part(path, mode_of(version) or NO_LIMIT) as file,
+            open_part(journal) as notes,
+            ThreadPoolExecutor(1, "zyre-share") as background,
+        ):
+            file.truncate(len(digests) * PIECE)  # zeros are not written, so no old data may lie in their places
             seal = Seal(file)
 
             def write(offset: int, data: bytes) -> None:
                 with seal.writing():
-                    write_at(file, offset, data)
+                    write_sparse(file, offset, data)
+                    file.truncate(offset + len(data))  # a piece may end with a hole
 
             for digest, data in self._pieces(version, range(len(digests), count)):
                 if not data:

@@ -31,8 +31,10 @@ from zyre.share.keeper import Keeper
 from zyre.share.local_names import Places
 from zyre.share.notices import Notices
 from zyre.share.own_node import GROUP, Members
+from zyre.share.programs.office_locks import OfficeLocks
 from zyre.share.replica import Replica
 from zyre.share.service import Shares
+from zyre.share.subfolders import is_mark
 from zyre.share.values import Change, Status
 from zyre.share.versions import NOTHING, Version, best
 from zyre.share.watching import Watcher
@@ -134,8 +136,13 @@ class SharedFolder(Closing):
         """For each peer, the place up to which its changes are known: ``epoch`` and ``since`` of its last reply; see
         ``zyre.share.wire``. Then the digest of this node's index at that request."""
         self._notices = Notices(node.uuid, self._members, self._keeper, self._ask, self._work.set)
+        sends, receives = _DIRECTIONS[direction]
+        disk, present = self._keeper.disk, self._keeper.replica.present
+        self._locks = OfficeLocks(disk, self._members, present, sends=sends, receives=receives)
         self._news: set[PeerId] = set()
         """Peers that may have changes for this folder."""
+        self._half_pulled: set[PeerId] = set()
+        """Peers that have sent some of their changes, and then no further reply."""
         self._closed = threading.Event()
         self._release_guard = threading.Lock()
         self._closing_guard = ShieldedLock()
@@ -201,7 +208,7 @@ class SharedFolder(Closing):
     def status(self) -> Status:
         """The current state of the folder."""
         keeper = self._keeper
-        files = list(keeper.replica.present.values())
+        files = [file for path, file in keeper.replica.present.copy().items() if not is_mark(path)]
         coming, size = self._fetcher.left
         problems = dict(keeper.problems)
         if self._fetcher.paused:
@@ -221,7 +228,7 @@ class SharedFolder(Closing):
     @property
     def system_files(self) -> tuple[str, ...]:
         """The files and folders here that are never shared because of their names, such as ``.DS_Store``."""
-        return self._keeper.disk.system_files
+        return tuple(place for place in self._keeper.disk.system_files if not self._locks.has_document(place))
 
     def knows(self, path: str) -> bool:
         """Whether the shared folder has a file with this path, on this node or on another one."""
@@ -272,6 +279,7 @@ class SharedFolder(Closing):
                 return
             self._is_released = True
             self._fetcher.close()
+            self._locks.close()
             self._keeper.close()
             self._claim.release()
             self._released.set()
@@ -321,6 +329,9 @@ class SharedFolder(Closing):
             return ()
         if question.do == "news":
             self._ask(peer)
+            return ()
+        if question.do == "locks":
+            self._locks.on_announcement(peer, question.epoch, self._work.set)
             return ()
         if rest:
             self._notices.on_introduction(peer, rest)
@@ -396,6 +407,9 @@ class SharedFolder(Closing):
             keeper.retry()
             fetcher.retry()
             self._pull(self._news.pop())
+        self._half_pulled = set(filter(self._members.includes, self._half_pulled))
+        keeper.is_outdated |= keeper.is_learning and not self._half_pulled
+        keeper.is_learning = bool(self._half_pulled)
         ready, missing = fetcher.take()
         for digest in ready:
             keeper.supply(digest, fetcher.path(digest))
@@ -408,8 +422,11 @@ class SharedFolder(Closing):
                 fetcher.want(keeper.plan())
             finally:
                 self._between_plans.set()
+        elif keeper.is_outdated:  # a repository may be complete now
+            self._work.set()
         self._notices.send()
         if not keeper.lost:
+            self._locks.update()
             keeper.disk.trash.rest()
 
     def _pull(self, peer: PeerId) -> None:
@@ -428,6 +445,7 @@ class SharedFolder(Closing):
                 return
             self._notices.on_page(peer, page)
             self._seen[peer] = page.epoch, page.since, digest
+            (self._half_pulled.add if page.records else self._half_pulled.discard)(peer)
             if not page.records:
                 return
 

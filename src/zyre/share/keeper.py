@@ -25,20 +25,25 @@ from zyre.errors import InvalidConfig
 from zyre.files.checksums import checksum, without_zeros
 from zyre.files.wire import CHANGED, Message
 from zyre.share.changed_files import Look, Survey, has_earlier_mark, older_files, were_put_back
+from zyre.share.conflict_copies import surplus_copies
 from zyre.share.disk import Disk
 from zyre.share.ignoring.ignored_files import IGNORE_FILE
 from zyre.share.index import Entry, Index
 from zyre.share.patching import list_chunks
 from zyre.share.postponed_records import PostponedRecords
+from zyre.share.programs import git_paths
 from zyre.share.replica import Replica, Task
+from zyre.share.subfolders import is_mark
+from zyre.share.together.receiving import Staging, divide, must_wait, needed_digest
+from zyre.share.together.sending import Found, Moments
+from zyre.share.together.snapshots import ONLY_IN_SNAPSHOT
 from zyre.share.values import Change
-from zyre.share.versions import NOTHING, Present, Version, folders_of, original_of
+from zyre.share.versions import NOTHING, Present, Record, Version, deleter_of, folders_of, mode_of, with_mode
 from zyre.share.wire import CHUNKS, LISTED, PAGE, PIECE, SMALL, Page, Question, encode_page, piece_digest
 from zyre.support.disk.busy_files import FileBusy, remove_file
 from zyre.support.folders.changes import Changed
 from zyre.support.folders.left_out import reason_of
 from zyre.support.folders.marks import CONTROL
-from zyre.support.folders.settling import STILL_WRITTEN
 from zyre.support.folders.walk import Walk
 
 __all__ = ["Keeper"]
@@ -54,14 +59,9 @@ _LEFTOVER: Final = 7 * 86400.0
 #: Retry delays in seconds for a file that cannot be written: the first one, which doubles each time, and the longest.
 _FIRST_DELAY: Final = 60.0
 _LONGEST_DELAY: Final = 3600.0
-#: Largest number of conflict copies of one file, and of those with times within an hour. If there are more, programs on
-#: several nodes rewrite the file all the time, such as the window layout of a note program.
-_MOST_COPIES: Final = 20
-_MOST_COPIES_AN_HOUR: Final = 5
-_HOUR_NS: Final = 3600 * 10**9
 _MANY_COPIES: Final = (
-    "has many conflict copies, and {} until they are deleted: if programs on several nodes write it all the time, add "
-    f"it to {IGNORE_FILE}"
+    "has had many conflicts, so its oldest conflict copies are in the trash. If programs on several nodes write it all "
+    f"the time, add it to {IGNORE_FILE}"
 )
 _READ_AGAIN: Final = "has changed while it was read, and is read again"
 #: The error for a file that a program on Windows lets no other one read. Other systems meet it on network drives.
@@ -100,8 +100,10 @@ class Keeper:
         """Whether a program has kept the last scan from reading a file. No system reports when that ends."""
         self._refused: dict[str, _Refusal] = {}
         """Files that cannot be written."""
-        self._different: list[str] = []
-        """Files that another node does not take from this one, because they have many conflict copies."""
+        self._contested: set[str] = set()
+        """Files of which conflict copies have gone into the trash."""
+        self.is_learning = False
+        """Whether a peer has sent only a part of its records. Those of a repository may be incomplete then."""
         self.lost = ""
         """The reason if the folder cannot be used: its drive is missing, or ``.zyreignore`` has an error."""
         self._original: set[str] | None = None
@@ -122,6 +124,8 @@ class Keeper:
         self._on_change = on_change
         self._guard = threading.RLock()
         self._survey = Survey()
+        self._moments = Moments(disk)
+        self._staging = Staging(disk)
         self._postponed = PostponedRecords(disk, replica)
         self._waiting: dict[str, list[Task]] = {}
         """Changes of the folder that need a content from a peer, by the digest of this content."""
@@ -169,7 +173,7 @@ class Keeper:
                     continue
                 self._deleted[path] = learned or age
             self.replica.restore(path, record, present)
-            if present is not None:
+            if present is not None and not is_mark(path):
                 self.disk.places.remember(path, place or path)
         # The clock may be wrong now, or may have been wrong in the last run.
         self.disk.clean(min(time.time(), self.index.written) - _LEFTOVER)
@@ -218,6 +222,7 @@ class Keeper:
             self.stop()
             self.save()
             self.disk.trash.rest()
+            self.disk.snapshots.clear()
             try:
                 self.index.close()
             except OSError:  # the drive was disconnected: the next start behaves as after a crash
@@ -239,7 +244,7 @@ class Keeper:
             self.scan_seconds = time.monotonic() - began
             if self.disk.rules.settle():
                 self._reconsider()
-                seen = {path: look for path, look in seen.items() if not self.disk.rules.ignores(path)}
+                seen = {path: look for path, look in seen.items() if not self.disk.ignores(path)}
             self._require_index()  # a drive may have been connected during the scan
             self._expect_restored(known, seen)
             if self._is_first:
@@ -254,8 +259,11 @@ class Keeper:
         self.lost = ""
         if self._original is None:
             self._original = set(seen)
-        stable, is_moving = self._survey.compare(known, seen, time.monotonic())
-        self._take(stable, known)
+        now = time.monotonic()
+        stable, is_moving = self._survey.compare(known, seen, now)
+        self._take(self._moments.choose(stable, self._survey.since, known, seen, now), known)
+        self.disk.snapshots.prune(self.replica.present, self._moments.is_restless)
+        is_moving |= self._moments.is_waiting
         with self._guard:
             if self._postponed.release(seen):
                 self.is_outdated = self.has_news = True
@@ -302,8 +310,11 @@ class Keeper:
                 del known[path]
             for path, file in list(known.items()):
                 look = seen.get(path)
-                if look and file[1:4] == look[:3] and (is_copy or has_earlier_mark(file, look)):
-                    known[path] = self.replica.present[path] = file._replace(mark=look.mark)
+                if not look or file[1:4] != look[:3] or file.mark == ONLY_IN_SNAPSHOT:
+                    continue
+                lacks_mode = look.mode and not file.mode and file.mark == look.mark  # as in an index of version 1.0
+                if is_copy or lacks_mode or (has_earlier_mark(file, look) and not is_mark(path)):
+                    known[path] = self.replica.present[path] = file._replace(mark=look.mark, mode=look.mode)
                     self.replica.touched.add(path)
             if older:
                 self.index.change_writer()
@@ -311,7 +322,7 @@ class Keeper:
             if (is_copy or older) and not self.closed:
                 self.index.is_copy = False
                 self._rewrite()
-        if lacking:
+        if lacking := [path for path in lacking if not is_mark(path)]:
             _log.warning(
                 "%s may be a copy or a backup, so the other nodes keep the files that it lacks (%d, such as %s). "
                 "To delete a file everywhere, delete it while the folder is shared",
@@ -335,12 +346,12 @@ class Keeper:
             self.replica.reconsider()
         self.is_outdated = True
 
-    def _take(self, stable: dict[str, Look | None], known: dict[str, Present]) -> None:
+    def _take(self, stable: Found, known: dict[str, Present]) -> None:
         """Read the changed files, and report them to the ``Replica``. ``stable`` has the files that are not being
         written any more, and ``known`` those of the last scan.
 
-        Missing files are reported last. If a file was moved, peers then know its new name before the old one is
-        deleted.
+        Folders are reported first, and repositories each as a whole. Missing files are reported last. If a file was
+        moved, peers then know its new name before the old one is deleted.
         """
         gone = sorted(path for path, look in stable.items() if look is None)
         moved = {file[1:]: file.digest for path in gone if (file := known.get(path)) and file.mark}
@@ -348,20 +359,23 @@ class Keeper:
         locked: set[str] = set()
         """Encrypted folders of which the key is not loaded."""
         portion: dict[str, Present | None] = {}
+        of_repositories: dict[str, Present | None] = {}
         began = time.monotonic()
-        self._unread = self.disk.clashes | dict.fromkeys(self._survey.long_writes, STILL_WRITTEN)
+        unread = self._unread = self.disk.clashes | self._moments.problems
         self.has_locked_files = False
-        for path, look in stable.items():
-            if look is None:
-                continue
+        for path in sorted(stable, key=lambda path: not is_mark(path)):
             if self.closed:
                 return
+            if (look := stable[path]) is None:
+                continue
             try:
-                portion[path] = Present(moved[look], *look) if look in moved else self.disk.digest(path, look)
+                if not isinstance(look, Present):
+                    look = Present(moved[look], *look) if look in moved else self.disk.digest(path, look)
+                (of_repositories if git_paths.repository_of(path) and not is_mark(path) else portion)[path] = look
             except Changed:
-                self._unread[path] = _READ_AGAIN
+                unread[path] = _READ_AGAIN
             except OSError as error:
-                self._unread[path] = f"cannot be read: {error.strerror}"
+                unread[path] = f"cannot be read: {error.strerror}"
                 self.has_locked_files |= error.errno == _LOCKED
                 if error.errno == getattr(errno, "ENOKEY", None):
                     locked.add(next((folder for folder in folders_of(path) if folder in folders), ""))
@@ -370,12 +384,23 @@ class Keeper:
                 portion, began = {}, time.monotonic()
         if locked:  # the files are there, under encrypted names
             gone = [path for path in gone if locked.isdisjoint((*folders_of(path), ""))]
+        # A repository is reported without a file that cannot be read, but not without one that has just changed.
+        torn = {git_paths.repository_of(path) for path, why in unread.items() if why == _READ_AGAIN} - {""}
+        whole = [path for path in of_repositories if git_paths.repository_of(path) not in torn]
+        portion |= {path: of_repositories[path] for path in sorted(whole, key=git_paths.order_of)}
+        self._report_last(portion, [path for path in gone if git_paths.repository_of(path) not in torn])
+
+    def _report_last(self, changes: dict[str, Present | None], gone: list[str]) -> None:
+        """Report the rest of the changes, and the deletions among the files that are ``gone``."""
         unseen = self.disk.elsewhere.unseen
-        kept = {path for path in gone if path in unseen or self.disk.rules.ignores(path)}
+        kept = {path for path in gone if path in unseen or self.disk.ignores(path)}
+        deleted = dict.fromkeys(path for path in gone if path not in kept)
         with self._guard:
+            remaining = (path for path in (*self.replica.present, *changes) if path not in deleted) if deleted else ()
+            marks = self.disk.subfolders.marks_of_emptied(deleted, remaining)
             for path in kept:
                 self.replica.hide(path)
-        self._report(portion | dict.fromkeys(path for path in gone if path not in kept))
+        self._report({**marks, **changes, **deleted})
 
     def _report(self, changes: dict[str, Present | None]) -> None:
         replica = self.replica
@@ -393,7 +418,7 @@ class Keeper:
             self.save()
         original = self._original or set()
         for path in made:
-            if path in original:
+            if path in original or is_mark(path):
                 original.discard(path)
                 continue
             kind = "deleted" if changes[path] is None else "changed" if path in before else "added"
@@ -426,51 +451,101 @@ class Keeper:
         """Make this folder equal to those of the other nodes, as far as the necessary contents are on this disk.
         Returns the versions of files that must be fetched for the remaining changes."""
         waiting: defaultdict[str, list[Task]] = defaultdict(list)
+        batches: dict[str, list[Task]] = {}
         self.is_outdated = False
         while not self.held:
             with self._guard:
-                tasks = list(self.replica.tasks(self.disk.rules.ignores))
+                tasks = list(self.replica.tasks(self.disk.ignores))
                 if restored := self._newly_restored():  # the index may say that they must go; see ``_expect_restored``
                     tasks = [task for task in tasks if not (task.replaces and task.path in restored)]
                 if any(task.replaces for task in tasks):  # even after a crash, a restore must outdate these versions
                     self.save()
+                self._trash_surplus_copies(tasks)
             waiting.clear()
-            count = sum(self._begin(task, waiting) for task in tasks)
+            single, batches = divide(tasks)
+            # A repository waits for its objects, and for files that no connected node has.
+            incomplete = {git_paths.repository_of(path) for path in (*(task.path for task in single), *self.lacking)}
+            count = sum(self._begin(task, waiting) for task in single)
+            for repository, batch in batches.items():
+                count += self._begin_together(batch, waiting, may_apply=repository not in incomplete)
             for path in self._refused.keys() - {task.path for task in tasks}:
                 del self._refused[path]  # other nodes have deleted or changed the file
-            self.disk.drop_empty_folders()
+            self.disk.drop_empty_folders(self.replica.present)
             if not count:
                 break
         self._waiting = waiting
+        self._staging.after_plan(batches, waiting)
         with self._guard:
-            self._different = self._find_different()
             self.save()
             if not self.held:
                 self.disk.discard_parts(lambda digest: digest in waiting or self.replica.needs(digest))
-        return [version for tasks in self._waiting.values() for task in tasks[:1] if (version := task.version)]
+        return [self._to_fetch(tasks) for tasks in self._waiting.values()]
+
+    def _to_fetch(self, tasks: list[Task]) -> Version:
+        """Return the version with the content for some tasks. Its mode is that for the temporary file."""
+        version, *others = (task.version for task in tasks if task.version is not None)
+        is_hidden = any(self.disk.subfolders.is_hidden(task.path) for task in tasks)
+        if is_hidden or any(mode_of(other) != mode_of(version) for other in others):
+            return version._replace(writer=with_mode("", 0o600))
+        return version
+
+    def _trash_surplus_copies(self, tasks: list[Task]) -> None:
+        for path, copy in list(surplus_copies(self.replica, tasks)):
+            with suppress(Changed, OSError, ValueError):
+                self.disk.perform(Task(copy, None, self.replica.present[copy]), None, self.replica.name)
+                self._report({copy: None})
+                self._contested.add(path)
+
+    def _begin_together(self, batch: list[Task], waiting: dict[str, list[Task]], *, may_apply: bool) -> bool:
+        """Like ``_begin``, for the tasks of a repository that must be performed together."""
+        if any(self._must_wait(task.path) for task in batch):  # the others may go on, but nothing may be deleted
+            batch = [task for task in batch if task.version is not None and not self._must_wait(task.path)]
+        missing = [task for task in batch if not self._stage(task)]
+        for task in missing:
+            waiting[needed_digest(task)].append(task)
+        if missing or not batch or not may_apply or self.is_learning:
+            return False
+        with self._guard:
+            if self.closed or self.held or not all(map(self._can_replace, batch)):
+                return False
+            try:  # from here on, even the end of sharing waits for the last task
+                return self._staging.apply(batch, self._change)
+            except (OSError, ValueError) as error:
+                self._refuse(batch[0].path, error)
+                return False
+
+    def _stage(self, task: Task) -> bool:
+        """Stage the content for a task if it is on this disk. Returns whether the task lacks no content."""
+        digest = needed_digest(task)
+        if task.version is None or not digest or self._staging.has(digest):
+            return True
+        if (content := self._copy_here(task.version)) is not None:
+            self._staging.add(digest, content)
+        return content is not None
+
+    def _can_replace(self, task: Task) -> bool:
+        try:
+            self.disk.check(task.path, task.replaces)
+        except Changed:  # the next scan reads this file first: it may already have the right content
+            return False
+        except (OSError, ValueError) as error:
+            self._refuse(task.path, error, is_fetched=False)
+            return False
+        return True
 
     def _begin(self, task: Task, waiting: dict[str, list[Task]]) -> bool:
         """Perform a task (a change of one file) if the necessary content is on this disk. Otherwise, add the task to
         ``waiting``. Returns whether the task was performed."""
         if self._must_wait(task.path):
             return False
-        if task.keep is not None and self._has_many_copies(task):
-            self._refused[task.path] = _Refusal(_MANY_COPIES.format("is not replaced"), 0.0, 0.0, True)
-            return False
-        if task.version is None or (task.replaces is not None and task.replaces.digest == task.version.digest):
+        if task.version is None or not needed_digest(task) or is_mark(task.path):
             return self._perform(task, None)
         if task.replaces is None and self._move(task, task.version):
             return True
         content = self._copy_here(task.version)
         if content is None:
-            try:
-                self.disk.check(task.path, task.replaces)
-            except Changed:  # the next scan reads this file first: it may already have the right content
-                return False
-            except (OSError, ValueError) as error:
-                self._refuse(task.path, error, is_fetched=False)
-                return False
-            waiting[task.version.digest].append(task)
+            if self._can_replace(task):
+                waiting[task.version.digest].append(task)
             return False
         return self._perform(task, content)
 
@@ -481,30 +556,6 @@ class Keeper:
         if refusal.is_busy:
             return self.disk.is_busy(path)
         return time.monotonic() < refusal.due and refusal.is_writable == self.disk.is_writable(path)
-
-    def _has_many_copies(self, task: Task) -> bool:
-        assert task.replaces is not None
-        start = task.path.rpartition(".")[0] or task.path
-        times = [
-            file.mtime_ns
-            for path, file in list(self.replica.present.items())
-            if path.startswith(start) and original_of(path) == task.path
-        ]
-        return _are_many(times, task.replaces.mtime_ns)
-
-    def _find_different(self) -> list[str]:
-        """Apply the rule of ``_has_many_copies`` to the versions that other nodes have."""
-        replica, copies = self.replica, defaultdict(list)
-        for path, file in replica.present.items() if replica.disputed else ():
-            if (original := original_of(path)) in replica.disputed and original in replica.present:
-                copies[original].append(file.mtime_ns)
-        return [
-            path
-            for path, times in copies.items()
-            for version in replica.records[path].versions
-            if version.digest != replica.present[path].digest and _are_many(times, version.mtime_ns)
-            if not self.disk.rules.ignores(path)
-        ]
 
     def _move(self, task: Task, version: Version) -> bool:
         """If a task creates a file, and an equal file will be deleted, rename the old file instead. After a user has
@@ -524,8 +575,8 @@ class Keeper:
                 self.replica.done(task, renamed)
                 if self.disk.moved:
                     self.save()
-                self._tell(task, ())
-                self._tell(removal, ())
+                self._tell(task, NOTHING)
+                self._tell(removal, self.replica.records[path])
                 return True
         return False
 
@@ -546,7 +597,11 @@ class Keeper:
     def supply(self, digest: str, content: Path) -> None:
         """Perform the changes that have waited for a content from a peer. ``digest`` is the hash of this content, and
         ``content`` a file with it."""
-        tasks = self._waiting.pop(digest, [])
+        waiting = self._waiting.pop(digest, [])
+        tasks = [task for task in waiting if not must_wait(task)]
+        self.is_outdated |= self._staging.on_arrival(digest)
+        if len(tasks) < len(waiting):
+            self._staging.add(digest, self.disk.duplicate(content) if tasks else content)
         for task in tasks[1:]:
             try:
                 self._perform(task, self.disk.duplicate(content))
@@ -599,11 +654,15 @@ class Keeper:
 
     def _perform(self, task: Task, content: Path | None) -> bool:
         with self._guard:
-            if self.closed or self.held or self.replica.present.get(task.path) != task.replaces:
+            return not (self.closed or self.held) and self._change(task, content)
+
+    def _change(self, task: Task, content: Path | None) -> bool:
+        with self._guard:
+            if self.replica.present.get(task.path) != task.replaces:
                 return False
             record, last = self.replica.records.get(task.path, NOTHING), self.replica.last
             try:
-                file = self.disk.perform(task, content)
+                file = self.disk.perform(task, content, "" if record.versions else deleter_of(record))
             except Changed:
                 return False
             except (OSError, ValueError) as error:
@@ -614,7 +673,7 @@ class Keeper:
                 self.save()
             self.has_news |= self.replica.last > last
         self._refused.pop(task.path, None)
-        self._tell(task, record.versions)
+        self._tell(task, record)
         return True
 
     def _refuse(self, path: str, error: Exception, *, is_fetched: bool = True) -> None:
@@ -633,17 +692,21 @@ class Keeper:
         return (
             {path: why for path, why in about.items() if why}
             | self._unread
-            | dict.fromkeys(self._different, _MANY_COPIES.format("stays different on another node"))
+            | {path: _MANY_COPIES for path in list(self._contested) if path in self.replica.present}
             | {path: refusal.why for path, refusal in list(self._refused.items())}
         )
 
-    def _tell(self, task: Task, versions: tuple[Version, ...]) -> None:
+    def _tell(self, task: Task, record: Record) -> None:
+        if is_mark(task.path):
+            return
         if task.keep is not None and task.replaces is not None:
             digest = task.replaces.digest
-            author = next((version.author for version in versions if version.digest == digest), self.replica.name)
+            author = next(
+                (version.author for version in record.versions if version.digest == digest), self.replica.name
+            )
             self._on_change(Change(task.keep, "conflict", author, author == self.replica.name))
         if task.version is None:
-            self._on_change(Change(task.path, "deleted", "", False))
+            self._on_change(Change(task.path, "deleted", "" if record.versions else deleter_of(record), False))
         else:
             kind = "added" if task.replaces is None else "changed"
             self._on_change(Change(task.path, kind, task.version.author, False))
@@ -685,14 +748,9 @@ class Keeper:
         """Return a part of a content. Returns None if no file of the folder has this content."""
         for path in self.replica.where(digest):
             file = self.replica.present.get(path)
-            if file is not None and not self.disk.rules.ignores(path):
+            if file is not None and not self.disk.ignores(path):
                 try:
                     return self.disk.read(path, file, offset, length)
                 except (Changed, OSError, ValueError):
                     continue
         return None
-
-
-def _are_many(copies: list[int], time_ns: int) -> bool:
-    """Whether a version with this modification time gets no conflict copy, because of those with these times."""
-    return len(copies) >= _MOST_COPIES or sum(abs(one - time_ns) < _HOUR_NS for one in copies) >= _MOST_COPIES_AN_HOUR

@@ -112,7 +112,7 @@ class Members:
             ask = partial(
                 requests.request, runtime_of(self._node).calls, peer, SERVICE, (encode_question(question), *rest)
             )
-            if question.do == "news":  # it has its effect without a reply
+            if question.do in ("news", "locks"):  # these have their effect without a reply
                 return ask(timeout).content
             return self._patience.setdefault(peer, Patience()).request(ask, timeout, _STRETCH * timeout).content
 
@@ -128,17 +128,19 @@ class Members:
         content = MARK + bytes([SHARE]), self.name.encode(), *frames
         return self.takes_notices(peer) and send_to(runtime_of(self._node).host, peer, content)
 
-    def tell(self, peers: Collection[PeerId]) -> None:
-        """Let members ask for the changes of this node, by a request that all versions know."""
-        threads = [threading.Thread(target=self._tell, args=(peer,), name="zyre-share", daemon=True) for peer in peers]
+    def tell(self, peers: Collection[PeerId], question: Question | None = None) -> None:
+        """Send members a request that needs no reply. By default it is ``news``, which all versions know, and which
+        lets them ask for the changes of this node."""
+        tell = partial(self._tell, question=question)
+        threads = [threading.Thread(target=tell, args=(peer,), name="zyre-share", daemon=True) for peer in peers]
         for thread in threads:
             thread.start()
         for thread in threads:
             thread.join()
 
-    def _tell(self, peer: PeerId) -> None:
+    def _tell(self, peer: PeerId, question: Question | None = None) -> None:
         with suppress(ZyreError):  # members that miss the request ask for changes every 30 s
-            self.request(peer, Question("news", self.name), _NOTICE_TIMEOUT)
+            self.request(peer, question or Question("news", self.name), _NOTICE_TIMEOUT)
 
     def _on_circle(self, group: str, peer: PeerId) -> None:
         if group == self.group and self._circles.admits(group, peer):

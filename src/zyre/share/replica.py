@@ -13,11 +13,13 @@ from __future__ import annotations
 
 from bisect import bisect_right
 from collections import Counter
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Container, Iterator, Mapping
 from hashlib import blake2b
 from typing import NamedTuple
 
 from zyre.share.mass_deletion import is_mass_deletion
+from zyre.share.programs import git_paths
+from zyre.share.subfolders import is_mark
 from zyre.share.versions import (
     NOTHING,
     Present,
@@ -29,6 +31,9 @@ from zyre.share.versions import (
     folders_of,
     has_attributes,
     merge,
+    mode_of,
+    with_deleter,
+    with_mode,
     without,
 )
 
@@ -107,7 +112,7 @@ class Replica:
         """
         arrived = {file.digest for file in changes.values() if file is not None}
         gone = {path for path, file in changes.items() if file is None and path in self.present}
-        digests = [self.present[path].digest for path in gone]
+        digests = [self.present[path].digest for path in gone if not self._is_routine_loss(path, gone)]
         lost = sum(digest not in arrived and gone.issuperset(self.where(digest)) for digest in digests)
         if is_mass_deletion(lost, len(self.present)) and not confirmed:
             self.held = f"{lost} of {len(self.present)} files vanished at once"
@@ -115,28 +120,55 @@ class Replica:
         self.held = ""
         return [path for path, file in changes.items() if self._found(path, file, now)]
 
+    def _is_routine_loss(self, path: str, gone: Container[str]) -> bool:
+        """Whether a missing file is only the mark of a folder, or an object that ``git gc`` has packed."""
+        head = f"{git_paths.repository_of(path)}/HEAD"
+        return is_mark(path) or (git_paths.is_object(path) and head in self.present and head not in gone)
+
     def _found(self, path: str, file: Present | None, now: float) -> bool:
         before, record = self.present.get(path), self.records.get(path, NOTHING)
         self._place(path, file)
-        if file == before or (file and before and (file.digest, file.executable) == (before.digest, before.executable)):
+        has_new_mode = self._sends and _has_new_mode(before, file, record)
+        is_alike = file and before and (file.digest, file.executable) == (before.digest, before.executable)
+        if file == before or (is_alike and not has_new_mode):
             return False
         if not self._sends:
             self._edited.add(path)
             return False
-        known = file is not None and any(
-            (version.digest, version.executable) == (file.digest, file.executable) for version in record.versions
+        known = (
+            file is not None
+            and not has_new_mode
+            and any(
+                (version.digest, version.executable) == (file.digest, file.executable) for version in record.versions
+            )
         )
+        mode = 0 if file is None else _mode_to_share(before, file, record)
         if before is not None and (file is None or file.digest != before.digest or not known):
             record = without(record, before.digest)  # the user changed this content, so the change replaces it
         if not known:
+            if file is not None and has_new_mode:
+                record = without(record, file.digest)
             for version in record.versions if path in self.restored else ():
                 record = without(record, version.digest)
             if before is None and file is None:
                 return False
-            self.clock = max(self.clock + 1, int(now * 1e6))
-            made = [] if file is None else [Version(*file[:4], self.name, self.writer, self.clock)]
-            record = merge(record, Record({self.writer: self.clock}, tuple(made)))
+            record = merge(record, self._new_change(path, file, mode, now))
         return self._learn(path, record)
+
+    def _new_change(self, path: str, file: Present | None, mode: int, now: float) -> Record:
+        """Return a record with only the next change of this node: a new version, or a deletion."""
+        self.clock = max(self.clock + 1, int(now * 1e6))
+        if file is None:
+            return Record({with_deleter(self.writer, self.name): self.clock}, ())
+        writer, mtime_ns = with_mode(self.writer, mode), git_paths.time_of_version(path, file, self.present)
+        version = Version(file.digest, file.size, mtime_ns, file.executable, self.name, writer, self.clock)
+        return Record({writer: self.clock}, (version,))
+
+    def _catch_up(self, record: Record) -> None:
+        """Use no number again that a record has for a change of this node."""
+        for writer, number in record.context.items():
+            if number > self.clock and writer.startswith(self.writer):
+                self.clock = number
 
     def hide(self, path: str) -> None:
         """Stop sharing a file that is now in ``.zyreignore``. Other nodes keep the file."""
@@ -179,21 +211,25 @@ class Replica:
             if path in self.records and not self.records[path].versions
         ]
 
+    def is_untouched_copy(self, path: str) -> bool:
+        """Whether this node may delete a file with the name of a conflict copy: no person has written it."""
+        record = self.records.get(path)
+        if not self._sends:  # it would fetch a shared copy again
+            return record is None
+        return record is not None and bool(record.versions) and all("." in one.writer for one in record.versions)
+
     def restore(self, path: str, record: Record, file: Present | None) -> None:
         """Restore the state that a file had in the last run, from the index."""
         self._learn(path, record)
         if file is not None:
             self._place(path, file)
-        self.clock = max(self.clock, record.context.get(self.writer, 0))
+        self._catch_up(record)
 
     # -- records of peers -----------------------------------------------------------------------------------------
 
     def merge(self, path: str, record: Record) -> bool:
         """Add what a peer knows of the versions of a file. Returns whether any of it was new to this node."""
-        # If the index was restored from a backup, the peer may know later changes of this folder. Their numbers must
-        # not be used again.
-        if record.context.get(self.writer, 0) > self.clock:
-            self.clock = record.context[self.writer]
+        self._catch_up(record)  # if the index was restored from a backup, the peer may know later changes of this node
         return self._learn(path, merge(self.records.get(path, NOTHING), record))
 
     def _learn(self, path: str, record: Record) -> bool:
@@ -241,11 +277,11 @@ class Replica:
 
     def tasks(self, ignores: Callable[[str], bool] = lambda path: False) -> Iterator[Task]:
         """Yield the tasks (changes of single files) that make this folder equal to the folders of the other nodes.
-        Files for which ``ignores`` returns True are left out. Deletions come last: if a file was moved, the content
-        under its old name is needed for the new one."""
+        Files for which ``ignores`` returns True are left out. Folders come first, so that no file arrives in one
+        that is still open. Deletions come last: if a file was moved, the content under its old name is needed."""
         if not self._receives or self.held:
             return
-        removals = []
+        files, removals = [], []
         for path in sorted(self._open):
             task = None if ignores(path) else self._task(path)
             if task is None:
@@ -253,8 +289,11 @@ class Replica:
                     self._open.discard(path)
             elif task.version is None:
                 removals.append(task)
-            else:
+            elif is_mark(path):
                 yield task
+            else:
+                files.append(task)
+        yield from files
         yield from removals
 
     def _task(self, path: str) -> Task | None:
@@ -270,7 +309,7 @@ class Replica:
         if wanted is None:
             return Task(path, None, file) if file is not None and not self._keeps_deleted else None
         if file is not None and (file.digest, file.executable) == (wanted.digest, wanted.executable):
-            return None
+            return Task(path, wanted, file) if _is_more_open(file.mode, mode_of(wanted)) else None
         if any(folder in self.present for folder in folders_of(path)):  # a file still has the name of a parent folder
             return None
         return self._replace(path, record, file, wanted)
@@ -293,7 +332,7 @@ class Replica:
             return Task(path, wanted, file)
         copy = _copy_of(loser)
         for marked in (False, True):
-            keep = conflict_name(path, loser, marked=marked)
+            keep = conflict_name(git_paths.conflict_place(path), loser, marked=marked)
             there, known = self.present.get(keep), self.records.get(keep, NOTHING)
             if covers(known.context, copy) and copy not in known.versions:
                 return Task(path, wanted, file)  # the copy was made earlier, and then deleted or changed
@@ -340,6 +379,29 @@ class Replica:
                 self._learn(task.path, without(record, before.digest))
         self._edited.discard(task.path)
         self._place(task.path, file)
+
+
+def _is_more_open(mode: int, other: int) -> bool:
+    """Whether a mode has rights that the other one lacks. A mode of 0 is not known."""
+    return bool(other and mode & ~other)
+
+
+def _has_new_mode(before: Present | None, file: Present | None, record: Record) -> bool:
+    """Whether a person has given a shared content another mode here, or has added it with a stricter one."""
+    version = next((one for one in record.versions if file is not None and one.digest == file.digest), None)
+    if file is None or version is None:
+        return False
+    if before is None:
+        return _is_more_open(mode_of(version), file.mode)
+    return bool(before.mode and file.mode) and before.mode != file.mode
+
+
+def _mode_to_share(before: Present | None, file: Present, record: Record) -> int:
+    """Return the mode for a new version. An edit alone keeps that of the last version, because the mode on this disk
+    may only stem from this node's umask, or be unknown."""
+    if before is None or before.mode != file.mode:
+        return file.mode
+    return next((mode_of(one) for one in record.versions if one.digest == before.digest), 0) or file.mode
 
 
 def _hash(path: str, record: Record) -> int:

@@ -15,6 +15,10 @@ several                                a conflict: nodes changed the file withou
 ``merge`` is commutative, associative and idempotent, so the order in which nodes exchange records does not matter. A
 deletion removes only the versions that its node knew. So a file that was deleted on one node and changed on another at
 the same time is kept.
+
+Version 1.0 refuses records with further fields. So two further facts are appended to the writer, which it treats as any
+text: ``:600`` is the mode of a version, and ``@desk`` names the node that has deleted a file. Each such text counts as
+a writer of its own.
 """
 
 from __future__ import annotations
@@ -22,6 +26,7 @@ from __future__ import annotations
 import re
 from bisect import bisect_right
 from collections.abc import Container, Iterable, Iterator, Mapping
+from functools import lru_cache
 from hashlib import blake2b
 from typing import Final, NamedTuple
 
@@ -33,10 +38,14 @@ __all__ = [
     "best",
     "conflict_name",
     "covers",
+    "deleter_of",
     "folders_of",
     "has_attributes",
     "merge",
+    "mode_of",
     "original_of",
+    "with_deleter",
+    "with_mode",
     "without",
 ]
 
@@ -59,6 +68,8 @@ class Present(NamedTuple):
     mtime_ns: int
     executable: bool = False
     mark: int = 0
+    mode: int = 0
+    """The rights to read and write it, such as 0o644; 0 if they are not known. The owner always has both."""
 
 
 class Version(NamedTuple):
@@ -84,6 +95,32 @@ class Record(NamedTuple):
 
 
 NOTHING: Final = Record({}, ())
+
+
+def with_mode(writer: str, mode: int) -> str:
+    """Return the writer for a version with this mode, which is 0 if it is not known."""
+    return f"{writer}:{mode:03o}" if mode else writer
+
+
+def mode_of(version: Version) -> int:
+    """Return the mode that a file had where this version was made, or 0 if that is not known."""
+    return _mode_in(version.writer)
+
+
+@lru_cache(1024)
+def _mode_in(writer: str) -> int:
+    found = re.search(r":([0-7]{3})", writer)
+    return int(found[1], 8) | 0o600 if found else 0
+
+
+def with_deleter(writer: str, name: str) -> str:
+    """Return the writer for a deletion by the node with this name."""
+    return f"{writer}@{name}"
+
+
+def deleter_of(record: Record) -> str:
+    """Return the name of the node that has deleted a file, or an empty text if that is not known."""
+    return max(record.context, key=record.context.__getitem__, default="").partition("@")[2][:_LONGEST_NAME]
 
 
 def covers(context: Mapping[str, int], version: Version) -> bool:

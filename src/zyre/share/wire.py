@@ -15,6 +15,7 @@ as *pieces* of 960 KiB, numbered from 0. They are requested as in ``zyre.files``
 ``digests``  as for ``piece``                                   the digests of up to 64 pieces, beginning with that
                                                                 number
 ``chunks``   as for ``piece``                                   the chunks of the piece; see ``zyre.share.patching``
+``locks``    ``epoch``: a JSON list of paths and contents       nothing; see ``zyre.share.programs.office_locks``
 ``key``      ``epoch``: a ticket                                a key; see ``zyre.share.access.credentials``
 ``prove``    ``epoch``: a nonce; ``digests``: those of tickets  a proof for each of them
 ===========  =================================================  ==================================================

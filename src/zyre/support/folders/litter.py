@@ -18,16 +18,24 @@ __all__ = ["remove_emptied", "remove_if_empty"]
 _APPLE_DOUBLE: Final = b"\0\x05\x16\x07"
 
 
-def remove_emptied(root: Path, deleted: Collection[Path], keeps: Callable[[Path], bool] | None = None) -> set[Path]:
-    """Delete the folders below ``root`` that are empty without the ``deleted`` files. ``keeps`` protects litter.
+def remove_emptied(
+    root: Path,
+    deleted: Collection[Path],
+    keeps: Callable[[Path], bool] | None = None,
+    *,
+    stays: Callable[[Path], bool] = lambda folder: False,
+) -> set[Path]:
+    """Delete the folders below ``root`` that are empty without the ``deleted`` files. ``keeps`` protects litter, and
+    ``stays`` a folder.
+
     Returns the files that remain if all are files of the system, such as the lock of an open document. Pass them as
     ``deleted`` later."""
     remaining: set[Path] = set()
     for folder in {path.parent for path in deleted}:
-        while folder != root and remove_if_empty(folder, deleted, keeps):
+        while folder != root and not stays(folder) and remove_if_empty(folder, deleted, keeps):
             folder = folder.parent
         with suppress(OSError), os.scandir(folder) as entries:
-            if folder != root and all(is_system_file(entry.name) for entry in entries):
+            if folder != root and not stays(folder) and all(is_system_file(entry.name) for entry in entries):
                 remaining.update(folder.iterdir())
     return remaining
 

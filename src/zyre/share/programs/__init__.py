@@ -1,0 +1,1 @@
+"""What shared folders must know about the files of other programs: git, SQLite and office programs."""

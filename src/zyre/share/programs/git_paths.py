@@ -1,0 +1,69 @@
+"""Tells the role of a file in a git repository by its path. The layout is that of gitrepository-layout(5).
+
+*Objects* never change, and do no harm if they arrive early. All other files, such as branches and the index, are
+*pointers*: they name objects, so they may arrive only after them.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from typing import Final
+
+from zyre.share.versions import Present, original_of
+
+__all__ = ["conflict_place", "is_object", "is_private", "order_of", "repository_of", "time_of_version"]
+
+#: A folder ``.git``, or a bare repository such as ``shop.git``. Other folders may have such a name, too, so there only
+#: the names of git count.
+_REPOSITORY: Final = re.compile(
+    r"(?:.*?/)??(?:\.git(?=/)|[^/]+\.git(?=/(?:(?:HEAD|config|packed-refs)$|(?:objects|refs|logs|zyre-conflicts)/)))",
+    re.DOTALL,
+)
+_OBJECT: Final = re.compile(r"/objects/(?:[0-9a-f]{2}/|pack/pack-)")
+_TEMPORARY: Final = re.compile(r"\.lock$|/gc\.pid$|/objects/(?:.*/)?\.?tmp[-_]")
+#: Git takes each file in ``refs`` and ``logs`` for a branch, and fails at a name with spaces. It ignores this folder.
+_CONFLICTS: Final = "zyre-conflicts"
+
+
+def repository_of(path: str) -> str:
+    """Return the repository that a file belongs to, such as ``shop/.git``, or an empty text."""
+    found = _REPOSITORY.match(path) if ".git/" in path else None
+    return found[0] if found else ""
+
+
+def _inside(path: str) -> str:
+    """Return the part of a path after its repository, with the first slash, or an empty text."""
+    return path[len(repository) :] if (repository := repository_of(path)) else ""
+
+
+def is_object(path: str) -> bool:
+    return _OBJECT.search(_inside(path)) is not None
+
+
+def is_private(path: str) -> bool:
+    """Whether a file would break git on another computer: a lock, an unfinished object, or a conflict copy that an
+    earlier version of zyre has put among the branches."""
+    inside = _inside(path)
+    is_stray_copy = inside.startswith(("/refs/", "/logs/")) and original_of(inside) is not None
+    return is_stray_copy or _TEMPORARY.search(inside) is not None
+
+
+def order_of(path: str) -> tuple[bool, bool, bool, str]:
+    """A key that sorts files so that the repository works after each of them. Without HEAD, git sees no repository."""
+    return not is_object(path), path.endswith("/index"), path.endswith("/HEAD"), path
+
+
+def conflict_place(path: str) -> str:
+    """Return the path beside which the conflict copies of a file are kept."""
+    inside = _inside(path)
+    if not inside or inside.startswith(f"/{_CONFLICTS}/"):
+        return path
+    return f"{repository_of(path)}/{_CONFLICTS}{inside}"
+
+
+def time_of_version(path: str, file: Present, present: Mapping[str, Present]) -> int:
+    """Return the time that decides conflicts of a file. Even ``git status`` rewrites the index, so the index gets the
+    time of the last commit or checkout. Otherwise, a look at an old copy would replace the index of a newer commit."""
+    log = present.get(path.removesuffix("index") + "logs/HEAD") if path.endswith(".git/index") else None
+    return file.mtime_ns if log is None else min(file.mtime_ns, log.mtime_ns)

@@ -1,0 +1,157 @@
+"""Shows the lock files of office programs to the other members, so that a second person is warned.
+
+Locks are not shared like other files, because they must vanish with their computer. Instead, each node announces its
+own locks to its members, which keep copies for as long as that node is present and repeats the announcement.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import time
+from collections.abc import Callable, Collection
+from contextlib import suppress
+from pathlib import Path
+from typing import TYPE_CHECKING, Final
+from zlib import crc32
+
+from zyre.share.wire import Question, is_valid_path
+from zyre.support.disk.busy_files import remove_file, rename_to_new
+from zyre.support.disk.file_attributes import if_supported
+from zyre.support.system.dates import set_file_time
+
+if TYPE_CHECKING:
+    from zyre.identity import PeerId
+    from zyre.share.disk import Disk
+    from zyre.share.own_node import Members
+
+__all__ = ["OfficeLocks"]
+
+#: The locks of LibreOffice and of Microsoft Office, with the document's name. Word leaves out its first letters.
+_LOCK: Final = re.compile(r"\.~lock\.(.+)#|~\$(.+)")
+#: Seconds between two announcements, and for which a copy is kept without one.
+_REPEAT_INTERVAL: Final = 25.0
+_LEASE: Final = 100.0
+#: Limits for the locks of one node. A lock has only the names of a person and a computer, in about 200 bytes.
+_MAX_LOCKS: Final = 200
+_MAX_BYTES: Final = 1024
+#: Copies get a modification time in this range, the first day of the year 2000. That tells them from the locks of this
+#: computer, also after a crash. The times are even, because FAT stores no others.
+_TIMES_OF_COPIES: Final = range(946_684_800, 946_684_800 + 86_400, 2)
+
+
+def _is_lock(path: str) -> bool:
+    return _LOCK.fullmatch(path.rpartition("/")[2]) is not None
+
+
+def _has_document(lock: str, files: Collection[str]) -> bool:
+    folder, slash, name = lock.rpartition("/")
+    if (found := _LOCK.fullmatch(name)) is None:
+        return False
+    document = found[1] or found[2]
+    return folder + slash + document in files or any(
+        path.endswith(document) and path.rpartition("/")[0] == folder for path in list(files)
+    )
+
+
+class OfficeLocks:
+    """The locks of one shared folder. ``files`` has its shared files: the lock of any other file stays private."""
+
+    def __init__(self, disk: Disk, members: Members, files: Collection[str], *, sends: bool, receives: bool) -> None:
+        self._disk, self._members, self._files = disk, members, files
+        self._sends, self._receives = sends, receives
+        # Two shared folders may lie within each other. Each must remove only its own copies.
+        self._time_of_copies = _TIMES_OF_COPIES[crc32(members.name.encode(errors="replace")) % len(_TIMES_OF_COPIES)]
+        self._announced: dict[str, str] = {}
+        """This computer's locks by path. Their contents are in Latin-1, which can hold any bytes."""
+        self._informed: set[PeerId] = set()
+        self._repeat_at = 0.0
+        self._of_peers: dict[PeerId, tuple[dict[str, str], float]] = {}
+        """The locks of each member, and the time at which they expire."""
+        self._copies: set[str] = set()
+
+    def on_announcement(self, peer: PeerId, text: str, wake: Callable[[], object]) -> None:
+        """Take the locks of a member, in any thread. ``wake`` must cause a call of ``update``."""
+        with suppress(ValueError, TypeError, RecursionError):
+            locks = {
+                path: content
+                for path, content in json.loads(text)[:_MAX_LOCKS]
+                if is_valid_path(path) and isinstance(content, str) and len(content) <= _MAX_BYTES
+            }
+            self._of_peers[peer] = locks, time.monotonic() + _LEASE
+            wake()
+
+    def update(self) -> None:
+        """Announce this computer's locks if that is due, and create or remove the copies of the others."""
+        own = self._read_locks()
+        if not (own or self._announced or self._of_peers or self._copies):
+            return
+        present, now = {peer.uuid for peer in self._members.peers}, time.monotonic()
+        wanted: dict[str, str] = {}
+        for peer, (locks, expires_at) in self._of_peers.copy().items():
+            if peer in present and now < expires_at:
+                wanted |= locks
+            else:
+                del self._of_peers[peer]
+        self._keep_copies(wanted if self._receives else {})
+        if own != self._announced or now >= self._repeat_at:
+            self._informed, self._repeat_at = set(), now + _REPEAT_INTERVAL
+        if own or self._announced:
+            self._members.tell(
+                present - self._informed, Question("locks", self._members.name, json.dumps([*own.items()]))
+            )
+        self._announced, self._informed = own, present
+
+    def has_document(self, place: str) -> bool:
+        """Whether a file on this disk is the lock of a shared document."""
+        return _has_document(self._disk.places.path_of(place), self._files)
+
+    def close(self) -> None:
+        """Remove the copies, because nothing would remove them later."""
+        self._keep_copies({})
+
+    def _read_locks(self) -> dict[str, str]:
+        """Return this computer's locks. Also note the copies that an earlier run has left."""
+        own: dict[str, str] = {}
+        for place in filter(_is_lock, self._disk.system_files):
+            file, path = self._disk.root / place, self._disk.places.path_of(place)
+            with suppress(OSError):
+                if (modified := _time_of(file)) == self._time_of_copies:
+                    self._copies.add(path)
+                elif modified not in _TIMES_OF_COPIES and len(own) < _MAX_LOCKS and self._is_shared(path):
+                    with file.open("rb") as lock:
+                        own[path] = lock.read(_MAX_BYTES).decode("latin-1")
+        return own
+
+    def _is_shared(self, path: str) -> bool:
+        return self._sends and _has_document(path, self._files)
+
+    def _keep_copies(self, wanted: dict[str, str]) -> None:
+        for path in self._copies - wanted.keys():
+            self._copies.discard(path)
+            with suppress(OSError, ValueError):
+                # If a person has opened the document in spite of the warning, the lock is that person's now.
+                if _time_of(file := Path(self._disk.path(path))) == self._time_of_copies:
+                    remove_file(file)
+        for path in wanted.keys() - self._copies:
+            with suppress(OSError, ValueError):  # for example, because this computer has a lock of its own
+                if _has_document(path, self._files) and not os.path.lexists(target := self._disk.path(path)):
+                    self._write(target, wanted[path].encode("latin-1"))
+                    self._copies.add(path)
+
+    def _write(self, target: str, content: bytes) -> None:
+        draft = Path(target).with_name(".zyre-lock")
+        try:
+            remove_file(draft)
+            draft.write_bytes(content)
+            with if_supported():
+                set_file_time(draft, self._time_of_copies * 10**9)
+            if _time_of(draft) == self._time_of_copies:  # otherwise the copy could never be recognized and removed
+                rename_to_new(draft, target)
+        finally:
+            remove_file(draft)
+
+
+def _time_of(file: Path) -> int:
+    return int(file.lstat().st_mtime)

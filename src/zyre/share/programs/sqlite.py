@@ -1,0 +1,71 @@
+"""Makes one whole file of an SQLite database and its *sidecars*, the files ``-wal``, ``-journal`` and ``-shm``.
+
+A database is only valid together with the sidecars of the same moment, and two files cannot be replaced in one step. So
+only the whole file is shared. The formats are those of https://www.sqlite.org/fileformat2.html.
+"""
+
+from __future__ import annotations
+
+import errno
+import os
+from contextlib import closing
+from typing import Final
+
+from zyre.support.disk.busy_files import FileBusy
+
+__all__ = ["JOURNALS", "SIDECARS", "database_of", "fold", "is_database"]
+
+#: The sidecars that may have a part of the content. The third one is only an index for running programs.
+JOURNALS: Final = ("-wal", "-journal")
+SIDECARS: Final = (*JOURNALS, "-shm")
+
+_DATABASE: Final = b"SQLite format 3\0"
+_WAL: Final = b"\x37\x7f\x06"
+_JOURNAL: Final = b"\xd9\xd5\x05\xf9\x20\xa1\x63\xd7"
+
+
+def database_of(sidecar: str) -> str:
+    """Return the path of the database, given that of a sidecar."""
+    return sidecar.rpartition("-")[0]
+
+
+def is_database(file: str) -> bool:
+    """Whether a file is a database. An encrypted or a new one can be recognized only by its sidecars."""
+    return any(
+        _read(file + suffix, 0, len(magic)) == magic
+        for suffix, magic in (("", _DATABASE), ("-wal", _WAL), ("-journal", _JOURNAL))
+    )
+
+
+def _read(file: str, offset: int, length: int) -> bytes:
+    """A negative offset counts from the end."""
+    try:
+        if not os.path.isfile(file):  # opening a pipe would wait for a writer
+            return b""
+        with open(file, "rb") as opened:
+            opened.seek(offset, os.SEEK_END if offset < 0 else os.SEEK_SET)
+            return opened.read(length)
+    except OSError:
+        return b""
+
+
+def fold(file: str) -> None:
+    """Let SQLite move the committed transactions into the main file, and undo an unfinished one, as after a crash.
+    Raises FileBusy if a program has the database open, and OSError."""
+    # Such a journal names a further file, anywhere on the disk, which SQLite would delete.
+    if _read(f"{file}-journal", -len(_JOURNAL), len(_JOURNAL)) == _JOURNAL:
+        raise OSError(errno.ENOTSUP, "it has an unfinished transaction with other databases")
+    import sqlite3  # here, because most folders have no database
+
+    try:
+        with closing(sqlite3.connect(file, timeout=0, isolation_level=None)) as database:
+            for statement in ("pragma locking_mode=exclusive", "begin exclusive", "rollback"):
+                database.execute(statement)
+            database.execute("pragma wal_checkpoint(truncate)")
+        if os.path.exists(f"{file}-shm"):  # only a connection without the exclusive lock deletes this leftover
+            with closing(sqlite3.connect(file, timeout=0)) as database:
+                database.execute("pragma schema_version")
+    except sqlite3.Error as error:
+        if getattr(error, "sqlite_errorcode", 0) & 0xFF == sqlite3.SQLITE_BUSY:
+            raise FileBusy.at(file) from None
+        raise OSError(errno.ENOTSUP, f"SQLite cannot open it ({error}), so it waits until its program ends") from None

@@ -1,0 +1,156 @@
+"""Shares the folders that their files do not imply: empty ones, and those that are closed to other users.
+
+Such a folder has a *mark*: the record of a file ``.zyre-folder`` in it, which exists on no disk. Earlier releases pass
+these records on, but never write a file with such a name. A folder keeps its mark until it is deleted. Any other folder
+is created with its first file, and deleted with its last one.
+"""
+
+from __future__ import annotations
+
+import os
+import stat
+from collections.abc import Collection, Container, Iterable, Mapping
+from hashlib import blake2b
+from typing import Final, NamedTuple
+
+from zyre.share.changed_files import Look
+from zyre.share.versions import Present, folders_of
+from zyre.support.disk.modes import NO_LIMIT, mode_of, narrow
+from zyre.support.folders.other_names import folded
+
+__all__ = ["Subfolder", "Subfolders", "folder_of", "is_mark", "mark_of", "present_mark"]
+
+_MARK: Final = "/.zyre-folder"
+#: The rights of group and others to list and to enter a folder.
+_VISIT: Final = 0o055
+#: A Maildir must have all three folders, also while none of their messages has arrived; see maildir(5).
+_MAILDIR: Final = ("cur", "new", "tmp")
+
+
+def is_mark(path: str) -> bool:
+    return path.endswith(_MARK)
+
+
+def mark_of(folder: str) -> str:
+    return folder + _MARK
+
+
+def folder_of(path: str) -> str:
+    return path.rpartition("/")[0]
+
+
+def present_mark(path: str, mode: int) -> Present:
+    """Return the state of a mark. It has no content. Its digest is unique, so it counts as no copy of a file."""
+    return Present(blake2b(path.encode("utf-8", "surrogatepass"), digest_size=32).hexdigest(), 0, 0, False, 0, mode)
+
+
+class Subfolder(NamedTuple):
+    """A folder as a scan has found it."""
+
+    location: str
+    """Its absolute path on this disk."""
+    mode: int
+    is_empty: bool
+
+
+class Subfolders:
+    """The folders within one shared folder. ``usual_mode`` is that of a new folder, or 0 if the disk has no modes.
+    ``folds`` tells whether the disk treats ``Build`` and ``build`` as one name."""
+
+    def __init__(self, usual_mode: int, *, folds: bool) -> None:
+        self._usual_mode, self._folds = usual_mode, folds
+        self._found: dict[str, Subfolder] = {}
+        self._closed: set[str] = set()
+        self.created: set[str] = set()
+        """The absolute paths of the folders that the present round of changes has created."""
+
+    def _key(self, folder: str) -> str:
+        return folded(folder) if self._folds else folder
+
+    def _is_closed(self, mode: int) -> bool:
+        """Only a person's choice counts. Otherwise, one node with a strict umask would close the folders of all."""
+        return bool(self._usual_mode & ~mode & _VISIT)
+
+    def _look(self, folder: Subfolder, before: Present | None) -> Look:
+        mode = folder.mode & NO_LIMIT | stat.S_IRWXU
+        is_limit = self._is_closed(mode) or (before is not None and before.mode == mode)
+        return Look(0, 0, False, 0, mode if is_limit else NO_LIMIT if self._usual_mode else 0)
+
+    def marks(self, found: Mapping[str, Subfolder], known: Mapping[str, Present]) -> dict[str, Look]:
+        """Take the folders of a scan by their paths, and return the marks. ``known`` has the files of the last scan."""
+        self._found = {self._key(path): folder for path, folder in found.items()}
+        self._closed = {path for path, folder in found.items() if self._is_closed(folder.mode)}
+        earlier = {self._key(folder_of(path)): path for path in known if path.endswith(_MARK)}
+        marks = {path: self._look(self._found[key], known[path]) for key, path in earlier.items() if key in self._found}
+        new = [path for path in found if self._key(path) not in earlier]
+        empty = {path for path in new if found[path].is_empty}
+        # If a folder has had files until now, they may be on a disk that is missing. ``marks_of_emptied`` decides.
+        empty -= _folders_with(known) if empty else set()
+        wanted = (path for path in new if path in empty or path in self._closed or _is_of_maildir(path, found))
+        return marks | {mark_of(path): self._look(found[path], None) for path in wanted}
+
+    def marks_of_emptied(self, deleted: Collection[str], remaining: Iterable[str]) -> dict[str, Present]:
+        """Return marks for the folders that still exist, although all their files were deleted. Peers must learn of
+        them together with the deletions, or they would delete the folders, too."""
+        folders = {folder for folder in _folders_with(deleted) if self._key(folder) in self._found}
+        emptied = folders - _folders_with(remaining) if folders else folders
+        innermost = emptied - _folders_with(emptied)
+        looks = {mark_of(folder): self._look(self._found[self._key(folder)], None) for folder in sorted(innermost)}
+        return {path: present_mark(path, look.mode) for path, look in looks.items()}
+
+    def location_of(self, folder: str) -> str | None:
+        """Return the absolute path of a folder that the last scan has found."""
+        found = self._found.get(self._key(folder))
+        return None if found is None else found.location
+
+    def is_hidden(self, path: str) -> bool:
+        """Whether a file lies in a folder that is closed to other users."""
+        return bool(self._closed) and not self._closed.isdisjoint(folders_of(path))
+
+    def create(self, location: str) -> None:
+        """Create a folder, and those above it. Raises OSError."""
+        missing = []
+        while not os.path.isdir(location):
+            missing.append(location)
+            location = os.path.dirname(location)
+        for folder in reversed(missing):
+            os.makedirs(folder, exist_ok=True)
+            self.created.add(folder)
+
+    def limit(self, folder: str, location: str, mode: int) -> int:
+        """Make a folder no more open than ``mode``, which is 0 if it is not known. Returns the mode for its mark."""
+        if not self._usual_mode:
+            return 0
+        if mode in (0, NO_LIMIT):
+            return self._look(Subfolder(location, mode_of(location), False), None).mode
+        narrow(location, mode)
+        self._closed.add(folder)
+        return mode_of(location) | stat.S_IRWXU
+
+    def inherit(self, source: str, target: str) -> None:
+        """After a file was moved, close the new folders above it as far as those were closed that it has left. A person
+        has probably renamed them, on a computer that does not know their modes here."""
+        common, limit = os.path.commonpath([source, target]), NO_LIMIT
+        new = [folder for folder in _folders_between(common, target) if folder in self.created]
+        for folder in _folders_between(common, source) if new and self._usual_mode else ():
+            limit &= mode_of(folder)
+        if self._is_closed(limit):
+            narrow(new[0], limit)
+
+
+def _folders_between(top: str, file: str) -> list[str]:
+    """Return the folders above a file and below ``top``, the innermost first."""
+    folders = []
+    while len(file := os.path.dirname(file)) > len(top):
+        folders.append(file)
+    return folders
+
+
+def _folders_with(paths: Iterable[str]) -> set[str]:
+    """Return all folders that have one of these paths below them."""
+    return {above for folder in set(map(folder_of, paths)) if folder for above in folders_of(f"{folder}/")}
+
+
+def _is_of_maildir(folder: str, folders: Container[str]) -> bool:
+    above, slash, name = folder.rpartition("/")
+    return name in _MAILDIR and all(above + slash + other in folders for other in _MAILDIR)

@@ -1,0 +1,127 @@
+"""Changes a git repository only when all its new files are here, so that it works whenever sharing stops.
+
+Objects arrive like any other file. The contents of the pointers are *staged* in the control folder. When nothing is
+missing any more, all pointers are replaced in one go, and only then are files deleted.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections import defaultdict
+from collections.abc import Callable, Collection, Iterable, Mapping
+from contextlib import suppress
+from pathlib import Path
+
+from zyre.share.disk import Disk
+from zyre.share.programs import git_paths
+from zyre.share.programs.git_branches import branches_changed_by
+from zyre.share.replica import Task
+from zyre.share.subfolders import is_mark
+from zyre.support.disk.busy_files import remove_file, replace_file
+
+__all__ = ["Staging", "divide", "must_wait", "needed_digest"]
+
+_log = logging.getLogger("zyre")
+
+
+def must_wait(task: Task) -> bool:
+    """Whether a task must wait for the rest of its repository."""
+    if not git_paths.repository_of(task.path):
+        return False
+    return task.version is None or not (git_paths.is_object(task.path) or is_mark(task.path))
+
+
+def divide(tasks: Iterable[Task]) -> tuple[list[Task], dict[str, list[Task]]]:
+    """Return the tasks that can be performed by themselves, and the others by repository, in a safe order."""
+    single, together = [], defaultdict(list)
+    for task in tasks:
+        if must_wait(task):
+            together[git_paths.repository_of(task.path)].append(task)
+        else:
+            single.append(task)
+    for batch in together.values():
+        batch.sort(key=_order_of)
+    return single, together
+
+
+def _order_of(task: Task) -> tuple[object, ...]:
+    """Deletions come last, and of these the objects, to which a deleted branch may point."""
+    is_deletion = task.version is None
+    return is_deletion, is_deletion and git_paths.is_object(task.path), git_paths.order_of(task.path)
+
+
+def needed_digest(task: Task) -> str:
+    """Return the digest of the content that a task needs, or an empty text if it needs none."""
+    if task.version is None or (task.replaces is not None and task.replaces.digest == task.version.digest):
+        return ""
+    return task.version.digest
+
+
+class Staging:
+    """The staged contents of one shared folder. Only the thread that changes the folder may use it."""
+
+    def __init__(self, disk: Disk) -> None:
+        self._disk = disk
+        self._contents: dict[str, Path] = {}
+        self._awaited: list[set[str]] = []
+        """For each repository with staged changes, the digests of the contents that it still lacks."""
+
+    def has(self, digest: str) -> bool:
+        return digest in self._contents
+
+    def add(self, digest: str, content: Path) -> None:
+        """Take over a temporary file. Raises OSError."""
+        replace_file(content, staged := self._disk.control / f"{digest}.staged")
+        self._contents[digest] = staged
+
+    def after_plan(self, batches: Mapping[str, list[Task]], waiting: Mapping[str, list[Task]]) -> None:
+        """Delete the contents that none of the ``batches`` needs, and note which of the ``waiting`` ones they lack."""
+        for digest in self._contents.keys() - {needed_digest(task) for batch in batches.values() for task in batch}:
+            remove_file(self._contents.pop(digest))
+        awaited: dict[str, set[str]] = {repository: set() for repository in batches}
+        for digest, tasks in waiting.items() if batches else ():
+            for repository in {git_paths.repository_of(task.path) for task in tasks} & awaited.keys():
+                awaited[repository].add(digest)
+        self._awaited = list(awaited.values())
+
+    def on_arrival(self, digest: str) -> bool:
+        """Note that a content has arrived. Returns whether it was the last one for a repository."""
+        lacking = [digests for digests in self._awaited if digest in digests]
+        for digests in lacking:
+            digests.remove(digest)
+        return not all(lacking)
+
+    def apply(self, batch: Collection[Task], perform: Callable[[Task, Path | None], bool]) -> bool:
+        """Perform the tasks of a repository, and keep the commits that they displace. Returns whether any was
+        performed. Raises OSError, ValueError."""
+        repositories = list(branches_changed_by(batch, self._disk.path))
+        last_users = {needed_digest(task): task for task in batch}
+        results: list[bool] = []
+        try:
+            for task in batch:
+                if task.version is None and not all(results):  # the old pointer may still need what would be deleted
+                    break
+                digest = needed_digest(task)
+                results.append(
+                    perform(task, self._take(digest, is_last=last_users[digest] is task) if digest else None)
+                )
+        finally:
+            for folder, branches in repositories:
+                for name, commit in branches.rescues().items():
+                    self._create_ref(folder, name, commit)
+        return any(results)
+
+    def _take(self, digest: str, *, is_last: bool) -> Path:
+        return self._contents.pop(digest) if is_last else self._disk.duplicate(self._contents[digest])
+
+    def _create_ref(self, repository: str, name: str, commit: str) -> None:
+        file = Path(self._disk.path(f"{repository}/{name}"))
+        file.parent.mkdir(parents=True, exist_ok=True)
+        with suppress(FileExistsError), file.open("xb") as ref:
+            ref.write(f"{commit}\n".encode())
+        _log.warning(
+            "two computers have changed the repository %s without knowing of each other. The commits of one of them "
+            "are now on %r: merge or delete it with git",
+            self._disk.root / repository,
+            name.removeprefix("refs/heads/"),
+        )

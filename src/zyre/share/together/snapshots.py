@@ -1,0 +1,168 @@
+"""Copies of files from one moment, which peers can fetch although the originals go on changing.
+
+The copy is compared with its original in a second pass. If both agree, the original had this content at the moment
+between the passes. No lock is taken, so the program that writes the file notices nothing.
+"""
+
+from __future__ import annotations
+
+import errno
+import os
+import shutil
+import time
+from collections.abc import Callable, Mapping
+from contextlib import ExitStack, suppress
+from dataclasses import dataclass
+from io import FileIO
+from itertools import count
+from pathlib import Path
+from typing import Final
+
+from zyre.share.changed_files import Look
+from zyre.share.programs import sqlite
+from zyre.share.versions import Present
+from zyre.share.wire import PIECE, digest_of, piece_digest
+from zyre.support.disk.busy_files import remove_file
+from zyre.support.disk.free_space import disk_space
+from zyre.support.disk.holes import occupied_bytes, write_sparse
+from zyre.support.folders.changes import Changed, file_state, state_of
+
+__all__ = ["ONLY_IN_SNAPSHOT", "Snapshot", "Snapshots"]
+
+#: As the ``mark`` of a file, says that the file itself may have another content. No file has this mark.
+ONLY_IN_SNAPSHOT: Final = -1
+#: Bytes that a snapshot leaves free on the disk, because the program that writes the original needs room, too.
+_RESERVE: Final = 64 << 20
+#: Seconds between the passes for an ordinary file, in which a program that is rewriting it can write the next part.
+_PAUSE: Final = 0.005
+
+
+@dataclass
+class Snapshot:
+    content: Path
+    states: tuple[object, ...] | None
+    """For a database at rest: the states of its files from which the snapshot was made."""
+    read_at: float = float("-inf")
+    """The last time at which a peer has fetched a part."""
+
+
+def _states_of(database: str) -> tuple[object, ...]:
+    return tuple(file_state(database + suffix) for suffix in ("", *sqlite.JOURNALS))
+
+
+class _Copy:
+    """Copies an open file as far as it reaches now. Raises Changed, OSError."""
+
+    def __init__(self, source: FileIO, target: str, is_stopped: Callable[[], bool]) -> None:
+        self._source, self._target, self._is_stopped = source, target, is_stopped
+        self.about = os.fstat(source.fileno())
+        with FileIO(target, "w") as copy:
+            for offset in self._offsets():
+                write_sparse(copy, offset, self._read(offset))
+            copy.truncate(self.about.st_size)
+
+    def _offsets(self) -> range:
+        return range(0, self.about.st_size or 1, PIECE)
+
+    def _read(self, offset: int) -> bytes:
+        length = min(PIECE, self.about.st_size - offset)
+        self._source.seek(offset)
+        data = self._source.read(length)
+        if len(data) < length or self._is_stopped():
+            raise Changed
+        return data
+
+    def verify(self) -> None:
+        """Raise Changed unless the original still begins with the content of the copy."""
+        with open(self._target, "rb") as copy:
+            if any(self._read(offset) != copy.read(PIECE) for offset in self._offsets()):
+                raise Changed
+
+    def require_unwritten(self, *, may_grow: bool) -> None:
+        """Raise Changed if the original was written since the copy began, unless it has grown and ``may_grow``."""
+        size, mtime_ns, _ = state_of(os.fstat(self._source.fileno()))
+        has_grown = 0 < self.about.st_size < size
+        if (size, mtime_ns) != state_of(self.about)[:2] and not (may_grow and has_grown):
+            raise Changed
+
+
+class Snapshots:
+    """The snapshots of one shared folder. They lie in ``folder``, and do not outlive the program."""
+
+    def __init__(self, folder: Path, look: Callable[[os.stat_result], Look], is_stopped: Callable[[], bool]) -> None:
+        self._folder, self._look, self._is_stopped = folder, look, is_stopped
+        self._taken: dict[tuple[str, Present], Snapshot] = {}
+        self._numbers = count()
+
+    def get(self, path: str, file: Present | None) -> Snapshot | None:
+        """Return the snapshot that has the content ``file``, if there is one."""
+        return self._taken.get((path, file)) if self._taken and file is not None else None
+
+    def is_current(self, path: str, file: Present | None, source: str) -> bool:
+        """Whether ``file`` is the snapshot of a database that has not changed since."""
+        snapshot = self.get(path, file)
+        return snapshot is not None and snapshot.states == _states_of(source)
+
+    def take(self, path: str, source: str, *, is_at_rest: bool) -> Present:
+        """Copy the file ``source``, and return the state of the copy. Raises Changed, OSError."""
+        self._require_room(os.stat(source))
+        with suppress(FileExistsError):
+            self._folder.mkdir(mode=0o700)  # the files may come from private folders
+        target, states = str(self._folder / str(next(self._numbers))), _states_of(source)
+        try:
+            file, has_journal = self._copy(source, target)
+        except BaseException:
+            remove_file(target)
+            raise
+        finally:
+            for suffix in sqlite.SIDECARS:
+                remove_file(target + suffix)
+        # A write in the same tick of the clock leaves no trace in the state, so only a file at rest can be recognized.
+        if has_journal or not is_at_rest:
+            file = file._replace(mark=ONLY_IN_SNAPSHOT)
+        self._discard((path, file))
+        self._taken[path, file] = Snapshot(Path(target), states if has_journal and is_at_rest else None)
+        return file
+
+    def _require_room(self, about: os.stat_result) -> None:
+        disk = disk_space(self._folder.parent)
+        if disk is not None and disk.free < occupied_bytes(about) + min(_RESERVE, disk.total // 10):
+            raise OSError(errno.ENOSPC, "the disk has no room for a copy of it")
+
+    def _copy(self, source: str, target: str) -> tuple[Present, bool]:
+        """Returns the state of the copy, and whether the file is a database with a journal."""
+        is_database = sqlite.is_database(source)
+        with ExitStack() as files:
+            main, journals = _Copy(files.enter_context(FileIO(source)), target, self._is_stopped), []
+            # SQLite only appends to a journal until it begins a new one. Its checksums reveal a torn end.
+            for suffix in sqlite.JOURNALS if is_database else ():
+                with suppress(FileNotFoundError):
+                    journals.append(_Copy(files.enter_context(FileIO(source + suffix)), target + suffix, lambda: False))
+            if not is_database:
+                time.sleep(_PAUSE)
+            main.require_unwritten(may_grow=not is_database)
+            for copy in (*journals, main):
+                copy.verify()
+        if journals := [journal for journal in journals if journal.about.st_size]:
+            sqlite.fold(target)
+        with open(target, "rb") as whole:  # hashing is slow, so it comes after the two passes
+            digest = digest_of([*map(piece_digest, iter(lambda: whole.read(PIECE), b""))] or [piece_digest(b"")])
+            size = whole.tell()
+        mtime_ns = max(state_of(copy.about)[1] for copy in (main, *journals))
+        return Present(digest, *self._look(main.about)._replace(size=size, mtime_ns=mtime_ns)), bool(journals)
+
+    def prune(self, present: Mapping[str, Present], is_restless: Callable[[str], bool]) -> None:
+        """Delete the snapshots that are outdated, and those of files at rest that have the same content themselves."""
+        for path, file in list(self._taken):
+            if present.get(path) != file or not (file.mark == ONLY_IN_SNAPSHOT or is_restless(path)):
+                self._discard((path, file))
+
+    def _discard(self, key: tuple[str, Present]) -> None:
+        if (snapshot := self._taken.pop(key, None)) is not None:
+            with suppress(OSError):  # on Windows, a peer's request may have it open; ``clear`` deletes it later
+                remove_file(snapshot.content)
+
+    def clear(self) -> None:
+        """Delete all snapshots, also those of an earlier run."""
+        self._taken.clear()
+        shutil.rmtree(self._folder, ignore_errors=True)

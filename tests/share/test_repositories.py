@@ -1,0 +1,154 @@
+"""A git repository in a shared folder works on all computers. The tests run git itself."""
+
+import os
+import shutil
+import subprocess
+
+import pytest
+
+from tests.share.hall import content, fill
+from zyre.share.programs import git_paths
+from zyre.share.together import sending
+
+pytestmark = [
+    pytest.mark.lan,
+    pytest.mark.not_on_windows("has no git in these tests"),
+    pytest.mark.skipif(not shutil.which("git"), reason="needs git"),
+]
+
+
+def git(folder, *words):
+    """Run git, which must neither fail nor complain."""
+    variables = os.environ | {"GIT_CEILING_DIRECTORIES": str(folder.parent), "GIT_CONFIG_GLOBAL": os.devnull}
+    settings = "user.name=Ann", "user.email=ann@example.org", "init.defaultBranch=main", "gc.auto=0"
+    command = ["git", *(word for setting in settings for word in ("-c", setting)), *words]
+    done = subprocess.run(command, cwd=folder, env=variables, capture_output=True, text=True, check=False)
+    assert (done.returncode, done.stderr) == (0, ""), words
+    return done.stdout
+
+
+def commit(folder, *names):
+    fill(folder, {name: name.encode() for name in names})
+    git(folder, "add", "--", *names)
+    git(folder, "commit", "-qm", names[0])
+
+
+def subjects(folder):
+    git(folder, "fsck", "--full")
+    return sorted(git(folder, "log", "--all", "--format=%s").split())
+
+
+@pytest.fixture
+def shops(hall, tmp_path):
+    """The same repository on two computers."""
+    git(shop := fill(fill(tmp_path / "desk") / "shop"), "init", "-q")
+    commit(shop, "prices")
+    desk, laptop = hall.share("desk"), hall.share("laptop")
+    hall.until(lambda: content(desk) == content(laptop))
+    return desk / "shop", laptop / "shop"
+
+
+def until_equal(hall, desk, laptop):
+    hall.until(lambda: content(desk) == content(laptop))
+
+
+def test_a_cleanup_is_no_mass_deletion_and_leaves_the_empty_folders(hall, shops):
+    desk, laptop = shops
+    for round in range(3):
+        commit(desk, f"round{round}", *(f"{round}/{number}" for number in range(30)))
+        git(desk, "rm", "-rq", str(round))
+    until_equal(hall, desk, laptop)
+    git(desk, "gc", "-q")
+    until_equal(hall, desk, laptop)
+    assert subjects(laptop) == subjects(desk)
+
+
+@pytest.mark.parametrize("packed", [(), ("desk",), ("laptop",), ("desk", "laptop")], ids="+".join)
+def test_commits_on_both_sides_leave_two_working_repositories_with_all_commits(hall, shops, tmp_path, packed, caplog):
+    desk, laptop = shops
+    hall.folders[1].close()
+    commit(desk, "tea")
+    git(desk, "switch", "-qc", "only-desk")
+    commit(desk, "coffee")
+    git(desk, "switch", "-q", "main")
+    commit(laptop, "cake")
+    for name in packed:
+        git(tmp_path / name / "shop", "gc", "-q")
+    hall.share("laptop")
+    hall.until(lambda: content(desk) == content(laptop) and "merge or delete it" in caplog.text)
+    until_equal(hall, desk, laptop)
+    for shop in shops:
+        assert subjects(shop) == ["cake", "coffee", "prices", "tea"]
+    git(tmp_path, "clone", "-q", str(laptop), "clone")
+    git(desk, "gc", "-q")
+
+
+def test_work_on_one_side_after_the_other_makes_no_further_branch(hall, shops):
+    desk, laptop = shops
+    steps = [
+        lambda: git(desk, "gc", "-q"),
+        lambda: commit(laptop, "cake"),
+        lambda: git(desk, "commit", "-q", "--amend", "-m", "tart"),
+        lambda: (git(laptop, "switch", "-qc", "idea"), commit(laptop, "idea"), git(laptop, "switch", "-q", "main")),
+        lambda: git(desk, "branch", "-qD", "idea"),
+    ]
+    for step in steps:
+        step()
+        until_equal(hall, desk, laptop)
+    assert git(laptop, "branch", "--format=%(refname)").split() == ["refs/heads/main"]
+
+
+def test_a_look_at_an_old_copy_does_not_replace_the_index_of_a_newer_commit(hall, shops):
+    desk, laptop = shops
+    hall.folders[1].close()
+    commit(desk, "tea")
+    git(laptop, "status")
+    hall.share("laptop")
+    until_equal(hall, desk, laptop)
+    assert git(desk, "status", "--short") == ""
+
+
+def test_locks_of_git_stay_at_home(hall, shops):
+    desk, laptop = shops
+    fill(desk, {".git/index.lock": b"", ".git/objects/pack/tmp_pack_a": b"1", "Cargo.lock": b"2"})
+    hall.until(lambda: (laptop / "Cargo.lock").exists())
+    assert content(desk).keys() - content(laptop).keys() == {".git/index.lock", ".git/objects/pack/tmp_pack_a"}
+
+
+def test_a_branch_waits_for_an_object_that_does_not_arrive(hall, shops, monkeypatch):
+    desk, laptop = shops
+    keeper = hall.folders[0]._keeper
+    with monkeypatch.context() as patch:
+        read = keeper.disk.read
+        patch.setattr(keeper.disk, "read", lambda path, *rest: b"" if git_paths.is_object(path) else read(path, *rest))
+        commit(desk, "tea")
+        hall.until(lambda: hall.folders[1].status.lacking and (laptop / "tea").exists())
+        assert subjects(laptop) == ["prices"]
+    commit(desk, "cake")
+    until_equal(hall, desk, laptop)
+    assert subjects(laptop) == ["cake", "prices", "tea"]
+
+
+@pytest.mark.slow
+def test_a_repository_that_never_rests_arrives_whole_in_steps(hall, shops, monkeypatch):
+    monkeypatch.setattr(sending, "_INTERVAL", 1.0)
+    desk, laptop = shops
+    names = (f"change{number}" for number in range(10_000))
+    hall.until(lambda: commit(desk, next(names)) or "change" in (laptop / ".git" / "logs" / "HEAD").read_text())
+    hall.folders[1].close()
+    assert set(subjects(laptop)) <= set(subjects(desk))
+
+
+@pytest.mark.parametrize(
+    ("path", "repository"),
+    [
+        (".git/HEAD", ".git"),
+        ("a/.git/modules/b/.git/HEAD", "a/.git"),
+        ("a/shop.git/refs/heads/main", "a/shop.git"),
+        ("about.git/chapter.md", ""),
+        ("a/.gitignore", ""),
+        ("a/.git", ""),
+    ],
+)
+def test_repositories_are_recognized_by_their_paths(path, repository):
+    assert git_paths.repository_of(path) == repository
