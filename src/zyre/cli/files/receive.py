@@ -23,7 +23,7 @@ from zyre.cli.common.refused_nodes import refusals_reported
 from zyre.cli.common.sending import TURN, forget_events
 from zyre.cli.common.terminal import confirm, warn
 from zyre.cli.common.waiting import deadline_after
-from zyre.engine.security.secured_marks import FOLDER_MARK, using
+from zyre.engine.security.secured_marks import FOLDER_MARK, refuse_marked, using
 from zyre.files.incoming import Incoming
 from zyre.files.values import Offer, Progress
 from zyre.services.runtime import runtime_of
@@ -75,9 +75,11 @@ def receive(
     output = make_output(as_json)
     deadline = deadline_after(seconds)
     reports = _Reports(output, deadline, as_json=as_json)
-    with reports, tell_privacy(settings.node("receive", groups), as_json) as node, refusals_reported(node):
-        path = Path(user_path(folder)).absolute()
-        privacy = runtime_of(node).privacy
+    node, path = settings.node("receive", groups), Path(user_path(folder)).absolute()
+    privacy = runtime_of(node).privacy
+    if yes:  # before the command says "Open"
+        refuse_marked(path, path / FOLDER_MARK, privacy)
+    with reports, tell_privacy(node, as_json), refusals_reported(node):
         with using(path, path / FOLDER_MARK, privacy) if yes else nullcontext():  # a question protects, too
             inbox = node.files.receive(folder, "always" if yes else _ask)
         output.hint(f"{node.name} receives files into {inbox.folder}; Ctrl-C ends it")

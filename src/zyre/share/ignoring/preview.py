@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from zyre.share.ignoring.ignored_files import Rules
+from zyre.share.programs import git_paths, sqlite
 from zyre.share.versions import folders_of
 from zyre.support.folders.names import composed, is_system_file
 from zyre.support.folders.walk import Walk
@@ -47,7 +48,7 @@ def preview(root: Path, name: str) -> Preview:
     for path, about in entries.items():
         if any(f"{folder}/" in result.left_out for folder in folders_of(path)):
             continue
-        if why := (f"shared as {name!r} itself, or a copy of that" if path in inner else _reason(rules, path)):
+        if why := (f"shared as {name!r} itself, or a copy of that" if path in inner else _reason(rules, root, path)):
             result.left_out[path] = why
         elif stat.S_ISREG(about.st_mode):
             result.sent[path] = about.st_size
@@ -60,8 +61,12 @@ def preview(root: Path, name: str) -> Preview:
     return result
 
 
-def _reason(rules: Rules, path: str) -> str:
-    """Return why the rules leave out a file or folder, or an empty text."""
+def _reason(rules: Rules, root: Path, path: str) -> str:
+    """Return why a file or folder is left out, or an empty text."""
+    if git_paths.is_private(path):
+        return "a lock or an unfinished file of git"
+    if path.endswith(sqlite.SIDECARS) and sqlite.is_database(str(root / sqlite.database_of(path))):
+        return "a part of a database, which is sent as one file"
     if is_system_file(path.rstrip("/").rpartition("/")[2]):
         return "named like a file of the system or an editor"
     if found := rules.excluding(path):

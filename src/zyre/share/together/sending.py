@@ -12,7 +12,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Final, TypeAlias
 
-from zyre.share.changed_files import Look, is_same
+from zyre.share.changed_files import SETTLE, Look, is_same
 from zyre.share.disk import Disk
 from zyre.share.programs import git_paths, sqlite
 from zyre.share.subfolders import is_mark
@@ -137,10 +137,11 @@ class Moments:
         if now < spell.pause_until or (snapshot is not None and now < snapshot.read_at + _IN_TRANSFER):
             return False
         waited = now - spell.reported_at
-        if is_settled or waited < _INTERVAL:
+        if is_settled or waited < SETTLE:
             return is_settled
         if _is_repository(unit) or sqlite.is_database(self._disk.locate(unit)):
-            return True
+            # A new one does not wait, because its empty folders and the files around it are being sent now.
+            return waited >= _INTERVAL or not (unit in known or f"{unit}/HEAD" in known)
         return waited >= _FILE_INTERVAL and spell.is_like_log(size, now)
 
     def _try_snapshot(
