@@ -48,6 +48,7 @@ from zyre.support.folders.names import composed, is_system_file
 from zyre.support.folders.other_names import folded, refuse_short_names
 from zyre.support.folders.walk import Walk, is_link
 from zyre.support.system.dates import set_file_time
+from zyre.support.system.wide_hash import wide_hash
 
 __all__ = ["Disk"]
 
@@ -215,7 +216,7 @@ class Disk:
                     found[path] = Look(*known[path][1:])
                 elif journals:
                     mtime_ns = max(look.mtime_ns for look in (found[path], *journals))
-                    found[path] = found[path]._replace(mtime_ns=mtime_ns, mark=hash((found[path], *journals)))
+                    found[path] = found[path]._replace(mtime_ns=mtime_ns, mark=wide_hash((found[path], *journals)))
                     databases.add(path)
         self.databases, self._with_sent_sidecars = databases, with_sent_sidecars
 

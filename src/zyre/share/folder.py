@@ -159,6 +159,9 @@ class SharedFolder(Closing):
                 "private' prevents that",
                 self.path,
             )
+        self._start_threads()
+
+    def _start_threads(self) -> None:
         self._watcher.start()
         self._threads = [
             threading.Thread(target=target, name="zyre-share", daemon=True) for target in (self._scan, self._exchange)
