@@ -14,6 +14,7 @@ import stat
 import time
 from collections.abc import Callable, Container, Iterable, Iterator, Mapping
 from contextlib import nullcontext, suppress
+from itertools import chain
 from pathlib import Path
 from typing import Final
 
@@ -215,8 +216,9 @@ class Disk:
                 if self.snapshots.is_current(path, known.get(path), location):
                     found[path] = Look(*known[path][1:])
                 elif journals:
-                    mtime_ns = max(look.mtime_ns for look in (found[path], *journals))
-                    found[path] = found[path]._replace(mtime_ns=mtime_ns, mark=wide_hash((found[path], *journals)))
+                    looks = [found[path], *journals]
+                    mtime_ns, mark = max(look.mtime_ns for look in looks), wide_hash(tuple(chain(*looks)))
+                    found[path] = found[path]._replace(mtime_ns=mtime_ns, mark=mark)
                     databases.add(path)
         self.databases, self._with_sent_sidecars = databases, with_sent_sidecars
 
