@@ -65,6 +65,20 @@ def test_a_misspelt_name_fails_before_the_timeout(lan):
     assert lan.now - began > 6
 
 
+@pytest.mark.parametrize(
+    ("offered", "called"),
+    [("get_speed", "set_speed"), ("lock", "unlock"), ("start_motor", "stop_motor"), ("arm.move_x", "arm.move_y")],
+)
+def test_a_call_waits_for_its_provider_beside_a_related_function(lan, offered, called):
+    boss, a = crew(lan, "a")
+    a.function(lambda: "other", name=offered)
+    task = lan.spawn(lambda: boss.call(called))
+    lan.run_for(3)
+    a.function(lambda: "found", name=called)
+    lan.run_for(1)
+    assert task.result == "found"
+
+
 def test_a_chosen_timeout_holds_beside_a_similar_name(lan, caplog):
     boss, a = crew(lan, "a")
     task = lan.spawn(boss.remote("whom", timeout=60))

@@ -28,7 +28,7 @@ _POLL_INTERVAL: Final = 0.02
 #: Seconds after which a name counts as misspelt if a similar one is offered. A provider that was started together with
 #: its caller needs this time to appear.
 _SPELLING_TIMEOUT: Final = 1.5
-#: How similar that name must be, from 0 to 1. "mvoe" and "move" just reach this.
+#: How similar the differing words of the two names must be, from 0 to 1. "mvoe" and "move" just reach this.
 _SIMILAR: Final = 0.75
 #: Most names of other functions in an error message.
 _MAX_NAMES: Final = 8
@@ -150,9 +150,9 @@ class Providers:
 
     def _check_spelling(self, wanted: Wanted, waited: float) -> None:
         names = self._all()
-        # "motor2" is no misspelling of "motor1", and neither is a name that this node has called before.
-        others = [name for name in names if _without_digits(name) != _without_digits(wanted.name)]
-        if wanted.name in names or wanted.name in self.called or closest(wanted.name, others, _SIMILAR) is None:
+        if wanted.name in names or wanted.name in self.called:
+            return
+        if not any(_is_misspelling(wanted.name, name) for name in names):
             return
         error = NoSuchFunction(wanted.name, self._why_none(wanted, waited))
         if wanted.may_be_misspelt:
@@ -181,6 +181,17 @@ class Providers:
 
 def _is_meant(provider: Peer, peer: str) -> bool:
     return provider.uuid == peer if isinstance(peer, PeerId) else provider.name == peer
+
+
+def _is_misspelling(typed: str, offered: str) -> bool:
+    """Whether two names differ by a typing error. Related functions have similar names, too, but those differ by a
+    number, a whole word or a prefix: "motor1" and "motor2", "get_speed" and "set_speed", "lock" and "unlock"."""
+    if _without_digits(typed) == _without_digits(offered):
+        return False
+    typed_words, offered_words = re.split(r"[\W_]", typed), re.split(r"[\W_]", offered)
+    wrong = "".join(word for word in typed_words if word not in offered_words).casefold()
+    right = "".join(word for word in offered_words if word not in typed_words).casefold()
+    return wrong[:1] == right[:1] and closest(wrong, [right], _SIMILAR) is not None
 
 
 def _without_digits(name: str) -> str:
