@@ -470,6 +470,7 @@ class Disk:
             found = self.subfolders.location_of(folder)
             location = found if found is not None and os.path.isdir(found) else location
         if task.version is None:
+            self.trash.note_folder(location)
             self.removed.add(Path(location, os.path.basename(task.path)))
             return None
         if not self.is_there:  # the drive is gone: a folder would be created in its place

@@ -116,6 +116,10 @@ def _restore(found: Trash, what: Path | TrashedFile, as_of: float | None, to: st
         output.result("restored", f"restored {file}", path=str(file))
     for path, why in restored.problems.items():
         warn(f"zyre: {path} is not restored: {why}")
+    if restored.files and as_of is None and isinstance(what, Path):
+        renamed = {file.path for file in found.files(what) if file.kind == "renamed"}
+        if count := sum(not (found.folder / path).exists() for path in renamed):
+            warn(f"zyre: {counted(count, 'file')} had been renamed; --as-of TIME also brings back former names")
     if restored.problems:
         advice = "if this folder cannot be written, --to DIR tries another one"
         raise SystemFailure(f"{counted(len(restored.problems), 'file')} not restored; {advice}")

@@ -29,8 +29,10 @@ __all__ = [
     "RESTORED",
     "Batch",
     "TrashedFile",
+    "TrashedFolder",
     "WAS_RESTORED",
     "batches_in",
+    "encode_folder",
     "encode_line",
     "encode_note",
 ]
@@ -46,6 +48,7 @@ BY_RESTORE: Final = "a restore"
 #: The topics of notes: the modes of the folders in the path of a file, and that a restore has taken the file out.
 FOLDER_MODES: Final = "folders"
 WAS_RESTORED: Final = "restored"
+_FOLDER_TYPES: Final = (str, float, str)
 _BATCH: Final = re.compile(r"(\d{1,12})-[0-9a-f]{8}", re.ASCII)
 _TYPES: Final = (int, str, float, str, str, int, float, float)
 
@@ -67,6 +70,20 @@ class TrashedFile(NamedTuple):
     """The file did not have this content before that time."""
     content: Path
     """The file in the trash."""
+
+
+class TrashedFolder(NamedTuple):
+    """A deleted folder that may have had no files. Programs such as git and mail clients need their empty folders."""
+
+    path: str
+    time: float
+    modes: str
+    """The result of ``encode_modes`` for the folders in its path, including itself."""
+
+
+def encode_folder(folder: TrashedFolder) -> bytes:
+    """Return the line for a folder. Release 1.0 passes over such lines."""
+    return _encode(folder)
 
 
 def encode_line(number: int, path: str, time: float, kind: str, by: str, about: os.stat_result) -> bytes:
@@ -129,6 +146,10 @@ class Batch(NamedTuple):
         """Return the texts of all notes, by the name of the file in this batch and the topic."""
         notes = filter(None, (_decode(line, (int, str, str)) for line in self._lines()))
         return {(f"{OWN}{number}", topic): text for number, topic, text in notes}
+
+    def folders(self) -> list[TrashedFolder]:
+        """Return the listed folders in order."""
+        return [TrashedFolder(*fields) for line in self._lines() if (fields := _decode(line, _FOLDER_TYPES))]
 
     def _lines(self) -> list[bytes]:
         try:

@@ -13,7 +13,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
-from zyre.files.trash.batches import IN_CONTROL, PLAIN, Batch, TrashedFile, batches_in
+from zyre.files.trash.batches import IN_CONTROL, PLAIN, Batch, TrashedFile, TrashedFolder, batches_in
 from zyre.support.folders.marks import CONTROL
 from zyre.support.folders.names import composed
 from zyre.support.folders.walk import Walk
@@ -32,11 +32,21 @@ class Related(NamedTuple):
 
     def read(self) -> Iterator[tuple[TrashedFile, bool]]:
         """Like ``Batch.read``, but only for files of the user's folder, and with their paths in it."""
-        depth, above = len(self.above), list(map(composed, self.above))
         for file, is_here in self.batch.read():
-            parts = file.path.split("/")
-            if parts[depth:] and list(map(composed, parts[:depth])) == above:
-                yield file._replace(path="/".join((*self.below, *parts[depth:]))), is_here
+            if path := self._path_in_folder(file.path):
+                yield file._replace(path=path), is_here
+
+    def folders(self) -> Iterator[TrashedFolder]:
+        """Like ``read``, for ``Batch.folders``."""
+        for folder in self.batch.folders():
+            if path := self._path_in_folder(folder.path):
+                yield folder._replace(path=path)
+
+    def _path_in_folder(self, path: str) -> str:
+        """Return an empty text if a path of the batch lies outside of the user's folder."""
+        parts, depth = path.split("/"), len(self.above)
+        is_inside = parts[depth:] and list(map(composed, parts[:depth])) == list(map(composed, self.above))
+        return "/".join((*self.below, *parts[depth:])) if is_inside else ""
 
 
 def has_trash(folder: Path) -> bool:

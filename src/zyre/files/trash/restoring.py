@@ -5,6 +5,7 @@ from __future__ import annotations
 import errno
 import json
 import logging
+import math
 import os
 from collections import defaultdict
 from contextlib import suppress
@@ -40,6 +41,7 @@ from zyre.support.folders.names import OWN, composed
 __all__ = ["Restored", "Trash"]
 
 _GONE: Final = "that version is no longer in the trash"
+_LEADS_OUT: Final = "its path leads out of the folder"
 _LOCKED: Final = "this part of the trash belongs to another user, so try again as that user"
 
 _log = logging.getLogger("zyre")
@@ -114,7 +116,7 @@ class Trash:
         goes into the trash itself; a folder in the place of a file, or the reverse, gets a number. With ``to``, the
         files are copied into that folder, and nothing else changes.
         """
-        result, notes = Restored([], {}), _Notes()
+        result, notes, time = Restored([], {}), _Notes(), -math.inf
         if isinstance(path, TrashedFile):
             chosen = [path]
         elif as_of is None:
@@ -122,6 +124,8 @@ class Trash:
         else:
             time = as_of.timestamp() if isinstance(as_of, datetime) else as_of
             chosen = self._choose_at(path, time, to is not None, result.problems)
+        root = self.folder if to is None else Path(user_path(to)).absolute()
+        returning = {folder for folder in _folders_above(chosen) if not (root / folder).is_dir()}
         trash_bin = TrashBin(self.folder, IN_CONTROL if (self.folder / CONTROL).is_dir() else PLAIN, loses_nothing=True)
         try:
             for file in chosen:
@@ -136,7 +140,23 @@ class Trash:
                     result.problems[file.path] = reason_of(error)
         finally:
             trash_bin.rest()
+        if returning and not isinstance(path, TrashedFile):
+            self._restore_empty_folders(self._relative(path), time, returning, root, result.problems)
         return result
+
+    def _restore_empty_folders(
+        self, path: str, time: float, returning: set[PurePath], root: Path, problems: dict[str, str]
+    ) -> None:
+        """Create in ``root`` the folders below ``path`` that were deleted after ``time``, if they lay in one of the
+        ``returning`` folders. Other empty folders would only be litter."""
+        for folder in (folder for batch in related_batches(self.folder, path) for folder in batch.folders()):
+            is_wanted = folder.time > time and composed(folder.path).startswith(f"{path}/".lstrip("/"))
+            if is_wanted and not returning.isdisjoint(PurePath(folder.path).parents):
+                try:
+                    modes = decode_modes(folder.modes)[-1 - folder.path.count("/") :]
+                    make_folders(_place_inside(root, folder.path), modes)
+                except (OSError, ValueError) as error:
+                    problems[folder.path] = reason_of(error)
 
     def empty(self) -> int:
         """Delete all files in the folder's own trash for good. Returns their number. The trashes of outer and inner
@@ -245,12 +265,24 @@ def _is_at(file: TrashedFile, path: Path) -> bool:
     return os.path.isfile(path) and (os.path.getsize(path), os.path.getmtime(path)) == (file.size, file.modified)
 
 
+def _folders_above(files: list[TrashedFile]) -> set[PurePath]:
+    """Return the subfolders in the paths of files."""
+    innermost = {file.path.rpartition("/")[0] for file in files}
+    return {above for folder in innermost for above in (PurePath(folder), *PurePath(folder).parents)} - {PurePath()}
+
+
 def _inside(folder: Path, file: TrashedFile) -> Path:
     """Return the path of a file in a folder. Raises OSError if it leads out: a peer may have sent a false list."""
-    target = folder / file.path
+    if file.content.is_symlink():
+        raise OSError(errno.EINVAL, _LEADS_OUT)
+    return _place_inside(folder, file.path)
+
+
+def _place_inside(folder: Path, path: str) -> Path:
+    target = folder / path
     is_inside = Path(os.path.realpath(target.parent)).is_relative_to(os.path.realpath(folder))
-    if not is_inside or target == folder or ".." in PurePath(file.path).parts or file.content.is_symlink():
-        raise OSError(errno.EINVAL, "its path leads out of the folder")
+    if not is_inside or target == folder or ".." in PurePath(path).parts:
+        raise OSError(errno.EINVAL, _LEADS_OUT)
     return target
 
 

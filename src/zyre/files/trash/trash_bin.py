@@ -15,7 +15,18 @@ from pathlib import Path
 from typing import Final
 
 from zyre.files.trash import space
-from zyre.files.trash.batches import FOLDER_MODES, LIST, PLAIN, Batch, TrashedFile, batches_in, encode_line, encode_note
+from zyre.files.trash.batches import (
+    FOLDER_MODES,
+    LIST,
+    PLAIN,
+    Batch,
+    TrashedFile,
+    TrashedFolder,
+    batches_in,
+    encode_folder,
+    encode_line,
+    encode_note,
+)
 from zyre.services.storage.lived_time import LivedTime
 from zyre.support.disk.busy_files import FileBusy, link_file, remove_file, rename_file
 from zyre.support.disk.file_attributes import copy_file
@@ -97,6 +108,14 @@ class TrashBin:
             raise
         except OSError:  # the content stays in the folder anyway
             pass
+
+    def note_folder(self, folder: str) -> None:
+        """Keep the name of a folder that is about to be deleted, if the disk has room for that."""
+        path = folder[self._start :].replace(os.sep, "/")
+        modes = encode_modes(folder_modes(self._folder, path.split("/")))
+        with self._guard, suppress(OSError), open(self._open_list(), "ab") as lines:
+            self._is_synced = False
+            lines.write(encode_folder(TrashedFolder(path, time.time(), modes)))
 
     def _take(self, file: str, kind: str, by: str) -> str:
         """Return the new path of a file, or an empty text if it is missing, or if the disk is full."""
