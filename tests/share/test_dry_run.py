@@ -38,6 +38,20 @@ def test_programs_get_each_file(tmp_path, direction, sent):
     assert (last["type"], last["files"], last["left_out"], len(entries)) == ("dry run", len(sent), 2 - len(sent), 2)
 
 
+@pytest.mark.parametrize(
+    ("name", "patterns", "warning"),
+    [
+        (".stignore", b"secret*", "zyre does not read '.stignore'"),
+        (".zyreignore", b"secret*\n!*.txt", "excludes nothing, because line 2 shares 'secret.txt' again"),
+    ],
+)
+def test_a_file_that_syncthing_would_keep_back_is_not_sent_in_silence(tmp_path, name, patterns, warning):
+    root = fill(tmp_path / "a", {name: patterns, "secret.txt": b"1"})
+    summary = json.loads(run("share", root, "photos", "--dry-run", "--json")[1][-1])
+    assert warning in summary["problem"]
+    assert not summary["unmatched"]
+
+
 def test_an_ignore_file_that_would_pause_sharing_is_an_error(tmp_path):
     code, lines, error = run("share", fill(tmp_path / "a", {".zyreignore": b"{\\rtf1 a}"}), "photos", "--dry-run")
     assert (code != 0, lines) == (True, [])

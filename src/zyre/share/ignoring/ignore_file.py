@@ -78,6 +78,8 @@ class IgnoreFile:
         """The readings of all words in those lines."""
         self._guessed: dict[int, str] = {}
         """By the number of a line, the first file that only another reading of it has matched."""
+        self._overruled: dict[int, str] = {}
+        """By the number of a line, a sentence about the first file that it matches, but a later line shares again."""
         try:
             self._read()
         except ImportError:
@@ -99,6 +101,7 @@ class IgnoreFile:
                 raise ValueError(f"line {number} {error}") from None
         self._check_exceptions()
         self._exact = _Patterns(self._lines)
+        self._excluding = _Patterns(line for line in self._lines if not line.text.startswith("!"))
         self._guess = _Patterns((), is_loose=True)
 
     def _add(self, number: int, texts: list[str]) -> None:
@@ -151,6 +154,11 @@ class IgnoreFile:
         if exact is not None and not exact.text.startswith("!"):
             self._used.add(exact.number)
             return exact
+        if exact is not None and (earlier := self._excluding.find(path)) and earlier.number not in self._overruled:
+            self._overruled[earlier.number] = (
+                f"line {earlier.number}, {earlier.text!r}, excludes nothing, because line {exact.number} shares "
+                f"{path!r} again, and the last matching line decides"
+            )
         guess = self._guess.find(loose)
         if guess is None or (exact is not None and exact.number > guess.number):
             return None
@@ -180,14 +188,15 @@ class IgnoreFile:
     @property
     def unmatched(self) -> list[Line]:
         """The lines that have excluded no file in any reading."""
-        matched = self._used | self._guessed.keys()
+        matched = self._used | self._guessed.keys() | self._overruled.keys()
         patterns = (line for line in self._lines if not (line.text.startswith("!") or is_remark(line.text)))
         return [line for line in patterns if line.number not in matched]
 
     @property
     def problems(self) -> list[str]:
         """Sentences about the lines that were probably meant in another way than they are written."""
-        found, guessed = {}, dict(self._guessed)
+        found = {number: text for number, text in dict(self._overruled).items() if number not in self._used}
+        guessed = dict(self._guessed)
         lines = [] if self.error else [line for line in self._guess.lines if not line.text.startswith("!")]
         for number, text in {line.number: line.text.strip() for line in lines}.items():
             start = f"line {number}, {text!r}, matches nothing as it is written"

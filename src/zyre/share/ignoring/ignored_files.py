@@ -21,6 +21,7 @@ __all__ = ["IGNORE_FILE", "Rules"]
 IGNORE_FILE: Final = ".zyreignore"
 #: The names that version 1.0 reads, too. Editors on Windows add ".txt" without showing it.
 _USUAL_NAMES: Final = (IGNORE_FILE, f"{IGNORE_FILE}.txt")
+_OF_SYNCTHING: Final = ".stignore"
 #: Names under which people and editors save an ignore file. They include its conflict copies: if two computers bring
 #: their own ignore files, the patterns of the one that loses must still count. Backups of editors do not count.
 _NAMES: Final = re.compile(
@@ -118,6 +119,8 @@ class Rules:
         """Sentences about ignore files and lines that were probably meant in another way than they are written. Empty
         if there are none."""
         sentences = []
+        if "" not in self._files and os.path.isfile(self._root / _OF_SYNCTHING):
+            sentences.append(f"is missing, and zyre does not read {_OF_SYNCTHING!r}, so its files are shared: copy it")
         for file in self.files:
             name = self.name_of(file)
             if file.path.name not in _USUAL_NAMES:
