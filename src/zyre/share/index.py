@@ -36,6 +36,7 @@ from zyre.share.wire import decode_record, encode_record
 from zyre.support.disk.busy_files import replace_file
 from zyre.support.disk.checked_text import checksum_of
 from zyre.support.disk.damage import keep_copy, report_damage
+from zyre.support.disk.modes import mode_of, narrow
 from zyre.support.disk.syncing import sync
 from zyre.support.folders.changes import change_time
 
@@ -181,6 +182,9 @@ class Index:
         """Replace the index file by one with these entries."""
         fresh = self.path.with_name("index.new")
         with open(fresh, "wb") as file:
+            # The index has the names in closed folders, too. Only users who can take over the sharing may read it.
+            may_write = mode_of(fresh) & 0o022
+            narrow(fresh, may_write | may_write << 1)
             inode = _NO_INODE if self.is_copy else os.fstat(file.fileno()).st_ino
             head = {"format": _FORMAT, "version": _VERSION, "writer": self.writer, "inode": inode, "age": self.age}
             first_line = _format_object(head).encode() + b"\n"

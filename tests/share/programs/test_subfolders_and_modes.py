@@ -4,6 +4,7 @@ import mailbox
 import os
 import shutil
 import stat
+from pathlib import Path
 
 import pytest
 
@@ -25,9 +26,9 @@ def umask():
 
 
 def folders(root):
-    return {
-        path.relative_to(root).as_posix() for path in root.rglob("*") if path.is_dir() and CONTROL not in path.parts
-    }
+    """``rglob`` would fail at a folder that vanishes."""
+    found = (Path(above, name) for above, names, _ in os.walk(root) for name in names)
+    return {path.relative_to(root).as_posix() for path in found if CONTROL not in path.parts}
 
 
 def mode(path):
@@ -150,3 +151,24 @@ def test_the_trash_and_the_change_name_the_computer_that_has_deleted_a_file(hall
     (b / "plan").unlink()
     hall.until(lambda: Trash(a).files())
     assert (Trash(a).files()[0].by, hall.folders[0].next(5).name) == ("b", "b")
+
+
+@needs_modes
+@pytest.mark.parametrize("is_copy", [False, True])
+def test_a_restored_mailbox_has_its_empty_folders(hall, tmp_path, is_copy):
+    a, b = hall.share("a"), hall.share("b")
+    mailbox.Maildir(a / "mail").add("Subject: hello\n\ntext")
+    (a / "unrelated").mkdir()
+    hall.until(lambda: content(b) and len(folders(b)) == 5)
+    shutil.rmtree(a / "mail")
+    (a / "unrelated").rmdir()
+    hall.until(lambda: not folders(b))
+    root = tmp_path / "copy" if is_copy else b
+    assert not Trash(b).restore(to=root if is_copy else None).problems
+    assert folders(root) == {"mail", "mail/cur", "mail/new", "mail/tmp"}
+    assert mode(root / "mail" / "cur") == 0o700
+
+
+@needs_modes
+def test_other_users_cannot_read_the_names_in_the_index(hall):
+    assert mode(hall.share("a") / CONTROL / "index") == 0o600

@@ -59,6 +59,8 @@ class _Spell:
     pause_until: float = 0.0
     problem: str = ""
     was_reported: bool = False
+    waiting_since: float | None = None
+    """When a change was first held back since the last report."""
 
     @property
     def is_restless(self) -> bool:
@@ -71,6 +73,13 @@ class _Spell:
 
     def on_report(self, now: float, problem: str) -> None:
         self.reported_at, self.problem, self.was_reported = now, problem, True
+        self.waiting_since = None
+
+    def on_wait(self, now: float) -> None:
+        if self.waiting_since is None:
+            self.waiting_since = now
+        elif now - self.waiting_since > _TELL_AFTER:
+            self.problem = self.problem or STILL_WRITTEN
 
 
 class Moments:
@@ -126,7 +135,7 @@ class Moments:
                 spell.size = size
             else:
                 self.is_waiting = True
-                spell.problem = spell.problem or (STILL_WRITTEN if now - spell.reported_at > _TELL_AFTER else "")
+                spell.on_wait(now)
         self.problems = {unit: spell.problem for unit, spell in self._spells.items() if spell.problem}
         return found
 
