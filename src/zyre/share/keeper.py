@@ -32,6 +32,7 @@ from zyre.share.index import Entry, Index
 from zyre.share.patching import list_chunks
 from zyre.share.postponed_records import PostponedRecords
 from zyre.share.programs import git_paths
+from zyre.share.programs.git_deletions import deletes_all, harmful_deletions
 from zyre.share.replica import Replica, Task
 from zyre.share.subfolders import is_mark
 from zyre.share.together.receiving import Staging, divide, must_wait, needed_digest
@@ -62,6 +63,10 @@ _LONGEST_DELAY: Final = 3600.0
 _MANY_COPIES: Final = (
     "has had many conflicts, so its oldest conflict copies are in the trash. If programs on several nodes write it all "
     f"the time, add it to {IGNORE_FILE}"
+)
+_KEPT_REPOSITORY: Final = (
+    "another computer has deleted or renamed the repository %s without knowing of its latest changes, so it stays. "
+    "'git restore .' brings its files back"
 )
 _READ_AGAIN: Final = "has changed while it was read, and is read again"
 #: The error for a file that a program on Windows lets no other one read. Other systems meet it on network drives.
@@ -126,6 +131,8 @@ class Keeper:
         self._survey = Survey()
         self._moments = Moments(disk)
         self._staging = Staging(disk)
+        self._leaving: set[str] = set()
+        """The repositories that are about to be deleted as a whole. Only from these may files be moved away early."""
         self._postponed = PostponedRecords(disk, replica)
         self._waiting: dict[str, list[Task]] = {}
         """Changes of the folder that need a content from a peer, by the digest of this content."""
@@ -463,6 +470,8 @@ class Keeper:
                 self._trash_surplus_copies(tasks)
             waiting.clear()
             single, batches = divide(tasks)
+            if self._keep_needed_files(batches):
+                continue
             # A repository waits for its objects, and for files that no connected node has.
             incomplete = {git_paths.repository_of(path) for path in (*(task.path for task in single), *self.lacking)}
             count = sum(self._begin(task, waiting) for task in single)
@@ -480,6 +489,22 @@ class Keeper:
             if not self.held:
                 self.disk.discard_parts(lambda digest: digest in waiting or self.replica.needs(digest))
         return [self._to_fetch(tasks) for tasks in self._waiting.values()]
+
+    def _keep_needed_files(self, batches: dict[str, list[Task]]) -> bool:
+        """Overrule the deletions that would break a repository. Returns whether there were any."""
+        self._leaving.clear()
+        has_revived = False
+        with self._guard:
+            for repository, batch in () if self.is_learning else batches.items():
+                is_whole, now = deletes_all(repository, batch), time.time()
+                needed = harmful_deletions(self.replica, repository, batch)
+                if [path for path in needed if self.replica.revive(path, now)]:
+                    has_revived = self.has_news = True
+                    if is_whole:
+                        _log.warning(_KEPT_REPOSITORY, self.disk.root / repository)
+                elif is_whole and all(self._can_replace(task) for task in batch if git_paths.has_refs(task.path)):
+                    self._leaving.add(repository)
+        return has_revived
 
     def _to_fetch(self, tasks: list[Task]) -> Version:
         """Return the version with the content for some tasks. Its mode is that for the temporary file."""
@@ -565,6 +590,8 @@ class Keeper:
             if self.closed or self.held or task.path in self.replica.present:
                 return False
             for path in self.replica.superfluous(version):
+                if (repository := git_paths.repository_of(path)) and repository not in self._leaving:
+                    continue
                 file = self.replica.present[path]
                 try:
                     renamed = self.disk.rename(path, file, task.path)

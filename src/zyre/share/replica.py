@@ -170,6 +170,14 @@ class Replica:
             if number > self.clock and writer.startswith(self.writer):
                 self.clock = number
 
+    def revive(self, path: str, now: float) -> bool:
+        """Overrule a peer's deletion: share the file that is still here as a new version. Returns False if this node
+        sends no changes."""
+        if self._sends:
+            file = self.present[path]
+            self._learn(path, merge(self.records[path], self._new_change(path, file, file.mode, now)))
+        return self._sends
+
     def hide(self, path: str) -> None:
         """Stop sharing a file that is now in ``.zyreignore``. Other nodes keep the file."""
         self._place(path, None)

@@ -41,9 +41,11 @@ __all__ = [
     "deleter_of",
     "folders_of",
     "has_attributes",
+    "last_writer",
     "merge",
     "mode_of",
     "original_of",
+    "plain_writer",
     "with_deleter",
     "with_mode",
     "without",
@@ -120,7 +122,21 @@ def with_deleter(writer: str, name: str) -> str:
 
 def deleter_of(record: Record) -> str:
     """Return the name of the node that has deleted a file, or an empty text if that is not known."""
-    return max(record.context, key=record.context.__getitem__, default="").partition("@")[2][:_LONGEST_NAME]
+    return _last_in(record).partition("@")[2][:_LONGEST_NAME]
+
+
+def last_writer(record: Record) -> str:
+    """Return the ``plain_writer`` of the latest change or deletion of a file."""
+    return plain_writer(_last_in(record))
+
+
+def _last_in(record: Record) -> str:
+    return max(record.context, key=record.context.__getitem__, default="")
+
+
+def plain_writer(writer: str) -> str:
+    """Return a writer without the facts that are appended to it."""
+    return re.split("[:@]", writer, maxsplit=1)[0]
 
 
 def covers(context: Mapping[str, int], version: Version) -> bool:

@@ -61,6 +61,7 @@ def test_a_cleanup_is_no_mass_deletion_and_leaves_the_empty_folders(hall, shops)
     git(desk, "gc", "-q")
     until_equal(hall, desk, laptop)
     assert subjects(laptop) == subjects(desk)
+    assert not list(desk.glob(".git/objects/??/*"))
 
 
 @pytest.mark.parametrize("packed", [(), ("desk",), ("laptop",), ("desk", "laptop")], ids="+".join)
@@ -81,6 +82,63 @@ def test_commits_on_both_sides_leave_two_working_repositories_with_all_commits(h
         assert subjects(shop) == ["cake", "coffee", "prices", "tea"]
     git(tmp_path, "clone", "-q", str(laptop), "clone")
     git(desk, "gc", "-q")
+
+
+@pytest.mark.parametrize("is_renamed", [False, True])
+def test_a_repository_stays_if_it_is_deleted_while_the_other_side_commits(hall, shops, tmp_path, is_renamed, caplog):
+    desk, laptop = shops
+    fill(desk.parent, {f"note{number}": b"%d" % number for number in range(60)})  # so that it is no mass deletion
+    until_equal(hall, desk.parent, laptop.parent)
+    hall.folders[1].close()
+    desk.rename(desk.with_name("store") if is_renamed else tmp_path / "away")
+    hall.until(lambda: "shop/.git/HEAD" not in hall.folders[0]._keeper.replica.present)
+    commit(laptop, "cake")
+    hall.share("laptop")
+    hall.until(lambda: "so it stays" in caplog.text)
+    until_equal(hall, desk.parent, laptop.parent)
+    assert subjects(desk) == subjects(laptop) == ["cake", "prices"]
+    if is_renamed:
+        assert subjects(laptop.with_name("store")) == ["prices"]
+    shutil.rmtree(desk)
+    hall.until(lambda: not laptop.exists())
+
+
+def test_a_pruned_commit_stays_if_the_other_side_has_built_on_it(hall, shops):
+    desk, laptop = shops
+    hall.folders[1].close()
+    git(desk, "commit", "-q", "--amend", "-m", "costs")
+    git(desk, "reflog", "expire", "--expire=now", "--all")
+    git(desk, "gc", "-q", "--prune=now")
+    commit(laptop, "cake")
+    hall.share("laptop")
+    hall.until(lambda: list(desk.glob(".git/refs/heads/*-conflict-*")) and content(desk) == content(laptop))
+    assert subjects(desk) == subjects(laptop) == ["cake", "costs", "prices"]
+
+
+def test_the_later_commit_keeps_its_branch_although_it_was_packed(hall, shops):
+    desk, laptop = shops
+    hall.folders[1].close()
+    commit(desk, "tea")
+    hall.until(lambda: "shop/tea" in hall.folders[0]._keeper.replica.present)
+    commit(laptop, "cake")
+    git(laptop, "gc", "-q")
+    hall.share("laptop")
+    hall.until(lambda: list(desk.glob(".git/refs/heads/*-conflict-*")) and content(desk) == content(laptop))
+    assert git(desk, "log", "--format=%s").split() == ["cake", "prices"]
+    assert git(desk, "status", "--short") == "?? tea\n"
+
+
+def test_an_aborted_rebase_drops_no_commit_of_the_other_side(hall, shops, caplog):
+    desk, laptop = shops
+    hall.folders[1].close()
+    stopping = ["git", "-c", "user.name=Ann", "-c", "user.email=ann@example.org", "rebase", "--root", "--exec", "false"]
+    assert subprocess.run(stopping, cwd=desk, capture_output=True, check=False).returncode
+    commit(laptop, "cake")
+    hall.share("laptop")
+    hall.until(lambda: "First abort the unfinished rebase" in caplog.text)
+    until_equal(hall, desk, laptop)
+    git(desk, "rebase", "--abort")
+    assert "cake" in subjects(desk)
 
 
 def test_work_on_one_side_after_the_other_makes_no_further_branch(hall, shops):

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import re
 import stat
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import suppress
 from pathlib import Path
 from typing import Final
@@ -23,14 +23,17 @@ _COMMIT: Final = re.compile(r"[0-9a-f]{40}|[0-9a-f]{64}")
 #: The names that are safe as a part of a path. A peer can write any name into ``packed-refs``.
 _PLAIN_NAME: Final = re.compile(r"refs(/\w[\w.-]{0,100})+")
 _PACKED: Final = "packed-refs"
+_CONFLICT_REF: Final = re.compile(r"-conflict-[0-9a-f]{8}$")
+#: The folders in which git keeps the state of an unfinished rebase.
+_REBASE_FOLDERS: Final = ("rebase-merge", "rebase-apply")
 
 
 class Branches:
-    """The branches, tags and other refs of one repository, before the changes of a peer are applied. ``lost`` has the
-    names of the files in it that are about to lose a conflict."""
+    """The branches, tags and other refs of one repository, before the changes of a peer are applied. ``changed`` has
+    the names of the files in it that are about to change, and ``lost`` those that lose a conflict."""
 
-    def __init__(self, folder: Path, lost: Collection[str]) -> None:
-        self._folder, self._lost = folder, lost
+    def __init__(self, folder: Path, changed: Collection[str], lost: Collection[str]) -> None:
+        self._folder, self._changed, self._lost = folder, changed, lost
         self._before = self._read()
 
     def _read(self) -> dict[str, tuple[str, str]]:
@@ -54,19 +57,48 @@ class Branches:
         except OSError:
             return ""
 
-    def rescues(self) -> dict[str, str]:
-        """After the changes, return a new name for each commit that they have displaced, with that commit. The name
-        does not depend on the node, so that all nodes create the same ref."""
+    def repairs(self) -> dict[str, str]:
+        """After the changes, return the refs to write, each with its commit. Each displaced commit gets a new name,
+        which does not depend on the node, so that all nodes create the same ref."""
         after = {name: commit for name, (commit, _) in self._read().items()}
-        tips, rescues = set(after.values()), {}
+        tips, repairs = set(after.values()), {}
         for name, (commit, file) in self._before.items():
             if commit in tips or name.startswith("refs/remotes/"):
                 continue
             is_plain = name == "HEAD" or _PLAIN_NAME.fullmatch(name) is not None
-            if file in self._lost or (is_plain and self._was_unknown(name, commit, after.get(name))):
-                usable = name if is_plain and name != "HEAD" else "refs/heads/detached"
-                rescues[f"{usable}-conflict-{commit[:8]}"] = commit
-        return rescues
+            if file in self._lost:
+                repairs[_conflict_ref(name, commit)] = commit
+            elif is_plain and self._was_unknown(name, commit, after.get(name)):
+                if file == _PACKED and name in after and self._has_index_of(name):
+                    # This commit is the later one. The other has only won because its ref has a file of its own.
+                    repairs |= {_conflict_ref(name, after[name]): after[name], name: commit}
+                else:
+                    repairs[_conflict_ref(name, commit)] = commit
+        if moved := self._moved_under_rebase(after):
+            repairs[_conflict_ref(moved, after[moved])] = after[moved]
+        return {name: commit for name, commit in repairs.items() if after.get(name) != commit}
+
+    def _has_index_of(self, branch: str) -> bool:
+        """Whether this computer's index stays, and belongs to a branch."""
+        return "index" not in self._changed and self._text("HEAD").strip() == f"ref: {branch}"
+
+    def _moved_under_rebase(self, refs: Mapping[str, str]) -> str:
+        """Return the branch of an unfinished rebase, if another computer has committed on it since the rebase began.
+        ``git rebase --abort`` would drop these commits."""
+        for state in _REBASE_FOLDERS:
+            branch, start = self._text(f"{state}/head-name").strip(), self._text(f"{state}/orig-head").strip()
+            if branch in refs and "HEAD" in refs and refs[branch] not in (start, refs["HEAD"]):
+                return branch
+        return ""
+
+    def advice(self) -> Iterator[str]:
+        """After the repairs, yield a sentence about each new ref for displaced commits, whichever node has made it."""
+        for name in sorted(self._read().keys() - self._before.keys()) if self._before else ():
+            if _CONFLICT_REF.search(name):
+                remedy = "'git stash apply' takes that name" if "/stash-" in name else "merge or delete it with git"
+                if any((self._folder / state).exists() for state in (*_REBASE_FOLDERS, "MERGE_HEAD")):
+                    remedy += ". First abort the unfinished rebase or merge, because its staged files may be wrong now"
+                yield f"The commits of one of them are now on {name.removeprefix('refs/heads/')!r}: {remedy}"
 
     def _was_unknown(self, name: str, old: str, new: str | None) -> bool:
         """Whether a branch was moved by a computer that did not know its commit. That happens without a conflict of
@@ -76,9 +108,14 @@ class Branches:
         return bool(log) and (old not in log or (name != "HEAD" and (new is None or new not in log)))
 
 
+def _conflict_ref(name: str, commit: str) -> str:
+    return f"{name if _PLAIN_NAME.fullmatch(name) else 'refs/heads/detached'}-conflict-{commit[:8]}"
+
+
 def branches_changed_by(tasks: Collection[Task], locate: Callable[[str], str]) -> Iterator[tuple[str, Branches]]:
     """Yield the path and the present refs of each repository or submodule in which tasks will change refs. ``locate``
     returns the absolute path of a file in the shared folder."""
     for folder in {found[1] for task in tasks if (found := _REF_FILE.fullmatch(task.path))}:
-        lost = [task.path.removeprefix(f"{folder}/") for task in tasks if task.keep is not None]
-        yield folder, Branches(Path(locate(f"{folder}/HEAD")).parent, lost)
+        by_name = {task.path.removeprefix(f"{folder}/"): task for task in tasks}
+        lost = [name for name, task in by_name.items() if task.keep is not None]
+        yield folder, Branches(Path(locate(f"{folder}/HEAD")).parent, by_name.keys(), lost)

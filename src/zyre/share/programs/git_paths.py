@@ -12,7 +12,7 @@ from typing import Final
 
 from zyre.share.versions import Present, original_of
 
-__all__ = ["conflict_place", "is_object", "is_private", "order_of", "repository_of", "time_of_version"]
+__all__ = ["conflict_place", "has_refs", "is_object", "is_private", "order_of", "repository_of", "time_of_version"]
 
 #: A folder ``.git``, or a bare repository such as ``shop.git``. Other folders may have such a name, too, so there only
 #: the names of git count.
@@ -21,6 +21,8 @@ _REPOSITORY: Final = re.compile(
     re.DOTALL,
 )
 _OBJECT: Final = re.compile(r"/objects/(?:[0-9a-f]{2}/|pack/pack-)")
+#: HEAD is left out, because it usually names a branch, and `git gc` does not rewrite it. Its log shows a commit on it.
+_REFS: Final = re.compile(r"/(?:packed-refs$|logs/HEAD$|refs/(?!.*\.zyre-folder$))")
 _TEMPORARY: Final = re.compile(r"\.lock$|/gc\.pid$|/objects/(?:.*/)?\.?tmp[-_]")
 #: Git takes each file in ``refs`` and ``logs`` for a branch, and fails at a name with spaces. It ignores this folder.
 _CONFLICTS: Final = "zyre-conflicts"
@@ -39,6 +41,11 @@ def _inside(path: str) -> str:
 
 def is_object(path: str) -> bool:
     return _OBJECT.search(_inside(path)) is not None
+
+
+def has_refs(path: str) -> bool:
+    """Whether a file names commits that git must keep, as a branch does."""
+    return _REFS.search(_inside(path)) is not None
 
 
 def is_private(path: str) -> bool:

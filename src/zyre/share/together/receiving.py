@@ -9,8 +9,8 @@ from __future__ import annotations
 import logging
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Mapping
-from contextlib import suppress
 from pathlib import Path
+from typing import Final
 
 from zyre.share.disk import Disk
 from zyre.share.programs import git_paths
@@ -18,8 +18,11 @@ from zyre.share.programs.git_branches import branches_changed_by
 from zyre.share.replica import Task
 from zyre.share.subfolders import is_mark
 from zyre.support.disk.busy_files import remove_file, replace_file
+from zyre.support.disk.modes import narrow_to_replaced
 
 __all__ = ["Staging", "divide", "must_wait", "needed_digest"]
+
+_CONFLICT: Final = "two computers have changed the repository %s without knowing of each other. %s"
 
 _log = logging.getLogger("zyre")
 
@@ -107,21 +110,19 @@ class Staging:
                 )
         finally:
             for folder, branches in repositories:
-                for name, commit in branches.rescues().items():
-                    self._create_ref(folder, name, commit)
+                for name, commit in branches.repairs().items():
+                    self._write_ref(f"{folder}/{name}", commit)
+                for advice in branches.advice():
+                    _log.warning(_CONFLICT, self._disk.root / folder, advice)
         return any(results)
 
     def _take(self, digest: str, *, is_last: bool) -> Path:
         return self._contents.pop(digest) if is_last else self._disk.duplicate(self._contents[digest])
 
-    def _create_ref(self, repository: str, name: str, commit: str) -> None:
-        file = Path(self._disk.path(f"{repository}/{name}"))
+    def _write_ref(self, path: str, commit: str) -> None:
+        file = Path(self._disk.path(path))
         file.parent.mkdir(parents=True, exist_ok=True)
-        with suppress(FileExistsError), file.open("xb") as ref:
-            ref.write(f"{commit}\n".encode())
-        _log.warning(
-            "two computers have changed the repository %s without knowing of each other. The commits of one of them "
-            "are now on %r: merge or delete it with git",
-            self._disk.root / repository,
-            name.removeprefix("refs/heads/"),
-        )
+        # A name with ".lock" is neither shared nor taken for a branch, if a crash leaves it behind.
+        (draft := file.with_name(f"{file.name}.zyre.lock")).write_bytes(f"{commit}\n".encode())
+        narrow_to_replaced(draft, file)
+        replace_file(draft, file)
