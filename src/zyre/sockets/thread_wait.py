@@ -18,6 +18,7 @@ from zyre.sockets.loop_signals import duplicate, ensure_watched, release, signal
 from zyre.sockets.waiting import TURN, ThreadWaiter, Wants, enlisted
 from zyre.support.deadline import piece_of
 from zyre.support.event_loop import ask_if_loaded
+from zyre.support.signals import last_piece
 
 __all__ = ["hub_here", "park", "taking_turns"]
 
@@ -67,6 +68,9 @@ def _park_thread(wants: Wants, timeout: float | None, descriptors: Sequence[int]
         stack.callback(waiter.close)
         if not enlisted(stack, waiter, wants):
             watched = [fd for source, interest in wants if interest for fd in source._descriptors()]
+            piece = last_piece(threading.get_ident())  # a signal that arrives just before the wait does not end it
+            if piece < threading.TIMEOUT_MAX and (timeout is None or timeout > piece):
+                timeout = piece
             try:
                 waiter.park((*watched, *descriptors), piece_of(timeout))
             except OSError:
