@@ -21,7 +21,7 @@ from uuid import UUID
 import attrs
 import numpy
 import pytest
-from hypothesis import given
+from hypothesis import example, given
 from hypothesis import strategies as st
 from numpy.typing import NDArray
 
@@ -378,6 +378,7 @@ ANY_DATA = st.recursive(
 
 
 @given(ANY_DATA)
+@example([numpy.zeros(2), None, None])
 def test_no_data_raises_another_exception(data):
     for annotation in [Picture, NDArray[numpy.uint8], *(annotation for _, annotation in AS_JSON + WITH_MARK)]:
         try:

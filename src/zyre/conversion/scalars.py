@@ -6,6 +6,7 @@ A hook takes plain data and its annotation. It returns the value, or raises Faul
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextlib import suppress
 from datetime import date, datetime, time, timedelta
 from enum import Enum
 from numbers import Integral, Real
@@ -124,8 +125,9 @@ def choice_hook(annotation: object) -> Hook:
 def _choose(data: object, choices: tuple[Any, ...], note: str = "") -> Any:
     for choice in choices:
         plain = to_plain(choice)
-        if type(plain) is type(data) and plain == data:  # the type counts, because True == 1
-            return choice
+        with suppress(ValueError):  # the data contain an array, which cannot be compared
+            if type(plain) is type(data) and plain == data:  # the type counts, because True == 1
+                return choice
     listed = shorten(", ".join(repr(to_plain(choice)) for choice in choices), 200)
     raise mismatch(f"one of {listed}{note}" if len(choices) > 1 else f"{listed}{note}", data)
 
