@@ -154,8 +154,9 @@ class IgnoreFile:
         if exact is not None and not exact.text.startswith("!"):
             self._used.add(exact.number)
             return exact
-        if exact is not None and (earlier := self._excluding.find(path)) and earlier.number not in self._overruled:
-            self._overruled[earlier.number] = (
+        # An exception that names one file, such as "!keep.log", is surely meant as it is written.
+        if exact and "*" in exact.text and (earlier := self._excluding.find(path)):
+            self._overruled[earlier.number] = self._overruled.get(earlier.number) or (
                 f"line {earlier.number}, {earlier.text!r}, excludes nothing, because line {exact.number} shares "
                 f"{path!r} again, and the last matching line decides"
             )
