@@ -109,15 +109,15 @@ def test_a_file_that_changes_all_the_time_does_not_hold_up_others(hall):
 @pytest.mark.full
 @pytest.mark.parametrize("unplugged", [0, 1])
 def test_a_drive_is_unplugged_during_a_transfer(hall, tmp_path, monkeypatch, unplugged):
-    write, has_begun, is_unplugged = fetching.write_at, threading.Event(), threading.Event()
+    write, has_begun, is_unplugged = fetching.write_sparse, threading.Event(), threading.Event()
 
-    def write_at(file, offset, data):
+    def write_sparse(file, offset, data):
         if offset > MIB:  # the transfer must not be over before
             has_begun.set()
             is_unplugged.wait(PATIENCE)
         write(file, offset, data)
 
-    monkeypatch.setattr(fetching, "write_at", write_at)
+    monkeypatch.setattr(fetching, "write_sparse", write_sparse)
     a, b = hall.share("a", {"film": os.urandom(60 * MIB), "small": b"1"}), hall.share("b")
     assert has_begun.wait(PATIENCE)
     drive, folder = (a, b)[unplugged], hall.folders[unplugged]

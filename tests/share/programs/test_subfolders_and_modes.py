@@ -46,7 +46,7 @@ def test_empty_folders_arrive_are_renamed_and_leave(hall):
     (b / "tour").rmdir()
     (b / "tour").write_bytes(b"a file now")
     hall.until(lambda: content(a) == content(b) == {"tour": b"a file now"})
-    assert [folder.status.files for folder in hall.folders] == [1, 1]
+    hall.until(lambda: [folder.status.files for folder in hall.folders] == [1, 1])
     assert {change.path for change in iter(lambda: hall.folders[0].next(0), None)} == {"tour"}
 
 
