@@ -96,6 +96,12 @@ CORRECTIONS = [
         },
     ),
     Correction(
+        "eb1b977c",
+        "tests/examples/test_wishes.py::test_only_viewers_see_the_room_and_what_they_see_is_live",
+        "nodes with one name were not told so, although a whisper to that name fails",
+        {"in done.stderr.splitlines()}": 'in done.stderr.splitlines() if "also named" not in line}'},
+    ),
+    Correction(
         "8a5a45de",
         "tests/pages/door/test_fence.py::test_the_fence_follows_the_routes",
         "guests of a door reached the private address of the router on their way to the Internet",
