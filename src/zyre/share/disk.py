@@ -191,7 +191,7 @@ class Disk:
         """Whether a file, or the mark of a folder, is neither sent nor received."""
         if is_mark(path):
             return self.rules.ignores(f"{folder_of(path)}/")
-        return self.rules.ignores(path) or git_paths.is_private(path)
+        return self.rules.ignores(path) or (".git/" in path and git_paths.is_private(path))
 
     def _subfolders(self, walk: Walk, modes: Mapping[str, int]) -> dict[str, Subfolder]:
         """Return the folders of a scan by their paths. One that is about to be deleted does not count as empty."""
@@ -483,7 +483,7 @@ class Disk:
     def _require_whole(self, path: str, target: str, file: Present | None) -> None:
         """Before a database is replaced or deleted, let its main file take in the journals. Otherwise SQLite would
         apply them to the new file. Raises FileBusy while a program has the database open."""
-        if file is None or path in self._with_sent_sidecars:
+        if file is None or file.size % sqlite.SMALLEST_PAGE or path in self._with_sent_sidecars:
             return
         if any(os.path.exists(target + suffix) for suffix in sqlite.JOURNALS) and sqlite.is_database(target):
             sqlite.fold(target)

@@ -50,6 +50,8 @@ _LONGEST_PAUSE: Final = 7 * 86400.0
 #: Seconds between two checks of an unchanged trash, and between two warnings of its limit.
 _CHECK: Final = 60.0
 _WARNING: Final = 3600.0
+#: Seconds for which the modes of a folder are not read again.
+_MODES_VALID: Final = 0.01
 #: Bytes that the next batch and its list may need on a full disk.
 _ROOM: Final = 65536
 _APPEND: Final = os.O_WRONLY | os.O_APPEND | os.O_CREAT | getattr(os, "O_BINARY", 0)
@@ -72,6 +74,7 @@ class TrashBin:
         self._lived: LivedTime | None = None
         self._batch, self._number, self._batch_ends = "", 0, -math.inf
         self._is_synced = True
+        self._last_modes = "", "", -math.inf
         self._size: int | None = None
         """The bytes in the trash, or more. They are counted only when the disk is nearly full."""
         self._check_at = self._count_at = self._warn_at = -math.inf
@@ -112,10 +115,9 @@ class TrashBin:
     def note_folder(self, folder: str) -> None:
         """Keep the name of a folder that is about to be deleted, if the disk has room for that."""
         path = folder[self._start :].replace(os.sep, "/")
-        modes = encode_modes(folder_modes(self._folder, path.split("/")))
         with self._guard, suppress(OSError), open(self._open_list(), "ab") as lines:
             self._is_synced = False
-            lines.write(encode_folder(TrashedFolder(path, time.time(), modes)))
+            lines.write(encode_folder(TrashedFolder(path, time.time(), self._modes_along(path))))
 
     def _take(self, file: str, kind: str, by: str) -> str:
         """Return the new path of a file, or an empty text if it is missing, or if the disk is full."""
@@ -143,8 +145,8 @@ class TrashBin:
             self._number, self._is_synced = self._number + 1, False
             path = file[self._start :].replace(os.sep, "/")
             line = encode_line(self._number, path, time.time(), kind, by, about)
-            if modes := folder_modes(self._folder, path.split("/")[:-1]):  # a restore may have to create the folders
-                line += encode_note(self._number, FOLDER_MODES, encode_modes(modes))
+            if folder := path.rpartition("/")[0]:  # a restore may have to create it
+                line += encode_note(self._number, FOLDER_MODES, self._modes_along(folder))
             if os.write(lines, line) != len(line):
                 raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
         finally:
@@ -158,6 +160,14 @@ class TrashBin:
         if self._size is not None:
             self._size += space.weight(about.st_size)
         return kept
+
+    def _modes_along(self, folder: str) -> str:
+        """Return the encoded modes of the folders in a path. The files of one folder usually come in a row."""
+        last_folder, modes, valid_until = self._last_modes
+        if folder != last_folder or time.monotonic() >= valid_until:
+            modes = encode_modes(folder_modes(self._folder, folder.split("/")))
+            self._last_modes = folder, modes, time.monotonic() + _MODES_VALID
+        return modes
 
     def _open_list(self) -> int:
         if self._number < _BATCH_FILES and time.monotonic() < self._batch_ends:

@@ -13,7 +13,7 @@ from typing import Final
 
 from zyre.support.disk.busy_files import FileBusy
 
-__all__ = ["JOURNALS", "SIDECARS", "database_of", "fold", "is_database"]
+__all__ = ["JOURNALS", "SIDECARS", "SMALLEST_PAGE", "database_of", "fold", "is_database"]
 
 #: The sidecars that may have a part of the content. The third one is only an index for running programs.
 JOURNALS: Final = ("-wal", "-journal")
@@ -22,6 +22,8 @@ SIDECARS: Final = (*JOURNALS, "-shm")
 _DATABASE: Final = b"SQLite format 3\0"
 _WAL: Final = b"\x37\x7f\x06"
 _JOURNAL: Final = b"\xd9\xd5\x05\xf9\x20\xa1\x63\xd7"
+#: The size of a database is a multiple of this number of bytes; see https://www.sqlite.org/fileformat.html#pages.
+SMALLEST_PAGE: Final = 512
 
 
 def database_of(sidecar: str) -> str:
