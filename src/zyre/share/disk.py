@@ -619,7 +619,7 @@ class Disk:
 
         removed = set(self.removed)
         self.removed = remove_emptied(self.root, removed, stays=stays)
-        self.subfolders.created.clear()
+        self.subfolders.end_round()
         for folder, name in self._misspelled(self._place(str(path)) for path in removed).items():
             with suppress(OSError):  # a file in it is open: the next scan names the folder
                 os.rename(self.root / folder, (self.root / folder).with_name(name))

@@ -63,6 +63,12 @@ class Subfolders:
         self._closed: set[str] = set()
         self.created: set[str] = set()
         """The absolute paths of the folders that the present round of changes has created."""
+        self._inherited: set[tuple[str, str]] = set()
+        """The pairs of folders between which that round has moved files."""
+
+    def end_round(self) -> None:
+        self.created.clear()
+        self._inherited.clear()
 
     def _key(self, folder: str) -> str:
         return folded(folder) if self._folds else folder
@@ -130,6 +136,9 @@ class Subfolders:
     def inherit(self, source: str, target: str) -> None:
         """After a file was moved, close the new folders above it as far as those were closed that it has left. A person
         has probably renamed them, on a computer that does not know their modes here."""
+        if (folders := (os.path.dirname(source), os.path.dirname(target))) in self._inherited:
+            return
+        self._inherited.add(folders)
         common, limit = os.path.commonpath([source, target]), NO_LIMIT
         new = [folder for folder in _folders_between(common, target) if folder in self.created]
         for folder in _folders_between(common, source) if new and self._usual_mode else ():
