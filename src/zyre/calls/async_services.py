@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import threading
 from abc import ABC, abstractmethod
 from collections.abc import Callable
@@ -11,10 +12,13 @@ from typing import TYPE_CHECKING, Any
 from zyre.calls.nested_requests import current_call
 from zyre.calls.tracing import serving
 from zyre.core.messaging.outcome import Outcome
+from zyre.engine.receiving.loop_reader import READING
 from zyre.errors import ZyreError
 from zyre.waiting.waits import new_async_parker, send_when_free
 
 if TYPE_CHECKING:
+    import asyncio
+
     from zyre.calls.dispatcher import Calls
     from zyre.calls.incoming_requests import Job
 
@@ -33,9 +37,15 @@ class Runner(ABC):
     _lets_signals_through = False
     """Whether Ctrl-C and the exceptions of signal handlers are also raised in the event loop."""
 
-    @abstractmethod
+    _is_launched = False
+    """Whether the event loop will soon call ``_begin``, which then takes all requests that have arrived."""
+
     def launch(self, calls: Calls) -> None:
-        """Make the event loop run the requests that wait."""
+        """Make the event loop run the requests that wait. If it has ended, they wait for another loop, or until they
+        are refused."""
+        if not self._is_launched:
+            self._is_launched = True
+            self.call_soon(partial(self._begin, calls))
 
     @abstractmethod
     def has_ended(self) -> bool:
@@ -55,6 +65,8 @@ class Runner(ABC):
 
     def _begin(self, calls: Calls) -> None:
         """Start a task for each waiting request. Called in the event loop."""
+        self._is_launched = False
+        calls.attend_in_loop()
         while (job := calls.next_job()) is not None:
             self._start(calls, job)
 
@@ -116,17 +128,17 @@ class _AsyncioRunner(Runner):
         import asyncio
 
         self._passed_on = (asyncio.CancelledError, GeneratorExit)
+        self._cancelled_error, self._current_task = asyncio.CancelledError, asyncio.current_task
         self._loop = asyncio.get_running_loop()
-        self._tasks: set[asyncio.Task[None]] = set()
-        """References to all tasks, because the event loop has only weak ones."""
-
-    def launch(self, calls: Calls) -> None:
-        try:
-            self._loop.call_soon_threadsafe(self._begin, calls)
-        except RuntimeError:  # the event loop is closed: requests wait for another loop, or until they are refused
-            pass
+        self._thread = threading.get_ident()
+        self._new_jobs: list[Job] = []
+        """The requests with a task that has no timer yet."""
 
     def call_soon(self, action: Callable[[], object]) -> bool:
+        after_read = READING.get(self._thread)
+        if after_read is not None and self._thread == threading.get_ident() and self._loop.is_running():
+            after_read.append(action)  # the event loop is awake, and is reading the request itself
+            return True
         try:
             self._loop.call_soon_threadsafe(action)
         except RuntimeError:
@@ -137,38 +149,72 @@ class _AsyncioRunner(Runner):
         job.task.cancel()
 
     def lift_time_limit(self, job: Job) -> None:
-        job.scope.reschedule(None)
+        job.scope.lift()
 
     def has_ended(self) -> bool:
         return self._loop.is_closed()
 
     def _start(self, calls: Calls, job: Job) -> None:
-        task = self._loop.create_task(self._serve(calls, job), name=f"zyre-service {job.service.name}")
-        self._tasks.add(task)
-        task.add_done_callback(self._tasks.discard)
+        job.scope = _TimeLimit()
+        # The event loop has only a weak reference to the task. ``Calls.replying`` keeps the job, and so the task.
+        self._loop.create_task(self._serve(calls, job), name=f"zyre-service {job.service.name}")
+        self._new_jobs.append(job)
+
+    def _begin(self, calls: Calls) -> None:
+        super()._begin(calls)
+        # The new tasks run first. Most functions end in that step, and then need no timer.
+        jobs, self._new_jobs = self._new_jobs, []
+        self._loop.call_soon(self._set_timers, jobs)
+
+    def _set_timers(self, jobs: list[Job]) -> None:
+        for job in jobs:
+            job.scope.begin(self._loop, job)
 
     async def _run_job(self, job: Job) -> tuple[bool, Any]:
-        import asyncio
-
-        left = job.request.time_left
-        scope = job.scope = asyncio.timeout(None if left == float("inf") else left)
-        task = job.task = asyncio.current_task()
+        task = job.task = self._current_task(self._loop)
         assert task is not None
+        limit = job.scope
         job.cancel = lambda: self.call_soon(task.cancel)
         try:
-            async with scope:
-                if job.is_wanted():
-                    return True, await job.service.function(job.request)
-        except TimeoutError:
-            if not scope.expired():
-                raise
-        except asyncio.CancelledError as error:
             if job.is_wanted():
-                if task.cancelling():  # the event loop is shutting down
+                return True, await job.service.function(job.request)
+        except self._cancelled_error as error:
+            if limit.has_expired:
+                if task.uncancel() and job.is_wanted():  # the event loop is shutting down, too
                     raise
+            elif not job.is_wanted():
+                task.uncancel()
+            elif task.cancelling():  # the event loop is shutting down
+                raise
+            else:
                 raise RuntimeError("the service has awaited a task that was cancelled") from error
-            task.uncancel()
+        finally:
+            limit.lift()
         return False, None
+
+
+class _TimeLimit:
+    """Cancels a task at the timeout of its request. ``asyncio.timeout`` would take a fifth of the time of a call."""
+
+    __slots__ = ("_is_lifted", "_timer", "has_expired")
+
+    def __init__(self) -> None:
+        self._is_lifted = False
+        self._timer: asyncio.TimerHandle | None = None
+        self.has_expired = False
+
+    def begin(self, loop: asyncio.AbstractEventLoop, job: Job) -> None:
+        if not self._is_lifted and job.task is not None and job.request.time_left != math.inf:
+            self._timer = loop.call_later(job.request.time_left, self._expire, job.task)
+
+    def _expire(self, task: asyncio.Task[None]) -> None:
+        self.has_expired = True
+        task.cancel()
+
+    def lift(self) -> None:
+        self._is_lifted = True
+        if self._timer is not None:
+            self._timer.cancel()
 
 
 class _TrioRunner(Runner):
@@ -195,9 +241,6 @@ class _TrioRunner(Runner):
     def has_ended(self) -> bool:
         is_here = running_trio() is not None and self._trio.lowlevel.current_trio_token() is self._token
         return not (is_here or self.call_soon(lambda: None))
-
-    def launch(self, calls: Calls) -> None:
-        self.call_soon(partial(self._begin, calls))
 
     def _start(self, calls: Calls, job: Job) -> None:
         try:

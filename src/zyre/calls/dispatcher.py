@@ -10,6 +10,7 @@ If a thread needs the node's lock and the lock of this module, it must take the 
 from __future__ import annotations
 
 import logging
+import math
 import threading
 from collections import Counter, deque
 from collections.abc import Callable, Mapping
@@ -67,6 +68,8 @@ __all__ = ["Calls", "require_count"]
 _LINGER = 5.0
 #: Seconds between two checks whether the services of a stopping node have replied.
 _CHECK = 0.005
+#: Requests at most this many seconds apart are worth moving the reading into an event loop, and back afterwards.
+_SUCCESSION: Final = 0.005
 #: Seconds that the streams of a stopping node get to reach their end. It is short, because a stream may be endless.
 _STREAM_GRACE: Final = 0.25
 
@@ -116,6 +119,8 @@ class Calls:
         self._serving = Serving(limits)
         self.streams = Streams(self, limits)
         self._definitions: dict[str, Definition] = {}
+        self._has_thread_services = False
+        self._attended_at = -math.inf
         self._watchdog = Watchdog(self._serving, self.identity)
         self._watchdog_parker: Parker | None = None
         """Wakes the thread of the watchdog; None if there is no such thread."""
@@ -167,6 +172,7 @@ class Calls:
                 )
             self._definitions[name] = definition
             self._serving.offer(service)
+            self._has_thread_services |= not in_loop
             has_waiting = bool(self._serving.queues[name].waiting)
             self._call_worker_if_needed()
         if has_waiting and in_loop and self.runner is not None:
@@ -542,7 +548,7 @@ class Calls:
                 self._is_refusing |= refuses
                 job = None if refuses else self._serving.next_job(in_loop=False)
                 if job is None and not refuses:
-                    parker = self.host.new_parker()
+                    parker = self.host.new_reading_parker()
                     self._idle.append(parker)
                     break
                 self._call_worker_if_needed()
@@ -611,6 +617,13 @@ class Calls:
             text = "the reply was dropped, because the caller reads too slowly: ask for less at a time"
             self.send_or_drop(job.request.peer, (encode_fault(Fault(job.id, Reason.RAISED, "WouldBlock", text)),))
 
+    def attend_in_loop(self) -> None:
+        """While requests come in quick succession, let the event loop of the caller read them itself. It does not if
+        some service runs in a thread: a coroutine that blocks the loop would delay the requests for that service."""
+        before, self._attended_at = self._attended_at, self.host.now()
+        if self._attended_at < before + _SUCCESSION and self._serving.queues and not self._has_thread_services:
+            self.host.attend()
+
     def next_job(self) -> Job | None:
         """The next waiting request for a coroutine function; None if there is none."""
         with self._mutex:
@@ -645,7 +658,7 @@ class Calls:
             self._last_replies.append((job.request.peer, job.id, job.service.name, job.request.name))
             if job.service is not job.queue.service:  # the new function may be of the other kind
                 self._call_worker_if_needed()
-        if job.queue.service.in_loop and self.runner is not None:
+        if job.queue.waiting and job.queue.service.in_loop and self.runner is not None:
             self.runner.launch(self)
 
     # -- the thread of the watchdog ------------------------------------------------------------------------------

@@ -85,7 +85,7 @@ class Job:
         """The identifier of the thread that runs the function, or the event loop of its ``task``."""
         self.task: Any = None
         self.scope: Any = None
-        """The ``asyncio.Timeout`` or ``trio.CancelScope`` in which the ``task`` calls the function."""
+        """The object that cancels the ``task`` at its timeout. Only the runner of its event loop knows its type."""
         self.waits = 0
         """Number of requests that the function has sent, and is waiting for now."""
         self.callers: tuple[str, ...] = ()
@@ -176,7 +176,7 @@ class Serving:
 
     def needs_thread(self) -> bool:
         """Whether a request for a plain function waits, and may begin."""
-        return any(not queue.service.in_loop and not self.blockers(queue) for queue in self._backlog)
+        return bool(self._backlog) and any(not (one.service.in_loop or self.blockers(one)) for one in self._backlog)
 
     def next_job(self, *, in_loop: bool) -> Job | None:
         """Remove the oldest waiting request that may run now, and return it. ``in_loop`` selects services that are

@@ -80,9 +80,12 @@ class Inquiry:
 
     def expect(self, peers: Iterable[tuple[PeerId, str]]) -> None:
         """Set the peers to which the request is sent."""
-        heard = {reply.peer for reply in self.replies} | self.errors.keys()
-        self.waiting = {peer: name for peer, name in peers if peer not in heard}
-        for peer in self.departed & self.waiting.keys():
+        self.waiting = dict(peers)
+        for reply in self.replies:
+            self.waiting.pop(reply.peer, None)
+        for peer in self.errors:
+            self.waiting.pop(peer, None)
+        for peer in self.departed & self.waiting.keys() if self.departed else ():
             self._fail(peer, PeerGone(self.service, self.named(peer)))
 
     def named(self, peer: PeerId) -> PeerId:

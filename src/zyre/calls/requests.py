@@ -52,7 +52,7 @@ class _ThreadParker:
 
 def in_thread(host: Host) -> Callable[[], _ThreadParker]:
     """The argument ``new_parker`` of coroutines that ``run`` runs."""
-    return lambda: _ThreadParker(host.new_parker())
+    return lambda: _ThreadParker(host.new_reading_parker())
 
 
 def run(coroutine: Coroutine[Any, Any, T]) -> T:

@@ -494,6 +494,10 @@ class Host(ABC):
         """
         return None
 
+    def new_reading_parker(self) -> Parker:
+        """Like ``new_parker``, for a thread that expects a message soon. It may read the network while it waits."""
+        return self.new_parker()
+
     def read_now(self) -> Event | None:
         """For a task that waits for an event: receive the messages that have already arrived, and return the next
         event. Returns None if there is none, or if the event loop of the task cannot read the network."""

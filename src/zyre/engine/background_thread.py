@@ -92,6 +92,11 @@ class Engine:
         self._urgent_at = NEVER
         self._selector = selectors.DefaultSelector()
         self._wake_out, self._wake_in = socket.socketpair()
+        # Unlike the selector itself, its epoll object may be changed by any thread; see ``suspend``.
+        inner = getattr(self._selector, "_selector", None)
+        self._epoll = inner if hasattr(select, "epoll") and isinstance(inner, select.epoll) else None
+        self.can_suspend = self._epoll is not None
+        """True only on Linux."""
         self._wake_out.setblocking(False)
         self._wake_in.setblocking(False)
         tune(self._wake_in, TCP_NODELAY=1)  # on Windows, the pair is a TCP connection
@@ -172,6 +177,22 @@ class Engine:
             pass
         except OSError:  # the interpreter is shutting down
             pass
+
+    def suspend(self, descriptor: int) -> None:
+        """Let a watched descriptor not wake the background thread until ``resume`` is called. Unlike ``unwatch``, this
+        itself wakes no thread. It needs ``can_suspend``."""
+        self._set_watched(descriptor, False)
+
+    def resume(self, descriptor: int) -> None:
+        """Undo ``suspend``. If the descriptor is readable, the background thread wakes up."""
+        self._set_watched(descriptor, True)
+
+    def _set_watched(self, descriptor: int, is_watched: bool) -> None:
+        if self._epoll is not None:
+            try:
+                self._epoll.modify(descriptor, select.EPOLLIN if is_watched else 0)
+            except FileNotFoundError:  # the background thread does not watch the descriptor at the moment
+                pass
 
     def call_soon(self, action: Callable[[], object]) -> None:
         """Run ``action`` in the background thread, as soon as the thread has finished its current work."""

@@ -48,6 +48,7 @@ from zyre.engine.receiving.flight_recorder import new_flight_recorder
 from zyre.engine.receiving.inbox_reader import InboxReader
 from zyre.engine.receiving.intake import Intake
 from zyre.engine.receiving.loop_reader import AsyncParker
+from zyre.engine.receiving.reading_parker import ReadingParker
 from zyre.engine.receiving.subscribers import Subscribers
 from zyre.engine.sending.overtime import Overtime, Progress, is_alive, is_far_and_alive, measure_progress
 from zyre.engine.sending.sending import Calling, Sending
@@ -586,6 +587,9 @@ class NodeHost(Host):
         ):
             return self._engine.wakeups.new_parker()
         return ThreadParker()
+
+    def new_reading_parker(self) -> Parker:
+        return self.new_parker() if self.event_reader.is_crowded else ReadingParker(self.event_reader)
 
     def spawn(self, job: Callable[[], object]) -> bool:
         return spawn(job)

@@ -15,7 +15,7 @@ from zyre.payload import Codec, encode_content
 from zyre.services.runtime import Runtime
 from zyre.statistics import Statistics
 from zyre.support.deadline import require_seconds
-from zyre.support.event_loop import TaskStarter
+from zyre.support.event_loop import TaskStarter, checkpoint
 from zyre.support.light.dataclasses import replace
 from zyre.support.light.tuples import NamedTuple
 from zyre.valid_names import check_group, check_service
@@ -219,7 +219,8 @@ class _Requesting(Offering, Generic[Replying]):
         if group is None:
             if peer == self._host.machine.name and self._names_own_service(service):
                 peer = self._host.machine.identity
-            content, target = encode_content(frames, codec), identify(self._host, peer, "request", waits=True)
+            content = encode_content(frames, codec)
+            target = self._host.driver.recognise(peer) or identify(self._host, peer, "request", waits=True)
             return _Question(target, "", check_service(service), readable(self._host, frames, content, target), seconds)
         if service is not ...:  # without a peer, ``peer`` has the service, and ``service`` the first frame
             peer, frames = (service, frames) if peer is ... else (peer, (service, *frames))
@@ -313,9 +314,7 @@ class AsyncCaller(_Requesting[Coroutine[Any, Any, "Reply"]]):
             return await super().request(*arguments, **options)
 
     async def _request(self, retry: bool, *arguments: Any) -> Reply:
-        from zyre.calls.one_member import ask_any
-        from zyre.calls.requests import ask_peer
-        from zyre.waiting.waits import checkpoint, identify_in_task, new_async_parker
+        from zyre.calls.async_requests import ask_peer_in_task
 
         self._follow_loop()
         if self._is_early and (early := self._early_for(arguments[0], arguments[3])) is not None:
@@ -325,14 +324,17 @@ class AsyncCaller(_Requesting[Coroutine[Any, Any, "Reply"]]):
         except InvalidPeer:  # a new node may still meet a peer with this name
             question = None
         if question is None:
+            from zyre.waiting.waits import identify_in_task
+
             question = self._prepare(await identify_in_task(self._host, arguments[0], "request"), *arguments[1:])
         target, group, service, content, seconds = question
         try:
-            if target is None:
-                return await ask_any(self._node_runtime.calls, group, service, content, seconds, new_async_parker)
-            return await ask_peer(
-                self._node_runtime.calls, target, service, content, seconds, new_async_parker, retry=retry
-            )
+            if target is not None:
+                return await ask_peer_in_task(self._node_runtime.calls, target, service, content, seconds, retry=retry)
+            from zyre.calls.one_member import ask_any
+            from zyre.waiting.waits import new_async_parker
+
+            return await ask_any(self._node_runtime.calls, group, service, content, seconds, new_async_parker)
         except RequestTimeout:
             await checkpoint()  # with a timeout near 0, the task may not have waited at all
             raise

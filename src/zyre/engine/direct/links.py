@@ -513,9 +513,9 @@ class DirectLinks:
         if self._watcher is not None:
             self._watcher.add(descriptor)
 
-    def poll(self, milliseconds: float | None) -> Found:
+    def poll(self, milliseconds: float | None, call: Callable[..., Found] = interruptible) -> Found:
         """Wait for messages, or until another thread wakes this one. Returns the ready descriptors, and stores them for
-        ``take_ready``."""
+        ``take_ready``. ``call`` calls the function that waits, and so decides whether signal handlers may run."""
         watcher = self._watcher
         assert watcher is not None
         seconds = None if milliseconds is None else milliseconds / 1000
@@ -525,7 +525,7 @@ class DirectLinks:
         elif self.has_reaction():
             return self._found
         try:
-            self._found = interruptible(watcher.poll, seconds, _MOST_AT_ONCE)
+            self._found = call(watcher.poll, seconds, _MOST_AT_ONCE)
         except (OSError, ValueError):  # a signal handler has stopped the node during the wait
             if self._watcher is not None:
                 raise

@@ -19,14 +19,19 @@ their event loop watches the socket instead (see ``loop_reader.py``), until noth
 waits for the socket and then reads it; others wait for the event queue.
 Programs that wait in other ways, for a file descriptor or a stream, cannot read the socket. For these, the background
 thread takes over at once.
+
+A thread that waits for a reply or a request reads without a lease (``read_until``). It may run a slow function next,
+which must not hold up other messages. So it only suspends the background thread's watch while it reads.
 """
 
 from __future__ import annotations
 
+import operator
 import select
 import threading
 import time
 from collections.abc import Callable
+from typing import TYPE_CHECKING
 
 from zyre.core.host import Empty, Place
 from zyre.core.timers import NEVER
@@ -39,6 +44,9 @@ from zyre.events import Event
 from zyre.support.deadline import deadline_of, grace_after_pause
 from zyre.support.signals import first_piece, interruptible, last_piece, next_piece
 from zyre.support.wakeup import Signal
+
+if TYPE_CHECKING:
+    from zyre.engine.receiving.reading_parker import ReadingParker
 
 __all__ = ["InboxReader"]
 
@@ -140,7 +148,16 @@ class InboxReader:
             self._engine.poke(self._descriptor)
         else:
             self._watched = True
-            self._engine.watch(self._descriptor, self._on_readable)
+            self._engine.watch(self._descriptor, self._read_in_engine)
+
+    def _read_in_engine(self) -> bool:
+        # The signal may have been set just when its reader was leaving.
+        if self._signal is not None and self._signal.is_set and self.reading.acquire(False):
+            try:
+                self._clear_signal()
+            finally:
+                self.reading.release()
+        return self._on_readable()
 
     def close(self) -> None:
         """Stop reading in the background thread. From now on, no other thread can read the socket either."""
@@ -463,6 +480,40 @@ class InboxReader:
             self._leader = 0
             self.reading.release()
             self._begin_lease(is_shared=False)  # this thread soon reads again, like a thread that waits for events
+
+    def read_until(self, parker: ReadingParker, deadline: float) -> None:
+        """Read the socket until ``parker`` is woken, or until ``deadline``. Returns at once if the calling thread
+        cannot read, or if another thread or an event loop does."""
+        links = self._direct_links
+        if links is None or self.is_crowded or self._loop_reader is not None:
+            return
+        if not (self._open and self._engine.can_suspend and self._can_lead()):
+            return
+        self._leader = threading.get_ident()
+        try:
+            self._engine.suspend(self._descriptor)
+            # If the program reads too slowly, only the background thread knows how much it may still receive.
+            while not parker.is_woken and self._open and not self._event_queue.pressed:
+                if (left := deadline - time.monotonic()) <= 0:
+                    break
+                # Signal handlers wait, because one that sends a request would find no thread to read its reply.
+                if links.inbox_is_ready or links.poll(left * 1000, operator.call):
+                    self._clear_signal()
+                    self._read(self._batch)
+        finally:
+            if self._open:
+                self._engine.resume(self._descriptor)
+            self._leader = 0
+            self.reading.release()
+            if self._engine_paused:  # the lease of another reader may have ended while this thread was reading
+                self._begin_lease(is_shared=self.is_shared)
+            elif links.inbox_is_ready:
+                self._engine.call_soon(self._read_again)
+
+    def interrupt(self, thread: int) -> None:
+        """Wake a thread if it is waiting for the socket."""
+        if self._leader == thread:
+            self._wake_leader()
 
     def read_for_sender(self, seconds: float) -> bool:
         """Read the socket once, after a wait of at most ``seconds``, in a thread that sends large messages and needs

@@ -1,0 +1,47 @@
+"""Lets a thread read the network itself while it waits for a reply or a request.
+
+Otherwise the background thread would wake up for the message, and then wake the thread that needs it. With the same
+at the other end, these changes of thread take more time than all other work of a call.
+"""
+
+from __future__ import annotations
+
+import threading
+import time
+from typing import TYPE_CHECKING, Final
+
+from zyre.engine.threads import ThreadParker
+
+if TYPE_CHECKING:
+    from zyre.engine.receiving.inbox_reader import InboxReader
+
+__all__ = ["ReadingParker"]
+
+#: Seconds for which the thread reads, before it sleeps like any other. A longer wait gains little, but it would keep
+#: other readers from the socket, and delay the program's signal handlers.
+_MAX_READING: Final = 0.002
+
+
+class ReadingParker:
+    """Lets the thread that has created it wait once, until ``wake`` is called."""
+
+    __slots__ = ("_reader", "_sleep", "_thread", "is_woken")
+
+    def __init__(self, reader: InboxReader) -> None:
+        self._reader = reader
+        self._sleep = ThreadParker()
+        self._thread = threading.get_ident()
+        self.is_woken = False
+
+    def wake(self) -> None:
+        """End the wait. Any thread may call this, also the waiting one while it handles a message."""
+        self.is_woken = True
+        self._sleep.wake()
+        if threading.get_ident() != self._thread:
+            self._reader.interrupt(self._thread)
+
+    def park(self, timeout: float | None) -> bool:
+        """Wait until ``wake`` is called. Returns False if that does not happen within ``timeout`` seconds."""
+        began = time.monotonic()
+        self._reader.read_until(self, began + (_MAX_READING if timeout is None else min(timeout, _MAX_READING)))
+        return self.is_woken or self._sleep.park(None if timeout is None else began + timeout - time.monotonic())
