@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import sys
 from collections import deque
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Callable, Coroutine
 from functools import partial
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Self, overload
@@ -261,17 +261,22 @@ class AsyncNode(BaseNode, AsyncBulk, AsyncCaller, AsyncTopics, AsyncFunctions):
         self._turns += 1
         if self._turns % TURN == 0:
             await checkpoint()
-        name = check_group(group)
+        # if the group is in this table, its name was checked before
+        send_batch = self._sending.group_batches.get(group) if type(group) is str else None
+        name = check_group(group) if send_batch is None else group
         if self._is_early and (early := self._early(NOBODY)) is not None:
             if early.is_live(name, mode):
                 return early.keep_shout(early.prepare(NOBODY, name, frames, codec, mode, ttl, at))
             await early.wait_in_task(NOBODY, name, mode)
-        content = self._encode(frames, codec, NOBODY, name, mode)
+        is_ready = codec is None and len(frames) == 1 and type(frames[0]) is bytes  # true for most messages
+        content = frames if is_ready else self._encode(frames, codec, NOBODY, name, mode)
         if at is not None:
             return self._shout_now(name, content, mode, ttl, at)  # never waits with ``at``
         is_plain = mode is None and self._best_effort and not self._group_modes  # saves the call of ``_mode``
         if ttl is not None or not (is_plain or self._mode(mode, name) == "best_effort"):
             return await self._send_assured_to_all(name, content, self._mode(mode, name), ttl)
+        if send_batch is not None and send_batch.take(content):
+            return taken_by(send_batch.members)
         sent, blocked = self._sending.shout_nowait(name, content)
         for peer in blocked:
             send = partial(self._sending.shout_to_nowait, peer, name, content)
@@ -380,8 +385,8 @@ class AsyncNode(BaseNode, AsyncBulk, AsyncCaller, AsyncTopics, AsyncFunctions):
                 event_queue.unpark(parker.wake)
 
     async def _following(self) -> Event:
-        """The next event. If the node has already read a batch of events, take one from there, which is faster than
-        ``recv``.
+        """The next event of ``async for``. If the node has already read a batch of events, take one from there, which
+        is faster than ``recv``.
         """
         if not self._handlers.registered and not self._interrupted:
             self._turns += 1
@@ -389,7 +394,12 @@ class AsyncNode(BaseNode, AsyncBulk, AsyncCaller, AsyncTopics, AsyncFunctions):
                 await checkpoint()
             for event in self._host.event_queue.at_hand():
                 return event
-        return await self.recv()
+        try:
+            return await self.recv()
+        except NodeStopped:
+            if not self._host.life.over:  # a registered function has used another node that has stopped
+                raise
+            raise StopAsyncIteration from None
 
     def __aiter__(self) -> AsyncIterator[Event]:
         """Iterate over events until the node is stopped."""
@@ -435,10 +445,5 @@ class _Events:
     def __aiter__(self) -> AsyncIterator[Event]:
         return self
 
-    async def __anext__(self) -> Event:
-        try:
-            return await self._node._following()
-        except NodeStopped:
-            if not self._node._host.life.over:  # a registered function has used another node that has stopped
-                raise
-            raise StopAsyncIteration from None
+    def __anext__(self) -> Coroutine[Any, Any, Event]:
+        return self._node._following()

@@ -378,5 +378,16 @@ class Node(BaseNode, Bulk, Caller, Topics, Functions):
         Returns when the node is stopped, or after ``timeout`` seconds.
         """
         require_started(self._host, "run")
-        for _ in self.stream() if timeout is None else self.stream().until(timeout):
-            pass
+        if timeout is not None:
+            for _ in self.stream().until(timeout):
+                pass
+            return
+        dispatch, event_queue = self._handlers.dispatch, self._host.event_queue
+        for _ in self.stream():
+            try:
+                for event in event_queue.at_hand():  # the rest of a batch needs none of the stream's steps
+                    dispatch(event)
+            except NodeStopped:
+                if not self._host.life.over:  # a registered function has used another node that has stopped
+                    raise
+                return
