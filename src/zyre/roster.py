@@ -133,11 +133,13 @@ class Roster(Collection[Peer]):
     A Roster never changes; ``node.peers`` returns a new one after a change.
     """
 
-    __slots__ = ("_by_id", "_identified", "_nodes_by_id")
+    __slots__ = ("_by_id", "_groups", "_identified", "_nodes")
 
     def __init__(self, peers: Mapping[PeerId, Peer]) -> None:
         self._by_id = peers
-        self._nodes_by_id: Mapping[PeerId, Peer] | None = None
+        self._nodes: Roster | None = None
+        self._groups: dict[str, Roster] = {}
+        """The results of ``in_group`` that have members. Each reliable shout needs one."""
         self._identified: dict[str, PeerId] = {}
         """The names that ``identify`` has found, each of exactly one peer; see ``Driver.recognise``."""
 
@@ -146,9 +148,9 @@ class Roster(Collection[Peer]):
         """The peers that are nodes themselves. Guests, such as web browsers, are left out, because another node
         represents them.
         """
-        if self._nodes_by_id is None:
-            self._nodes_by_id = {uuid: peer for uuid, peer in self._by_id.items() if peer.via is None}
-        return Roster(self._nodes_by_id)
+        if self._nodes is None:
+            self._nodes = Roster({uuid: peer for uuid, peer in self._by_id.items() if peer.via is None})
+        return self._nodes
 
     def __iter__(self) -> Iterator[Peer]:
         return iter(self._by_id.values())
@@ -210,7 +212,12 @@ class Roster(Collection[Peer]):
 
     def in_group(self, group: str) -> Roster:
         """Return the peers that have joined this group."""
-        return Roster({peer.uuid: peer for peer in self if group in peer.groups})
+        if group in self._groups:
+            return self._groups[group]
+        members = Roster({peer.uuid: peer for peer in self if group in peer.groups})
+        if members:
+            self._groups[group] = members
+        return members
 
     def __call__(self, **headers: str) -> Roster:
         """Return the peers that have all these headers with these values: ``node.peers(role="gpu")``.
