@@ -32,6 +32,7 @@ __all__ = [
     "encode_content",
     "encode_frames",
     "encode_objects",
+    "plain_number",
 ]
 
 
@@ -78,7 +79,7 @@ class _Json:
     def __init__(self) -> None:
         import json
 
-        encoder = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":"), default=_plain_number)
+        encoder = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":"), default=plain_number)
         self._write = encoder.encode
         decoder = json.JSONDecoder(parse_constant=_refuse_constant)
         self._read = decoder.decode
@@ -97,10 +98,11 @@ class _Json:
         return value if end == len(text) else self._read(text)
 
 
-def _plain_number(value: object) -> object:
-    from zyre.arrays.plain import plain_number
+def plain_number(value: object) -> object:
+    """The argument ``default`` of a JSON encoder: converts the numbers of NumPy, and raises TypeError for the rest."""
+    from zyre.arrays import plain
 
-    return plain_number(value)
+    return plain.plain_number(value)
 
 
 def _refuse_constant(constant: str) -> None:

@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-import json
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Sequence
 from typing import Any, Final
 
 from zyre.arrays.layout import MARK
@@ -13,6 +12,7 @@ from zyre.conversion.integer_keys import may_have_integer_keys
 from zyre.conversion.reading import from_plain
 from zyre.conversion.writing import TOO_DEEP, simplify, to_plain
 from zyre.payload import Join, codec_of
+from zyre.support.quick_json import make_encoder
 
 __all__ = ["MAX_JSON_BYTES", "from_frames", "to_frames"]
 
@@ -21,18 +21,7 @@ MAX_JSON_BYTES: Final = 16 << 20
 #: Part of each mark of an integer key. To search for one byte is several times faster than to search for the mark.
 _TAB: Final = ord("\t")
 
-
-def _make_encoder() -> Callable[[object, int], Iterable[str]]:
-    """``JSONEncoder.encode`` builds a new C encoder for each value, which takes longer than to encode a small one."""
-    make = getattr(json.encoder, "c_make_encoder", None)
-    if make is None:
-        encoder = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":"), default=simplify)
-        return lambda value, _: encoder.iterencode(value)
-    # The arguments: markers, default, encoder, indent, the two separators, sort_keys, skipkeys, allow_nan.
-    return make(None, simplify, json.encoder.encode_basestring, None, ":", ",", False, False, False)  # type: ignore[no-any-return]
-
-
-_encode: Final = _make_encoder()
+_encode: Final = make_encoder(simplify)
 _decode: Final = codec_of("json").decode
 
 

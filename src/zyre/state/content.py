@@ -29,7 +29,7 @@ from zyre.state.guest_notes import count_values
 from zyre.state.lost_updates import LastRead, find_lost_update, warn_of_lost_update
 from zyre.state.machine import StateMachine
 from zyre.state.replica import COUNTER, Replica, Slot, Update
-from zyre.state.values import StateError, describe_changed_copy
+from zyre.state.values import LONGEST_VALUE, StateError, describe_changed_copy
 from zyre.state.wire import Flag, encode_body
 from zyre.state.wrong_clocks import SECOND
 from zyre.support.signals import ShieldedLock
@@ -306,7 +306,7 @@ class Content:
             replica = self._sync.replica
             self._require_room(self.group)
             self._check_room(replica, {**values, **defaults} if defaults else values)
-            everything = dict(values)
+            everything = dict(values) if amounts else values
             for counter, amount in amounts.items():
                 everything |= counters.add(replica, counter, amount)
             now = self._host.unadjusted_time()
@@ -340,6 +340,8 @@ class Content:
         self.tell(is_stored=True)
 
     def _check_room(self, replica: Replica, values: dict[Slot, bytes | None]) -> None:
+        if replica.size + len(values) <= _MOST_KEYS and replica.bytes + len(values) * LONGEST_VALUE <= _MOST_BYTES:
+            return
         added = [slot for slot, value in values.items() if value is not None and replica.get(slot) is None]
         if added and replica.size + len(added) > _MOST_KEYS:
             keys = count_values(replica) - counters.count_further_parts(replica)  # no program can delete these parts
@@ -480,7 +482,7 @@ class Content:
             if self._file_life != replica.life:  # the clock was wrong, and the times of many items were corrected
                 file.rewrite()
         replica.conflicts.unsaved.clear()
-        if updates:
+        if updates and self._watches:
             for watch in self._watches:
                 if found := [update for update in updates if update[0][0] == watch.section]:
                     for update in found if replica.untold else ():

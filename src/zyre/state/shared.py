@@ -25,6 +25,7 @@ from zyre.state.values import (
     check_name,
     decode_value,
     encode_value,
+    read_value,
 )
 
 __all__ = ["Counter", "State", "StateMap"]
@@ -51,10 +52,11 @@ class _Section(MutableMapping[str, Any]):
         value = self._content.get(slot)
         if value is None:
             raise KeyError(key)
-        return self._content.returned.watch(slot, decode_value(value), value)
+        return self._content.returned.watch(slot, read_value(value), value)
 
     def __setitem__(self, key: str, value: Any) -> None:
-        self.update({key: value})
+        self._check_open(check_key(key))
+        self._content.write({(self._section, key): encode_value(key, value)}, (value,))
 
     def __delitem__(self, key: str) -> None:
         self.pop(key)

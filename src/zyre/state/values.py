@@ -2,16 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
+from functools import lru_cache, partial
 from typing import Any, Final, NamedTuple
 
 from zyre.errors import Closed, InvalidPayload, UsageError
-from zyre.payload import codec_of
+from zyre.payload import codec_of, plain_number
+from zyre.services.copies.inspection import CONTAINERS, is_flat
 from zyre.state.replica import COUNTER, MAP, Slot
 from zyre.state.wire import LONGEST_NAME
+from zyre.support.quick_json import make_encoder
 
 __all__ = [
     "ALL_COUNTERS",
+    "LONGEST_VALUE",
     "Change",
     "MapClosed",
     "StateError",
@@ -20,17 +24,23 @@ __all__ = [
     "decode_value",
     "describe_changed_copy",
     "encode_value",
+    "read_value",
 ]
 
 #: Stands for the dict ``state.counters``. No counter has an empty name.
 ALL_COUNTERS: Final[Slot] = (COUNTER, "")
 #: Size limits of a value and of a key in bytes. Programs should store larger data in files, and only the names of these
 #: files in the state.
-_LONGEST_VALUE: Final = 65_536
+LONGEST_VALUE: Final = 65_536
 _LONGEST_KEY: Final = 1024
 #: First byte of an encoded value of type ``bytes``. No JSON text begins with it.
 _BYTES: Final = b"\0"
+#: The number of recently read values that stay decoded, and the size of the largest in bytes.
+_CACHED_VALUES: Final = 256
+_MAX_CACHED_BYTES: Final = 1024
 _json: Final = codec_of("json")
+_json_pieces: Final = make_encoder(plain_number)
+_SCALARS: Final = frozenset((str, int, float, bool, type(None)))
 
 
 class StateError(UsageError, ValueError):
@@ -101,17 +111,17 @@ def encode_value(key: str, value: object) -> bytes:
                 f"{error}; a value is bytes, or what JSON can express: None, True, False, numbers, text, lists, and "
                 f"dicts with text as keys{conversion and f'; use {conversion} instead'}",
             ) from None
-    if len(encoded) > _LONGEST_VALUE:
+    if len(encoded) > LONGEST_VALUE:
         raise StateError(
             key,
-            f"the value has {len(encoded):,} bytes; the limit is {_LONGEST_VALUE:,}: send larger data with node.files",
+            f"the value has {len(encoded):,} bytes; the limit is {LONGEST_VALUE:,}: send larger data with node.files",
         )
     return encoded
 
 
 def _encode_json(value: object) -> bytes:
     _check_names(value)
-    return _json.encode(value)
+    return "".join(_json_pieces(value, 0)).encode()
 
 
 def _check_names(value: object) -> None:
@@ -125,7 +135,7 @@ def _check_names(value: object) -> None:
     elif isinstance(value, (list, tuple)):
         within = value
     for part in within:
-        if isinstance(part, (dict, list, tuple)):
+        if type(part) not in _SCALARS:
             _check_names(part)
 
 
@@ -139,6 +149,21 @@ def decode_value(encoded: bytes | None) -> Any:
         return _json.decode(encoded)
     except (ValueError, RecursionError):
         return encoded
+
+
+def read_value(encoded: bytes) -> Any:
+    """Like ``decode_value``, but faster for a small value that was read recently."""
+    if len(encoded) > _MAX_CACHED_BYTES:
+        return decode_value(encoded)
+    return _reader_of(encoded)()
+
+
+@lru_cache(_CACHED_VALUES)
+def _reader_of(encoded: bytes) -> Callable[[], Any]:
+    """Return a function that makes a new object for a value. A flat list or dict is copied, which is faster."""
+    if is_flat(encoded) and type(value := decode_value(encoded)) in CONTAINERS:
+        return value.copy  # type: ignore[no-any-return]
+    return partial(decode_value, encoded)
 
 
 def describe_changed_copy(subject: str, slot: Slot) -> tuple[str, str]:

@@ -15,7 +15,7 @@ from typing import Any, Final, TypeAlias
 
 from zyre.payload import codec_of
 
-__all__ = ["CONTAINERS", "Copy", "changed_keys", "split_by_use"]
+__all__ = ["CONTAINERS", "Copy", "changed_keys", "is_flat", "split_by_use"]
 
 #: A list or dict of the program: its key, the original as JSON, and the object.
 Copy: TypeAlias = tuple[Hashable, bytes, Any]
@@ -33,12 +33,17 @@ def split_by_use(copies: list[Copy]) -> tuple[list[Copy], list[Copy]]:
     dropped."""
     are_kept = list(map(_ONE_OWNER.__lt__, _reference_counts(list(map(_object, copies)))))
     kept, rest = list(compress(copies, are_kept)), list(compress(copies, map(not_, are_kept)))
-    if not _has_kept_part(list(map(_object, rest))):
+    if all(map(is_flat, set(map(_original, rest)))) or not _has_kept_part(list(map(_object, rest))):
         return kept, rest
     dropped: list[Copy] = []
     for copy in rest:
         (kept if _has_kept_part([copy[2]]) else dropped).append(copy)
     return kept, dropped
+
+
+def is_flat(encoded: bytes) -> bool:
+    """Whether a list or dict in JSON certainly contains no other one."""
+    return encoded.count(b"{") + encoded.count(b"[") == 1
 
 
 def _has_kept_part(level: list[Any]) -> bool:

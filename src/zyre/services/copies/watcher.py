@@ -11,6 +11,7 @@ import logging
 from collections import Counter, defaultdict
 from collections.abc import Callable, Hashable, Iterable, Mapping
 from itertools import repeat
+from operator import itemgetter
 from typing import Any, Final, TypeVar
 
 from zyre.core.host import Host, Parker
@@ -66,8 +67,8 @@ class CopyWatcher:
         """Remember a value that the program has read or assigned, and return it. ``encoded`` is its JSON."""
         if type(value) in CONTAINERS and not self._is_over:
             # Before the check, which would otherwise take an object that is being assigned again for a changed copy.
-            self._copies[id(value)] = key, encoded, value
-            self._by_key[key].append(id(value))
+            self._copies[identity := id(value)] = key, encoded, value
+            self._by_key[key].append(identity)
             if len(self._copies) > self._check_at:
                 self._check_now()
             if not self._has_thread:
@@ -89,7 +90,7 @@ class CopyWatcher:
 
     def on_write(self, written: Mapping[Any, bytes | None], values: Iterable[object] = ()) -> None:
         """Forget the copies of keys that the program has assigned or deleted, and watch the assigned ``values``."""
-        if self._copies or self._dropped:
+        if self._dropped or not self._by_key.keys().isdisjoint(written):
             with self._guard:
                 lost = [key for key in written if self._forget(key)]
             self._warn_of_first(lost)
@@ -167,8 +168,8 @@ class CopyWatcher:
         kept, dropped = split_by_use(list(self._copies.values()))
         for copy in dropped:
             del self._copies[id(copy[2])]
-        for key in {copy[0] for copy in dropped}:
-            if identities := [one for one in self._by_key.pop(key, ()) if one in self._copies]:
+        for key in set(map(itemgetter(0), dropped)):
+            if identities := list(filter(self._copies.__contains__, self._by_key.pop(key, ()))):
                 self._by_key[key][:0] = identities
         self._dropped.update(changed_keys(dropped))
         self._check_at = 2 * len(kept) + _BATCH
