@@ -134,7 +134,7 @@ BENCH ?=
 bench: $(VENV)/.bench
 	$(BIN)/python -m bench $(BENCH)
 	$(if $(filter --only% --contestant% --help,$(BENCH)),,$(BIN)/python -m bench.air $(filter --quick,$(BENCH)))
-	$(if $(filter --only% --contestant% --help,$(BENCH)),,$(BIN)/python -m bench.messages.values)
+	$(if $(filter --only% --contestant% --help,$(BENCH)),,$(BIN)/python -m bench.everyday $(if $(filter --quick,$(BENCH)),--rounds 1))
 
 scale: $(VENV)/.run
 	$(BIN)/python -m bench.sim --nodes 1000 --seconds 60

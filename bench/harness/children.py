@@ -39,11 +39,11 @@ def python(module: str, *arguments: object) -> Child:
 
 
 @contextmanager
-def running(*command: object) -> Iterator[None]:
-    """Run a server until the end of the block, without its output."""
+def running(*command: object) -> Iterator[int]:
+    """Run a server until the end of the block, without its output. Yields its process id."""
     process = subprocess.Popen([*map(str, command)], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
     try:
-        yield
+        yield process.pid
     finally:
         process.terminate()
         process.wait(30)
