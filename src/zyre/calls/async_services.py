@@ -194,7 +194,7 @@ class _AsyncioRunner(Runner):
 
 
 class _TimeLimit:
-    """Cancels a task at the timeout of its request. ``asyncio.timeout`` would take a fifth of the time of a call."""
+    """Cancels a task at the timeout of its request. Unlike ``asyncio.timeout``, it needs no timer at first."""
 
     __slots__ = ("_is_lifted", "_timer", "has_expired")
 

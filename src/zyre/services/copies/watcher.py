@@ -90,7 +90,8 @@ class CopyWatcher:
 
     def on_write(self, written: Mapping[Any, bytes | None], values: Iterable[object] = ()) -> None:
         """Forget the copies of keys that the program has assigned or deleted, and watch the assigned ``values``."""
-        if self._dropped or not self._by_key.keys().isdisjoint(written):
+        # In this order, because a check in another thread moves keys from ``_by_key`` to ``_dropped``.
+        if not self._by_key.keys().isdisjoint(written) or self._guard.locked() or self._dropped:
             with self._guard:
                 lost = [key for key in written if self._forget(key)]
             self._warn_of_first(lost)
