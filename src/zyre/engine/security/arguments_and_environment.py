@@ -162,14 +162,14 @@ class SecretFile:
 
         If a comment were taken for the secret, an attacker could guess the secret.
         """
-        from zyre.engine.security.secret_text import other_than_secret
+        from zyre.engine.security.secret_text import are_passphrases, other_than_secret
         from zyre.support.disk.plain_files import visible
 
         written = [(number, line.strip()) for number, line in enumerate(lines, 1) if visible(line)]
         secrets = [(number, line) for number, line in written if not visible(line).startswith("#")]
         if not secrets and len(written) == 1 and written[0][1][1:2].strip():
             secrets = written  # a single line such as "#1-secret" is the secret, and not a comment
-        for number, line in secrets:
+        for number, line in () if are_passphrases(visible(line) for _, line in secrets) else secrets:
             # Below a label, a line such as "#1-secret" is no comment.
             is_alone = len(secrets) == 1 and not (line.endswith(":") and number < written[-1][0])
             what = other_than_secret(visible(line), is_alone=is_alone)

@@ -12,11 +12,12 @@ from __future__ import annotations
 import base64
 import os
 import re
+from collections.abc import Iterable
 from typing import Final
 
 from zyre.support.disk.checked_text import checksum_of
 
-__all__ = ["damage_in", "may_be_cut", "new_secret", "other_than_secret"]
+__all__ = ["are_passphrases", "damage_in", "may_be_cut", "new_secret", "other_than_secret"]
 
 _MARK: Final = "zsec1-"
 #: Size of a secret in bytes. 160 bits are too many to guess, and few enough to read out over a telephone.
@@ -39,8 +40,15 @@ _TITLE: Final = re.compile(
     rf"(?i){_NOUN}([\s,;].*)?|.*[\s,;]{_NOUN}[.!]?|.*\s({_NOUN}\s(of|for|from|is|here)|zyre)\s.*"
     r"|(do not|don't|created|generated|changed|valid until)\s.*"
 )
+#: Words in lower case that begin like a sentence, such as "the new secret of the lab".
+_PASSPHRASE: Final = re.compile(r"(the|our|my|a) [\w ]+")
 #: A password from a generator, which may begin with any sign.
 _RANDOM: Final = re.compile(r"(?=.*[a-z])(?=.*[A-Z])(?=.*\d)(?!.*[a-z]{6})\S{12,}")
+
+
+def are_passphrases(lines: Iterable[str]) -> bool:
+    """Whether all lines are phrases of one style, as while one replaces another. Then none is the title of the rest."""
+    return all(map(_PASSPHRASE.fullmatch, lines))
 
 
 def other_than_secret(line: str, *, is_alone: bool) -> str:
