@@ -15,6 +15,8 @@ from zyre.engine.receiving.intake import Intake
 
 pytestmark = pytest.mark.only_on_linux("lets only the background thread read")
 
+PATIENT = zyre.NodeConfig(timing=zyre.Timing(request=PATIENCE))
+
 
 @pytest.fixture
 def port():
@@ -25,8 +27,7 @@ def port():
 def pair(monkeypatch, port):
     """Two nodes with a direct connection. A lease would keep messages unread for the whole test."""
     monkeypatch.setattr(inbox_reader, "_LEASE", 10 * PATIENCE)
-    config = zyre.NodeConfig(timing=zyre.Timing(request=PATIENCE))
-    with meeting("alice", "bob", port=port, config=config) as (alice, bob):
+    with meeting("alice", "bob", port=port, config=PATIENT) as (alice, bob):
         bob.service("echo")(lambda request: request.content)
         assert alice.request(bob, "echo", b"1").content == (b"1",)
         yield alice, bob
@@ -85,8 +86,7 @@ def test_a_signal_handler_can_call_while_the_main_thread_waits_for_a_reply(pair)
     assert replies == ["inner"]
 
 
-def test_a_coroutine_that_blocks_its_loop_holds_up_no_plain_function(pair, port):
-    alice, _ = pair
+def test_a_coroutine_that_blocks_its_loop_holds_up_no_plain_function(port):
     has_begun, may_end = threading.Event(), threading.Event()
 
     async def echo(request):
@@ -96,7 +96,7 @@ def test_a_coroutine_that_blocks_its_loop_holds_up_no_plain_function(pair, port)
         has_begun.set()
         return str(may_end.wait(PATIENCE))
 
-    def call_both():
+    def call_both(alice):
         alice.wait_for("carol", PATIENCE)
         for _ in range(20):
             alice.request("carol", "echo")
@@ -104,11 +104,12 @@ def test_a_coroutine_that_blocks_its_loop_holds_up_no_plain_function(pair, port)
             lambda: alice.request("carol", "scan"), lambda: has_begun.wait(PATIENCE) and alice.request("carol", "halt")
         )
 
-    async def main():
+    async def main(alice):
         async with zyre.AsyncNode("carol", port=port, interface="lo") as carol:
             carol.service("echo")(echo)
             carol.service("scan")(scan)
             carol.service("halt")(lambda request: may_end.set())
-            return await asyncio.to_thread(call_both)
+            return await asyncio.to_thread(call_both, alice)
 
-    assert asyncio.run(main())[0].text == "True"
+    with meeting("alice", port=port, config=PATIENT) as alice:
+        assert asyncio.run(main(alice))[0].text == "True"

@@ -66,7 +66,6 @@ class Runner(ABC):
     def _begin(self, calls: Calls) -> None:
         """Start a task for each waiting request. Called in the event loop."""
         self._is_launched = False
-        calls.attend_in_loop()
         while (job := calls.next_job()) is not None:
             self._start(calls, job)
 
@@ -161,6 +160,7 @@ class _AsyncioRunner(Runner):
         self._new_jobs.append(job)
 
     def _begin(self, calls: Calls) -> None:
+        calls.attend_in_loop()  # not in trio, which would need a further task for it
         super()._begin(calls)
         # The new tasks run first. Most functions end in that step, and then need no timer.
         jobs, self._new_jobs = self._new_jobs, []

@@ -46,5 +46,9 @@ class KeptAnswers(AsyncAnswers):
             self._departure.settle(Fate.UNKNOWN)
 
     async def __anext__(self) -> Reply:
-        await self._departure
+        self._waiting.append(None)  # so that another task's cancellation does not close the request
+        try:
+            await self._departure
+        finally:
+            self._waiting.pop()
         return await super().__anext__()
