@@ -17,6 +17,8 @@ TESTS = {
     "| never skipped": (_HERE, "test_reliable"),
     "| the last frame": (_HERE, "test_reliable"),
     "- **The server is away": ("bridge/nats/test_bridge.py", "test_messages_wait_for_a_server_that_restarts"),
+    "- **A file or folder is closed": ("share/programs/test_subfolders_and_modes.py", "test_a_key_is_never_more_open"),
+    "A copy is never more open": ("files/test_copies.py", "test_copies_are_as_closed"),
 }
 #: These lines promise nothing.
 _OTHERS = ("- **The program of the receiver never called",)

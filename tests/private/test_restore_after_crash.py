@@ -65,11 +65,11 @@ def test_while_a_scan_reads_the_changed_files(crashed, monkeypatch):
 def test_with_scans_in_the_middle_of_a_long_restore(crashed, monkeypatch):
     moved, move_back = [], crashed.trash._move_back
 
-    def scan_and_move(file, trash_bin):
+    def scan_and_move(file, *rest):
         if moved:
             crashed.keeper.scan()
         moved.append(file)
-        return move_back(file, trash_bin)
+        return move_back(file, *rest)
 
     monkeypatch.setattr(crashed.trash, "_move_back", scan_and_move)
     crashed.restore()
