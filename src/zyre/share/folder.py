@@ -413,6 +413,9 @@ class SharedFolder(Closing):
         self._half_pulled = set(filter(self._members.includes, self._half_pulled))
         keeper.is_outdated |= keeper.is_learning and not self._half_pulled
         keeper.is_learning = bool(self._half_pulled)
+        if keeper.has_read_files:  # also without a new version, as for the snapshot of a database after a restart
+            keeper.has_read_files = False
+            self._notices.arrivals += 1
         ready, missing = fetcher.take()
         for digest in ready:
             keeper.supply(digest, fetcher.path(digest))

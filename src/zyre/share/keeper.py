@@ -115,6 +115,8 @@ class Keeper:
         """Files that existed when the folder was first shared. The program gets no change event for them."""
         self.is_outdated = True
         """Whether ``plan`` must be called again, because something has changed, other than by ``supply``."""
+        self.has_read_files = False
+        """Whether a scan has read files, which can be served now. The caller of ``plan`` resets this."""
         self.has_news = False
         """Whether peers must be told that there are changes."""
         self.confirmed = False
@@ -421,7 +423,7 @@ class Keeper:
                     self.disk.places.forget(path)
             self.has_news |= bool(made)
             if changes:
-                self.is_outdated = True
+                self.is_outdated = self.has_read_files = True
             self.save()
         original = self._original or set()
         for path in made:

@@ -41,7 +41,7 @@ class Notices:
         self._members, self._keeper, self._ask, self._wake = members, keeper, ask, wake
         self.passing_on = PassingOn(own)
         self.arrivals = 0
-        """Number of contents that have arrived."""
+        """Grows whenever this node may have got a further content, from a peer or by a scan."""
         self._waiting: deque[Callable[[float], object]] = deque(maxlen=_MOST_WAITING)
         self._partners: set[PeerId] = set()
         self._introduced: set[PeerId] = set()

@@ -71,13 +71,16 @@ def test_an_open_database_arrives_as_one_whole_file(hall, tmp_path, journal):
     assert content(b).keys() == {"notes.db"}
 
 
-def test_a_database_is_served_again_after_a_restart(hall, tmp_path):
+def test_a_database_is_served_again_after_a_restart(hall, tmp_path, monkeypatch):
     with program(fill(tmp_path / "a") / "notes.db") as run:
         run(_ROWS)
         hall.share("a")
         hall.until(lambda: hall.folders[0].status.files)
         hall.folders[0].close()
-        _, b = hall.share("a"), hall.share("b")
+        with monkeypatch.context() as patch:  # the peer asks before the new snapshot is there
+            patch.setattr(sending.Moments, "_is_due", lambda *arguments, **options: False)
+            _, b = hall.share("a"), hall.share("b")
+            hall.until(lambda: hall.folders[2].status.lacking)
         hall.until(lambda: rows(b / "notes.db") == 3)
 
 
