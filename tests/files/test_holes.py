@@ -6,6 +6,7 @@ from io import FileIO
 
 import pytest
 
+from tests.support.disk import needs_modes
 from zyre.support.disk import holes
 from zyre.support.disk.file_attributes import copy_file
 from zyre.support.disk.holes import copy_content, write_sparse
@@ -27,6 +28,7 @@ def test_skipping_zeros_changes_no_content(tmp_path, seed):
     assert (tmp_path / "file").read_bytes() == (tmp_path / "copy").read_bytes() == data
 
 
+@needs_modes
 def test_a_copy_is_private_until_it_is_complete(tmp_path, monkeypatch):
     modes = []
     monkeypatch.setattr(holes, "write_sparse", lambda file, *_: modes.append(os.fstat(file.fileno()).st_mode & 0o777))
