@@ -13,7 +13,7 @@ import zyre
 from .kinds import LIBZYRE
 from .scenarios import meeting
 
-PAGE = Path(__file__).parents[2] / "docs/reference/arrays.md"
+PAGE = Path(__file__).parents[2] / "docs/reference/protocol/array-format.md"
 
 pytestmark = [pytest.mark.interop, pytest.mark.slow]
 
