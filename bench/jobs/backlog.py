@@ -1,6 +1,6 @@
 """What a backlog of waiting jobs costs: the size of the issuer's store, and the CPU time to load it after a restart.
 
-    python -m bench.job_backlog [--jobs 100000]
+    python -m bench.jobs.backlog [--jobs 100000]
 
 One node puts jobs of 100 bytes while there is no worker, and stops. A second node then opens the same store.
 """

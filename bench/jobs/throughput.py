@@ -124,7 +124,3 @@ def main() -> None:
             "redis",
             options.rounds,
         )
-
-
-if __name__ == "__main__":
-    main()
