@@ -1,6 +1,7 @@
 """``python -m bench.jobs`` measures throughput.
 
-The benchmark has a module of its own, because processes that multiprocessing spawns cannot import this one.
+Worker processes have to import the functions that they run, and multiprocessing cannot import a package's
+``__main__`` for them. The benchmark is therefore in ``throughput.py``.
 """
 
 from bench.jobs.throughput import main
