@@ -8,6 +8,7 @@ from __future__ import annotations
 import os
 import sys
 from collections.abc import Collection, Mapping
+from dataclasses import dataclass, field, replace
 from numbers import Real
 from typing import Final
 
@@ -15,7 +16,6 @@ from zyre.endpoint import Endpoint
 from zyre.errors import InvalidConfig, InvalidEndpoint
 from zyre.fates import MODES
 from zyre.support.environment import from_environment
-from zyre.support.light.dataclasses import dataclass, field, replace
 from zyre.support.sizes import read_size
 from zyre.valid_names import check_cluster
 

@@ -8,11 +8,10 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Iterable, Iterator, Mapping
-from typing import Final, Literal, TypeAlias, get_args
+from dataclasses import dataclass
+from typing import Final, Literal, NamedTuple, TypeAlias, get_args
 
 from zyre.refusals import EXPLANATIONS, RefusalCode
-from zyre.support.light.dataclasses import dataclass
-from zyre.support.light.tuples import NamedTuple
 from zyre.support.plain_text import safe
 from zyre.support.system.command_lines import quote
 

@@ -11,9 +11,9 @@ endpoint after a ``|``, as in libzyre's gossip: ``tcp://192.168.1.7:49152|KEY``.
 from __future__ import annotations
 
 import re
+from dataclasses import dataclass, field, replace
 
 from zyre.errors import InvalidEndpoint
-from zyre.support.light.dataclasses import dataclass, field, replace
 
 __all__ = ["Endpoint"]
 

@@ -12,12 +12,12 @@ Each change is reported once. Events about a peer come after its Enter and befor
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
+from dataclasses import dataclass
 from typing import ClassVar, Literal, TypeAlias
 
 from zyre.identity import PeerId
 from zyre.payload import FromPeer, Payload
 from zyre.refusals import EXPLANATIONS, RefusalCode
-from zyre.support.light.dataclasses import dataclass
 
 __all__ = [
     "Enter",

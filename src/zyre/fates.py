@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass, fields
 from enum import StrEnum
-
-from zyre.support.light.dataclasses import dataclass, field_names
 
 __all__ = ["Fate", "Fates", "MODES"]
 
@@ -64,7 +63,7 @@ class Fates:
     """Messages that are queued or in the network, or that have arrived but are not yet acknowledged."""
 
     def __add__(self, other: Fates) -> Fates:
-        return Fates(*(getattr(self, name) + getattr(other, name) for name in field_names(Fates)))
+        return Fates(*(getattr(self, one.name) + getattr(other, one.name) for one in fields(Fates)))
 
     @property
     def balanced(self) -> bool:

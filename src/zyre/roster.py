@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping
+from dataclasses import dataclass, field
 from enum import StrEnum
-from typing import Final
+from typing import Final, NamedTuple
 
 from zyre.config import PRIVATE
 from zyre.errors import InvalidPeer
 from zyre.identity import PeerId, is_same_peer
-from zyre.support.light.dataclasses import dataclass, field
-from zyre.support.light.tuples import NamedTuple
 from zyre.support.plain_text import safe
 
 __all__ = ["SHARED_MEMORY", "Leadership", "Peer", "Roster"]

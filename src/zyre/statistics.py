@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import dataclass, field
 
 from zyre.fates import Fates
-from zyre.support.light.dataclasses import dataclass, field
 
 __all__ = ["Statistics"]
 

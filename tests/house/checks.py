@@ -83,7 +83,7 @@ BANNED_MODULES = {
     "socket", "subprocess", "sys", "tempfile", "threading", "time", "uuid", "zmq",
 }  # fmt: skip
 #: Standard modules that some of the supported versions lack.
-OF_SOME_PYTHONS = {"_sha2", "_sha256", "annotationlib"}
+OF_SOME_PYTHONS = {"annotationlib"}
 #: The only third-party package of the lower layers. It is loaded when a value with a type is first received.
 ON_FIRST_USE = {"conversion": "cattrs"}
 BANNED_CALLS = {"open", "print", "input", "eval", "exec", "__import__", "breakpoint", "hash"}

@@ -13,14 +13,13 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Collection, Mapping
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from zyre.calls.values import Request
 from zyre.calls.wire import Ask, Fault, Reason
 from zyre.config import Limits
 from zyre.identity import PeerId
 from zyre.payload import Codec
-from zyre.support.light.tuples import NamedTuple
 
 __all__ = ["Job", "Service", "ServiceQueue", "Serving"]
 

@@ -11,7 +11,7 @@ import logging
 from collections.abc import Iterator, Mapping, Sequence
 from functools import lru_cache, partial
 from math import inf, isfinite
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from zyre.arrays.large_integers import has_long_number, message_place, warn_of_message, warn_of_value
 from zyre.arrays.layout import MARK
@@ -20,7 +20,6 @@ from zyre.arrays.sources import elements_of
 from zyre.core.host import Host
 from zyre.errors import InvalidPayload
 from zyre.identity import PeerId
-from zyre.support.light.tuples import NamedTuple
 from zyre.wire.guests import ALONE
 
 if TYPE_CHECKING:

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from zyre.identity import PeerId
 from zyre.payload import Payload
-from zyre.support.light.dataclasses import dataclass
 from zyre.support.plain_text import safe
 
 if TYPE_CHECKING:

@@ -10,10 +10,9 @@ from collections.abc import Mapping, Sequence
 from enum import IntEnum
 from functools import lru_cache
 from types import MappingProxyType
-from typing import Final, TypeAlias
+from typing import Final, NamedTuple, TypeAlias
 
 from zyre.errors import DecodeError
-from zyre.support.light.tuples import NamedTuple
 from zyre.wire.fields import Cursor, pack_dictionary, pack_longstr, pack_string
 
 __all__ = [

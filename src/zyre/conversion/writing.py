@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 from collections import deque
 from collections.abc import Callable, Mapping, MappingView, Set
+from dataclasses import fields
 from datetime import date, time, timedelta
 from enum import Enum
 from functools import lru_cache
@@ -17,7 +18,6 @@ from zyre.arrays.sources import elements_of
 from zyre.conversion.faults import Fault, UnsendableValue, shorten, step_to
 from zyre.conversion.integer_keys import IntegerKey
 from zyre.conversion.kinds import CACHED_TYPES, is_model, is_written_as_text
-from zyre.support.light.dataclasses import field_names
 
 __all__ = ["TOO_DEEP", "simplify", "to_plain"]
 
@@ -121,7 +121,7 @@ def _simplifier_of(kind: type) -> Callable[[Any], Any] | None:
     if is_model(kind):
         return _dump_model
     if hasattr(kind, "__dataclass_fields__"):
-        return _field_reader(field_names(kind))
+        return _field_reader(tuple(field.name for field in fields(kind)))
     if hasattr(kind, "__attrs_attrs__"):
         return _field_reader(tuple(field.name for field in kind.__attrs_attrs__))
     if issubclass(kind, (date, time)):

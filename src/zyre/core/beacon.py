@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from functools import lru_cache
 from typing import Final, TypeAlias
 
@@ -12,7 +13,6 @@ from zyre.errors import DecodeError
 from zyre.identity import PeerId
 from zyre.refusals import RefusalCode
 from zyre.security.keys import decode_key, encode_key
-from zyre.support.light.dataclasses import dataclass
 from zyre.wire.discovery.beacon import Beacon, decode_beacon, encode_beacon
 from zyre.wire.discovery.envelope import envelope_of, open_envelope
 from zyre.wire.discovery.sealed_beacon import sealed_uuid

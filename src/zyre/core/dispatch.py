@@ -4,6 +4,7 @@ modules."""
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from typing import NamedTuple
 
 from zyre import large_content
 from zyre.core.admission.access import AccessControl
@@ -16,7 +17,6 @@ from zyre.core.peers.peer import PeerRecord
 from zyre.events import Event, Whisper, new_shout, new_whisper
 from zyre.identity import PeerId
 from zyre.large_content import LargeFrames
-from zyre.support.light.tuples import NamedTuple
 from zyre.wire import zre
 from zyre.wire.extensions import decode_extension
 from zyre.wire.services import MARK, is_service_message

@@ -9,9 +9,7 @@ these are cheap to create, and every sent message needs one.
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TypeAlias
-
-from zyre.support.light.tuples import NamedTuple
+from typing import NamedTuple, TypeAlias
 
 __all__ = [
     "AcceptDirect",

@@ -9,11 +9,11 @@ from __future__ import annotations
 
 import ipaddress
 from collections.abc import Container, Iterable
+from dataclasses import dataclass, field
 from functools import cached_property, lru_cache
 from typing import Literal, TypeAlias
 
 from zyre.endpoint import Endpoint
-from zyre.support.light.dataclasses import dataclass, field
 
 __all__ = [
     "Interface",

@@ -8,7 +8,7 @@ all components share.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
-from typing import Any, TypeAlias
+from typing import Any, NamedTuple, TypeAlias
 
 from zyre.core.admission.own_hello import OwnHello
 from zyre.core.messaging.send_queue import Delivery
@@ -21,7 +21,6 @@ from zyre.core.profile import NodeProfile
 from zyre.core.timers import Deadlines
 from zyre.events import Event
 from zyre.identity import PeerId
-from zyre.support.light.tuples import NamedTuple
 
 __all__ = ["Component", "Handler", "Part", "ReportHandler", "Shared"]
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping
-from typing import Final
+from typing import Final, NamedTuple
 
 from zyre.config import (
     DISCOVERY_PORT,
@@ -19,7 +19,6 @@ from zyre.config import (
 )
 from zyre.errors import InvalidConfig
 from zyre.identity import PeerId
-from zyre.support.light.tuples import NamedTuple
 from zyre.valid_names import check_collection, check_group, check_headers, check_name
 
 __all__ = ["CURRENT_RULES", "RULES_OF_0_1", "RULES_OF_1_0", "RULES_OF_1_1", "NodeProfile", "rules_before_numbering"]

@@ -9,7 +9,7 @@ from __future__ import annotations
 import os
 from collections.abc import Callable, Iterable
 from functools import partial
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from zyre.endpoint import Endpoint
 from zyre.engine.direct.watchers import POSSIBLE
@@ -19,7 +19,6 @@ from zyre.engine.security.arguments_and_environment import check_key
 from zyre.errors import InvalidConfig
 from zyre.support.disk.textfiles import make_folder_of, user_path
 from zyre.support.environment import from_environment, warn_of_misspelt_variables
-from zyre.support.light.tuples import NamedTuple
 from zyre.version import VERSION
 
 if TYPE_CHECKING:

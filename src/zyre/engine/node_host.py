@@ -17,6 +17,7 @@ import threading
 import time
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager
+from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, TypeVar
 
@@ -67,7 +68,6 @@ from zyre.process.signals import delay_handlers_for
 from zyre.process.users import remove_user
 from zyre.roster import Peer, Roster
 from zyre.statistics import Statistics
-from zyre.support.light.dataclasses import replace
 
 if TYPE_CHECKING:
     from zyre.core.own_addresses import Locality

@@ -6,7 +6,7 @@ import itertools
 import logging
 import re
 from collections.abc import Collection, Sequence
-from typing import Final
+from typing import Final, NamedTuple
 
 from zyre.calls.requests import NewParker
 from zyre.core.host import Lifecycle, is_name, why_not
@@ -18,7 +18,6 @@ from zyre.functions.wire import HEADER
 from zyre.identity import PeerId
 from zyre.roster import Peer, Roster
 from zyre.services.runtime import ServiceNode, runtime_of
-from zyre.support.light.tuples import NamedTuple
 from zyre.support.spelling import closest
 
 __all__ = ["Providers", "Wanted"]

@@ -6,10 +6,9 @@ Specified in docs/reference/protocol/wire-functions.md.
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from zyre.errors import InvalidName
-from zyre.support.light.tuples import NamedTuple
 from zyre.valid_names import check_text
 
 __all__ = [

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import inspect
 from collections.abc import Callable, Coroutine
+from dataclasses import replace
 from functools import cache, wraps
 from types import EllipsisType
 from typing import TYPE_CHECKING, Any, Final, Generic, Literal, TypeAlias, TypeVar, overload
@@ -16,7 +18,6 @@ from zyre.services.runtime import Runtime
 from zyre.statistics import Statistics
 from zyre.support.deadline import require_seconds
 from zyre.support.event_loop import TaskStarter, checkpoint
-from zyre.support.light.dataclasses import replace
 from zyre.valid_names import check_group, check_service
 
 if TYPE_CHECKING:
@@ -113,8 +114,6 @@ class Offering:
 
         def register(function: Service) -> Service:
             require_function(f"node.service({name!r})", function)
-            import inspect  # only here, because it takes long to load
-
             in_loop = inspect.iscoroutinefunction(function) or inspect.iscoroutinefunction(type(function).__call__)
             if in_loop and not self._has_loop:
                 raise UsageError(f"{function!r} is a coroutine function: use zyre.AsyncNode to run it")

@@ -7,7 +7,7 @@ import sys
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, Any, TypeAlias
+from typing import TYPE_CHECKING, Any, NamedTuple, TypeAlias
 
 from zyre.calls.readable import readable
 from zyre.config import NodeConfig, require_mode, require_ttl
@@ -18,7 +18,6 @@ from zyre.fates import Fate
 from zyre.identity import NOBODY, PeerId
 from zyre.payload import Codec, encode_frames, encode_objects
 from zyre.support.haste import is_in_haste
-from zyre.support.light.tuples import NamedTuple
 from zyre.valid_names import check_group
 from zyre.waiting.receipts import REFUSED, TAKEN, KeptReceipts, Receipt, Receipts, taken_by
 

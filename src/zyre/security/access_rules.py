@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import ipaddress
 from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
 from functools import cached_property
 from typing import Final, TypeAlias
 
@@ -15,7 +16,6 @@ from zyre.errors import InvalidConfig
 from zyre.refusals import RefusalCode
 from zyre.security.certificate import Certificate
 from zyre.security.keys import decode_key
-from zyre.support.light.dataclasses import dataclass
 
 __all__ = ["ANYONE", "GROUPS", "Access", "groups_of", "is_allowed_address", "judge", "judge_key"]
 

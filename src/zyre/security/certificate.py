@@ -14,12 +14,12 @@ This module does not access files; zyre.engine.security.certificate_files reads 
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import dataclass, field
 from typing import Final
 
 from zyre.errors import InvalidConfig, InvalidKey
 from zyre.security.keys import KeyPair, decode_key
 from zyre.support.frozen_dict import FrozenDict
-from zyre.support.light.dataclasses import dataclass, field
 from zyre.wire.zpl import Setting
 
 __all__ = ["SECRET_SUFFIX", "Certificate", "read_certificate", "settings_of"]

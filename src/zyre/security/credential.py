@@ -23,12 +23,11 @@ import binascii
 import hashlib
 import struct
 from collections.abc import Mapping
-from typing import Final
+from typing import Final, NamedTuple
 
 from zyre.errors import DecodeError, InvalidKey
 from zyre.security.certificate import Certificate
 from zyre.security.keys import KEY_TEXT, decode_key, encode_key
-from zyre.support.light.tuples import NamedTuple
 from zyre.wire.fields import Cursor, pack_dictionary
 
 __all__ = [

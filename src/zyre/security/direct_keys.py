@@ -7,9 +7,8 @@ All keys and proofs are computed with keyed BLAKE2b (RFC 7693). Each purpose use
 from __future__ import annotations
 
 import struct
+from hashlib import blake2b
 from typing import Final
-
-from zyre.support.light.hashes import blake2b
 
 __all__ = ["PROOF_SIZE", "derive_keys", "next_key", "prove"]
 

@@ -7,12 +7,12 @@ bits.
 from __future__ import annotations
 
 import struct
+from dataclasses import dataclass
 from functools import lru_cache
+from hmac import compare_digest
 from typing import Final
 
 from zyre.errors import InvalidKey
-from zyre.support.light.dataclasses import dataclass
-from zyre.support.light.hashes import compare_digest
 
 __all__ = ["KEY_TEXT", "KeyPair", "decode_key", "encode_key", "is_key", "public_key_text", "same"]
 

@@ -11,12 +11,11 @@ from __future__ import annotations
 
 import struct
 from collections.abc import Iterable
-from typing import Final
+from typing import Final, NamedTuple
 
 from zyre.errors import DecodeError, InvalidConfig, InvalidKey
 from zyre.security.credential import SIGNATURE_SIZE, decode_signature, encode_signature
 from zyre.security.keys import decode_key, encode_key
-from zyre.support.light.tuples import NamedTuple
 from zyre.wire.zpl import Setting
 
 __all__ = ["MAX_REVOKED_KEYS", "NONE_REVOKED", "Revocations", "read_revocations"]

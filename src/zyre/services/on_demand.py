@@ -13,8 +13,8 @@ from typing import Final, Generic, Protocol, TypeVar
 
 from zyre.errors import NodeStopped
 from zyre.identity import PeerId
+from zyre.process.late_imports import delaying_forks
 from zyre.services.runtime import ServiceNode, runtime_of
-from zyre.support.light.late_imports import delaying_forks
 
 __all__ = ["OnDemand", "Responder"]
 

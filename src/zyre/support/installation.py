@@ -11,9 +11,8 @@ import os
 import re
 import sys
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-from zyre.support.light.tuples import NamedTuple
 from zyre.support.plain_text import command_below
 from zyre.support.system.command_lines import command_line
 

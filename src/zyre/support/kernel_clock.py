@@ -6,9 +6,8 @@ import os
 import sys
 import time
 from functools import cache
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
-from zyre.support.light.tuples import NamedTuple
 from zyre.support.system.sandbox import is_safe
 
 __all__ = ["Kernel", "read_kernel", "read_synchronisation"]

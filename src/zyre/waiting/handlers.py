@@ -10,16 +10,15 @@ import sys
 import threading
 import types
 from collections.abc import Awaitable, Callable, Iterable
+from dataclasses import fields, is_dataclass
 from enum import Enum
 from types import CodeType, FrameType, FunctionType, TracebackType
-from typing import Final, Literal, TypeVar
+from typing import Final, Literal, NamedTuple, TypeVar
 
 from zyre.errors import InvalidConfig, InvalidPeer, UsageError, require_function
 from zyre.events import Event
 from zyre.identity import PeerId
 from zyre.support.haste import handling
-from zyre.support.light.dataclasses import field_names
-from zyre.support.light.tuples import NamedTuple
 from zyre.valid_names import check_group
 
 __all__ = [
@@ -75,7 +74,7 @@ def _require_group(kinds: tuple[type, ...]) -> None:
     without = [
         kind.__name__
         for kind in kinds
-        if isinstance(kind, type) and (names := field_names(kind)) and "group" not in names
+        if is_dataclass(kind) and (names := [one.name for one in fields(kind)]) and "group" not in names
     ]
     if without:
         raise UsageError(

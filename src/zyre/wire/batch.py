@@ -8,10 +8,9 @@ from __future__ import annotations
 import struct
 from collections.abc import Sequence
 from itertools import accumulate
-from typing import Final, TypeAlias, TypeVar
+from typing import Final, NamedTuple, TypeAlias, TypeVar
 
 from zyre.errors import DecodeError
-from zyre.support.light.tuples import NamedTuple
 from zyre.wire.fields import Cursor, pack_string
 from zyre.wire.zre import HEADER_SIZE
 

@@ -11,11 +11,10 @@ from __future__ import annotations
 import struct
 from collections.abc import Callable, Iterator, Sequence
 from itertools import accumulate, chain
-from typing import Any, Final, TypeAlias
+from typing import Any, Final, NamedTuple, TypeAlias
 
 from zyre.errors import DecodeError
 from zyre.large_content import LARGE_FROM
-from zyre.support.light.tuples import NamedTuple
 from zyre.wire.fields import Cursor, pack_string
 from zyre.wire.zre import HEADER_SIZE
 

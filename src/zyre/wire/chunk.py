@@ -7,10 +7,9 @@ from __future__ import annotations
 
 import struct
 from collections.abc import Sequence
-from typing import Final
+from typing import Final, NamedTuple
 
 from zyre.errors import DecodeError
-from zyre.support.light.tuples import NamedTuple
 from zyre.wire.fields import Cursor
 from zyre.wire.zre import HEADER_SIZE
 

@@ -8,10 +8,9 @@ Specified in docs/reference/protocol/relays.md.
 
 from __future__ import annotations
 
-from typing import Annotated, Final, TypeAlias
+from typing import Annotated, Final, NamedTuple, TypeAlias
 
 from zyre.identity import PeerId
-from zyre.support.light.tuples import NamedTuple
 from zyre.wire.codec import Codec, Count, Form, Number2, ShortStr, raw
 
 __all__ = [

@@ -29,11 +29,22 @@ import struct
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from operator import attrgetter
 from types import NoneType, UnionType
-from typing import Annotated, Any, Final, Generic, TypeAlias, TypeVar, Union, get_args, get_origin, get_type_hints
+from typing import (
+    Annotated,
+    Any,
+    Final,
+    Generic,
+    NamedTuple,
+    TypeAlias,
+    TypeVar,
+    Union,
+    get_args,
+    get_origin,
+    get_type_hints,
+)
 
 from zyre.errors import DecodeError, UsageError
 from zyre.identity import PeerId
-from zyre.support.light.tuples import NamedTuple, field_types
 from zyre.wire.fields import pack_longstr, pack_string, short_text
 
 __all__ = [
@@ -314,7 +325,7 @@ class Layout(Generic[M]):
         self.message = message
         self._start = start
         try:
-            hints = field_types(message)
+            hints = get_type_hints(message, include_extras=True)
         except NameError as error:
             raise UsageError(
                 f"{message.__name__} has a field of the type {error.name}, which is not defined. The types of a "

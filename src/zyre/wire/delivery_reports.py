@@ -6,10 +6,9 @@ Specified in docs/reference/protocol/wire-delivery.md.
 from __future__ import annotations
 
 import struct
-from typing import Final
+from typing import Final, NamedTuple
 
 from zyre.errors import DecodeError
-from zyre.support.light.tuples import NamedTuple
 from zyre.wire.zre import HEADER_SIZE
 
 __all__ = [

@@ -10,10 +10,9 @@ Specified in docs/reference/protocol/links.md.
 from __future__ import annotations
 
 import struct
-from typing import Final
+from typing import Final, NamedTuple
 
 from zyre.errors import DecodeError
-from zyre.support.light.tuples import NamedTuple
 
 __all__ = [
     "GREETING", "KEY_PART_SIZE", "SECRET_SIZE", "SECURED_GREETING", "Acceptance", "Offer", "SecuredOffer",

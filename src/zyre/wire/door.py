@@ -10,11 +10,10 @@ from __future__ import annotations
 
 import struct
 from enum import IntEnum
-from typing import Final
+from hashlib import sha256
+from typing import Final, NamedTuple
 
 from zyre.errors import DecodeError
-from zyre.support.light.hashes import sha256
-from zyre.support.light.tuples import NamedTuple
 from zyre.wire.circuits import TOKEN_SIZE
 
 __all__ = ["CALL_SIZE", "DIRECT", "INBOX", "LENT", "Call", "Purpose", "decode_call", "encode_call", "trial_words"]

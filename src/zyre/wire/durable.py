@@ -10,9 +10,8 @@ Specified in docs/reference/protocol/wire-delivery.md.
 
 from __future__ import annotations
 
-from typing import Annotated, Final, TypeAlias
+from typing import Annotated, Final, NamedTuple, TypeAlias
 
-from zyre.support.light.tuples import NamedTuple
 from zyre.wire.codec import Number1, Number4, Number8, number
 
 __all__ = ["ANSWER", "ASK", "GAP", "HAVE", "LETTERS", "MESSAGE_NAMES", "NEW", "OFFER", "TOO_LOW", "Have", "Offer"]

@@ -8,10 +8,9 @@ Specified in docs/reference/protocol/wire-delivery.md.
 
 from __future__ import annotations
 
-from typing import Final
+from typing import Final, NamedTuple
 
 from zyre.identity import PeerId
-from zyre.support.light.tuples import NamedTuple
 from zyre.wire.codec import Number8
 
 __all__ = ["EXTENSION", "MESSAGE_NAMES", "TOTAL", "TOTAL_OK", "Total", "TotalOk"]

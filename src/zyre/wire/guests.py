@@ -8,10 +8,9 @@ from __future__ import annotations
 
 import struct
 from collections.abc import Mapping, Sequence
-from typing import Annotated, Final, TypeAlias
+from typing import Annotated, Final, NamedTuple, TypeAlias
 
 from zyre.errors import DecodeError
-from zyre.support.light.tuples import NamedTuple
 from zyre.wire.codec import Codec, Dictionary, Layout, Number1, Number4, Number8, ShortStr, raw
 from zyre.wire.fields import Cursor
 from zyre.wire.services import MARK, RELAY

@@ -7,9 +7,8 @@ Specified in docs/reference/protocol/wire-membership.md.
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Final
+from typing import Final, NamedTuple
 
-from zyre.support.light.tuples import NamedTuple
 from zyre.wire.codec import Number8, ShortStr
 
 __all__ = [

@@ -6,10 +6,9 @@ Specified in docs/reference/protocol/wire-membership.md.
 
 from __future__ import annotations
 
-from typing import Final
+from typing import Final, NamedTuple
 
 from zyre.identity import PeerId
-from zyre.support.light.tuples import NamedTuple
 from zyre.wire.codec import Number4
 
 __all__ = ["ENQUIRE", "SEEN", "Enquire", "Seen"]

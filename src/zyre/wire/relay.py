@@ -5,10 +5,9 @@ Specified in docs/reference/protocol/wire-roster.md.
 
 from __future__ import annotations
 
-from typing import Annotated, Final, TypeAlias
+from typing import Annotated, Final, NamedTuple, TypeAlias
 
 from zyre.errors import DecodeError
-from zyre.support.light.tuples import NamedTuple
 from zyre.wire.codec import Layout, Number4, Number8, ShortStr, raw
 from zyre.wire.gaps import Total
 

@@ -12,11 +12,10 @@ from __future__ import annotations
 import struct
 from collections.abc import Iterable
 from enum import IntEnum
-from typing import Final
+from typing import Final, NamedTuple
 
 from zyre.errors import DecodeError
 from zyre.identity import PeerId
-from zyre.support.light.tuples import NamedTuple
 from zyre.wire.codec import Dictionary, Layout, Number1, Number4, Number8, Rest, ShortStr
 from zyre.wire.zre import HEADER_SIZE
 

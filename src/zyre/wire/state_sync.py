@@ -9,10 +9,9 @@ Specified in docs/reference/protocol/wire-membership.md.
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from typing import Annotated, Final, TypeAlias
+from hashlib import blake2b
+from typing import Annotated, Final, NamedTuple, TypeAlias
 
-from zyre.support.light.hashes import blake2b
-from zyre.support.light.tuples import NamedTuple
 from zyre.wire.codec import Dictionary, Number1, Number8, raw
 from zyre.wire.fields import pack_longstr, pack_strings
 

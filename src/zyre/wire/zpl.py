@@ -14,10 +14,10 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from dataclasses import dataclass, field
 from typing import Final
 
 from zyre.errors import InvalidConfig
-from zyre.support.light.dataclasses import dataclass, field
 
 __all__ = ["Setting", "format_zpl", "parse_zpl"]
 

@@ -13,11 +13,11 @@ from __future__ import annotations
 
 import struct
 from collections.abc import Mapping
+from dataclasses import dataclass, field
 from functools import lru_cache
 from typing import Final
 
 from zyre.errors import DecodeError
-from zyre.support.light.dataclasses import dataclass, field
 from zyre.wire.fields import Cursor, pack_dictionary, pack_string, pack_strings
 
 __all__ = [

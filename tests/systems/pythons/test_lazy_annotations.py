@@ -15,9 +15,7 @@ EVALUATES = re.compile(r"\b(signature|getfullargspec|get_annotations|get_type_hi
 #: The modules that may evaluate annotations, each with its reason.
 ALLOWED = {
     "support.system.signatures": "tolerates undefined names",
-    "support.light.dataclasses": "reads only zyre's classes",
-    "support.light.tuples": "the types of a message's fields define its bytes, so they must exist",
-    "wire.codec": "likewise",
+    "wire.codec": "the types of a message's fields define its bytes, so they must exist",
     "functions.parameters": "converts arguments to their annotated types",
     "topics.callback": "converts values to the type of a callback's parameter",
     "conversion.records": "builds the types of a class's fields, so they must exist; an error says so",

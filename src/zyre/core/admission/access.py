@@ -8,6 +8,7 @@ libzyre, does not check that.)
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import replace
 from typing import Final
 
 from zyre.core.admission.hello import IDENTITY_SIZE, ReceivedHello
@@ -23,7 +24,6 @@ from zyre.events import Refused
 from zyre.identity import NOBODY, PeerId
 from zyre.refusals import RefusalCode
 from zyre.security.keys import is_key
-from zyre.support.light.dataclasses import replace
 
 __all__ = ["FAILURES", "VIOLATIONS", "AccessControl"]
 

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
 from functools import lru_cache
-from typing import Final
+from typing import Final, NamedTuple
 
 from zyre.config import Limits
 from zyre.core.newest.subscription import SUBSCRIPTIONS_HEADER
@@ -15,8 +16,6 @@ from zyre.errors import DecodeError, InvalidEndpoint, InvalidName
 from zyre.identity import PeerId
 from zyre.security.keys import KEY_TEXT
 from zyre.support.frozen_dict import FrozenDict
-from zyre.support.light.dataclasses import dataclass
-from zyre.support.light.tuples import NamedTuple
 from zyre.valid_names import check_group
 from zyre.wire import zre
 from zyre.wire.discovery.envelope import CLUSTER_HEADER

@@ -3,10 +3,11 @@ networks."""
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from zyre.core.admission.hello import HelloFields
 from zyre.core.own_addresses import Locality, is_address, is_link_local, is_loopback, without_scope
 from zyre.endpoint import Endpoint
-from zyre.support.light.dataclasses import replace
 
 __all__ = ["is_too_far", "reachable_endpoint"]
 

@@ -9,6 +9,7 @@ digests around this ring are equal, nothing more is sent. Two nodes with differe
 from __future__ import annotations
 
 from enum import Enum
+from hashlib import sha256
 from typing import Final
 
 from zyre.core.circuits.rules import Rules, path_to
@@ -19,7 +20,6 @@ from zyre.core.part import Component, Shared
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.timers import NEVER
 from zyre.identity import PeerId
-from zyre.support.light.hashes import sha256
 from zyre.wire.circuits import DIGEST_SIZE, MAX_PEERS_PER_MESSAGE, Census, Known
 
 __all__ = ["CensusDue", "Comparison"]

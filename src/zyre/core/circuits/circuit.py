@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass, field
+
 from zyre.core.circuits.effects import Hop
 from zyre.core.timers import NEVER
 from zyre.endpoint import Endpoint
 from zyre.identity import PeerId
-from zyre.support.light.dataclasses import dataclass, field
 
 __all__ = ["Circuit"]
 

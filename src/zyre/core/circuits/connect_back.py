@@ -9,7 +9,7 @@ to use, and sends HELLO through the circuit.
 from __future__ import annotations
 
 from enum import Enum
-from typing import Final
+from typing import Final, NamedTuple
 
 from zyre.core.admission.own_hello import PUBLIC_KEY_HEADER
 from zyre.core.circuits.circuit import Circuit
@@ -25,7 +25,6 @@ from zyre.endpoint import Endpoint
 from zyre.errors import DecodeError
 from zyre.identity import PeerId
 from zyre.security.keys import is_key
-from zyre.support.light.tuples import NamedTuple
 from zyre.wire import zre
 from zyre.wire.circuits import CODEC, Offer
 

@@ -11,9 +11,7 @@ connection. A ``Probe`` of such an endpoint gets no report.
 
 from __future__ import annotations
 
-from typing import TypeAlias
-
-from zyre.support.light.tuples import NamedTuple
+from typing import NamedTuple, TypeAlias
 
 __all__ = [
     "AddressRulesSet", "CircuitEffect", "CircuitReport", "CloseDoor", "DoorOpened", "DropCircuit", "Hop", "OpenDoor",

@@ -8,7 +8,7 @@ itself.
 from __future__ import annotations
 
 from itertools import pairwise
-from typing import Final
+from typing import Final, NamedTuple
 
 from zyre.core.beacon import FoundPeer
 from zyre.core.circuits.circuit import Circuit
@@ -26,7 +26,6 @@ from zyre.core.states import READY
 from zyre.endpoint import Endpoint
 from zyre.errors import DecodeError
 from zyre.identity import PeerId
-from zyre.support.light.tuples import NamedTuple
 from zyre.wire.circuits import Closed, Open, Opened, Renew
 
 __all__ = ["Relaying", "Request"]

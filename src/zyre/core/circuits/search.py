@@ -6,6 +6,7 @@ best path among their replies (Ways). Rounds are repeated with exponential backo
 
 from __future__ import annotations
 
+from dataclasses import dataclass, field
 from enum import Enum
 from typing import Final
 
@@ -18,7 +19,6 @@ from zyre.core.states import ALIVE, PENDING, READY
 from zyre.core.timers import NEVER
 from zyre.endpoint import Endpoint
 from zyre.identity import PeerId
-from zyre.support.light.dataclasses import dataclass, field
 from zyre.wire.circuits import MAX_PEERS_PER_MESSAGE, MAX_RELAYS, Open, Seek, Way, Ways
 from zyre.wire.discovery.introductions import MAX_ENDPOINT_BYTES
 

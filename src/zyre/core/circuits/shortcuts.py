@@ -7,6 +7,8 @@ end can reach the other, they switch to a circuit without relays (see ``connect_
 
 from __future__ import annotations
 
+from dataclasses import dataclass
+
 from zyre.core.circuits.circuit import Circuit
 from zyre.core.circuits.connect_back import ConnectBack, Hidden
 from zyre.core.circuits.effects import PathWorks, TryPath
@@ -18,7 +20,6 @@ from zyre.core.peers.peer import PeerRecord
 from zyre.core.security.key_rotation import KeyRotation
 from zyre.core.timers import NEVER
 from zyre.endpoint import Endpoint
-from zyre.support.light.dataclasses import dataclass
 from zyre.wire.circuits import MAX_ANNOUNCED_HOSTS, Addresses, Offer
 
 __all__ = ["Shortcuts"]

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from enum import Enum
+from hashlib import sha256
 from typing import Final
 
 from zyre.core.circuits.circuit import Circuit
@@ -11,7 +12,6 @@ from zyre.core.part import Component, Shared
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.states import READY
 from zyre.identity import PeerId
-from zyre.support.light.hashes import sha256
 from zyre.wire.circuits import CIRCUIT, CODEC, TOKEN_SIZE, Closed, Message
 
 __all__ = ["CircuitTable", "Upkeep"]

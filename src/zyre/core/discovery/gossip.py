@@ -9,6 +9,7 @@ of dead peers. Withdrawing a pair does not remove a peer that is connected.
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import dataclass
 from enum import Enum
 from typing import Final
 
@@ -21,7 +22,6 @@ from zyre.core.timers import NEVER
 from zyre.endpoint import Endpoint
 from zyre.errors import InvalidEndpoint, InvalidPeer
 from zyre.identity import PeerId
-from zyre.support.light.dataclasses import dataclass
 from zyre.wire.discovery.envelope import gossip_key
 
 __all__ = ["GossipDiscovery", "ReportedPeer"]

@@ -8,6 +8,7 @@ do not circulate. Loopback addresses are sent only to peers on the same computer
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from enum import Enum
 from typing import Final
 
@@ -19,7 +20,6 @@ from zyre.core.peers.peer import PeerRecord
 from zyre.endpoint import Endpoint
 from zyre.errors import DecodeError, InvalidEndpoint
 from zyre.identity import PeerId
-from zyre.support.light.dataclasses import replace
 from zyre.wire.discovery.introductions import (
     ASK,
     INTRODUCE,

@@ -13,6 +13,7 @@ extra beacon every 30 s to the host that most recently fell silent.
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, replace
 from enum import Enum
 from typing import Final
 
@@ -26,7 +27,6 @@ from zyre.core.timers import NEVER
 from zyre.endpoint import Endpoint
 from zyre.events import Exit
 from zyre.identity import PeerId
-from zyre.support.light.dataclasses import dataclass, replace
 
 __all__ = ["MAX_RETRY_DELAY", "LostPeers", "retry_delay"]
 

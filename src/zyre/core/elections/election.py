@@ -24,11 +24,10 @@ implementation remembers which members have answered, and has additional rules s
 from __future__ import annotations
 
 from collections.abc import Collection
-from typing import Final, TypeAlias
+from dataclasses import dataclass, field
+from typing import Final, NamedTuple, TypeAlias
 
 from zyre.identity import PeerId
-from zyre.support.light.dataclasses import dataclass, field
-from zyre.support.light.tuples import NamedTuple
 from zyre.wire import zre
 
 __all__ = ["Ballot", "Election"]

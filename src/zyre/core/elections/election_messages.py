@@ -10,7 +10,7 @@ In a large group, this election is postponed, and ``polling.rankings`` finds the
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from zyre.core.elections.election import Ballot, Election
 from zyre.core.elections.polling.large_groups import LargeGroups, has_polling
@@ -23,7 +23,6 @@ from zyre.core.peers.reach import Reach
 from zyre.core.states import Violation
 from zyre.errors import DecodeError, InvalidPeer
 from zyre.identity import PeerId
-from zyre.support.light.tuples import NamedTuple
 from zyre.wire import zre
 from zyre.wire.elections.terms import POLLING
 

@@ -13,11 +13,11 @@ a higher term.
 
 from __future__ import annotations
 
+from dataclasses import dataclass, field
 from typing import Final
 
 from zyre.core.timers import NEVER
 from zyre.identity import PeerId
-from zyre.support.light.dataclasses import dataclass, field
 
 __all__ = ["LEADER", "Claim", "VoterState", "count_of", "token_of"]
 

@@ -15,7 +15,7 @@ that long, because it can have granted a lock only to itself.
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from zyre.core.elections.lease_state import LEADER, MAX_TERM, Claim, VoterState, token_of
 from zyre.core.elections.polling.large_groups import LargeGroups, has_polling
@@ -29,7 +29,6 @@ from zyre.core.timers import NEVER
 from zyre.events import Leader, Leaderless
 from zyre.identity import LeaderId, PeerId
 from zyre.roster import Leadership
-from zyre.support.light.tuples import NamedTuple
 from zyre.wire.elections import leases
 from zyre.wire.extensions import decode_extension, encode_extension
 

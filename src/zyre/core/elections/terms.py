@@ -19,7 +19,8 @@ A term can repeat only if all members are down, and the clock is set back by mor
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
-from typing import Final
+from dataclasses import dataclass, field
+from typing import Final, NamedTuple
 
 from zyre.core.elections.lease_state import count_of, token_of
 from zyre.core.own_addresses import Locality
@@ -29,8 +30,6 @@ from zyre.core.peers.reach import Reach
 from zyre.events import Leader
 from zyre.identity import PeerId
 from zyre.roster import Leadership
-from zyre.support.light.dataclasses import dataclass, field
-from zyre.support.light.tuples import NamedTuple
 from zyre.wire import zre
 from zyre.wire.elections import terms
 from zyre.wire.extensions import decode_extension, encode_extension

@@ -10,10 +10,9 @@ requests those that it lacks itself.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
-from typing import Final
+from typing import Final, NamedTuple
 
 from zyre.core.gossip.tuple_table import TupleTable, bucket_of
-from zyre.support.light.tuples import NamedTuple
 from zyre.wire.discovery.gossip import Entry, Listing, Tuple
 
 __all__ = ["Difference", "compare", "in_frames", "listings"]

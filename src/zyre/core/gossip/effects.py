@@ -3,11 +3,10 @@ reports from the I/O layer."""
 
 from __future__ import annotations
 
-from typing import Literal, TypeAlias
+from dataclasses import dataclass
+from typing import Literal, NamedTuple, TypeAlias
 
 from zyre.core.effects import CloseLink, LinkFailed
-from zyre.support.light.dataclasses import dataclass
-from zyre.support.light.tuples import NamedTuple
 
 __all__ = ["ClientLost", "GossipEffect", "GossipReport", "OpenRemote", "Reply", "Say", "Delivery", "DeliveryReason"]
 

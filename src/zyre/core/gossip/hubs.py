@@ -7,11 +7,11 @@ connection for current ones.
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import dataclass
 
 from zyre.config import GossipConfig
 from zyre.core.gossip.neighbours import Neighbour
 from zyre.core.timers import NEVER
-from zyre.support.light.dataclasses import dataclass
 
 __all__ = ["HubLink", "Hubs"]
 

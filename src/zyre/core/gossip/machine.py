@@ -11,6 +11,7 @@ A restarted hub gets all tuples back from its clients within three seconds.
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
 
 from zyre.config import GossipConfig
 from zyre.core.effects import CloseLink
@@ -25,7 +26,6 @@ from zyre.core.gossip.transitions import CLIENT_RULES, HUB_RULES, Action, Phase
 from zyre.core.gossip.tuple_table import TupleTable
 from zyre.core.timers import NEVER, Deadlines
 from zyre.errors import DecodeError
-from zyre.support.light.dataclasses import dataclass
 from zyre.wire.discovery import gossip, zgossip
 
 __all__ = ["GossipCounters", "GossipMachine"]

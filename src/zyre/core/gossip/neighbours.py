@@ -9,10 +9,10 @@ the values that it has sent to a CZMQ node, and ignores them when they come back
 
 from __future__ import annotations
 
+from dataclasses import dataclass, field
 from typing import Final, TypeAlias
 
 from zyre.core.gossip.transitions import Phase
-from zyre.support.light.dataclasses import dataclass, field
 
 __all__ = ["Neighbour", "Place", "SentValues"]
 

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import dataclass
 from typing import Final
 
-from zyre.support.light.dataclasses import dataclass
 from zyre.wire.discovery.gossip import Beat
 
 __all__ = ["Publishers"]

@@ -24,10 +24,10 @@ The security section applies to the bind and connect sections after it.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass
 from typing import Final, TypeAlias
 
 from zyre.errors import InvalidConfig
-from zyre.support.light.dataclasses import dataclass
 from zyre.support.spelling import closest
 from zyre.wire.zpl import Setting
 

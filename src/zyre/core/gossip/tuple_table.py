@@ -14,6 +14,7 @@ from __future__ import annotations
 
 import zlib
 from collections.abc import Iterable, Iterator
+from dataclasses import dataclass
 from hashlib import blake2b
 from typing import Final
 
@@ -21,7 +22,6 @@ from zyre.config import GossipConfig
 from zyre.core.gossip.effects import Delivery, DeliveryReason
 from zyre.core.gossip.publisher_heartbeats import Publishers
 from zyre.core.timers import NEVER, Deadlines
-from zyre.support.light.dataclasses import dataclass
 from zyre.wire.discovery.gossip import BUCKETS, Beat, Entry, Stamp, State, Tuple
 
 __all__ = ["Record", "TupleTable", "bucket_of"]

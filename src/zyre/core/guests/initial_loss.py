@@ -8,11 +8,10 @@ took a snapshot of its sequence numbers, and so it can count the messages that w
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Final
+from typing import Final, NamedTuple
 
 from zyre.core.guests.numbers import Numbers, Snapshot
 from zyre.identity import PeerId
-from zyre.support.light.tuples import NamedTuple
 from zyre.wire.codec import Codec, Number4, Number8, ShortStr
 from zyre.wire.services import FIRSTS, MARK
 

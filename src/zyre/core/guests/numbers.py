@@ -13,10 +13,9 @@ from __future__ import annotations
 
 from collections import OrderedDict, deque
 from collections.abc import Hashable, Sequence
-from typing import Final, TypeAlias
+from typing import Final, NamedTuple, TypeAlias
 
 from zyre.identity import PeerId
-from zyre.support.light.tuples import NamedTuple
 
 __all__ = ["MAX_STREAMS", "KnownNumbers", "Snapshot", "Numbers", "Stream", "missed_between", "place_of", "process_of"]
 

@@ -8,13 +8,12 @@ from __future__ import annotations
 
 from collections.abc import Callable, Container, Sequence
 from heapq import heappop, heappush
-from typing import Final
+from typing import Final, NamedTuple
 
 from zyre.core.guests.initial_loss import Answer, Question
 from zyre.core.guests.numbers import MAX_STREAMS, Stream, missed_between, place_of, process_of
 from zyre.core.peers.followers import Followers
 from zyre.identity import PeerId
-from zyre.support.light.tuples import NamedTuple
 
 __all__ = ["ReorderBuffer"]
 

@@ -22,7 +22,7 @@ import struct
 import zlib
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import asdict
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from zyre.config import ClusterConfig, Limits, NodeConfig, Timing
 from zyre.core.journal.inputs import Kind, decode_payload, encode_answer, input_encoders
@@ -31,7 +31,6 @@ from zyre.errors import DecodeError, UsageError
 from zyre.events import Enter, Event, Shout, Updated, Whisper
 from zyre.identity import PeerId
 from zyre.large_content import frames_of
-from zyre.support.light.tuples import NamedTuple
 
 __all__ = [
     "BLOCK",

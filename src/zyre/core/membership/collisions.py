@@ -12,7 +12,7 @@ would attribute the goodbye to the remaining process.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
-from typing import Final
+from typing import Final, NamedTuple
 
 from zyre.core.admission.hello import ReceivedHello
 from zyre.core.admission.own_hello import PUBLIC_KEY_HEADER
@@ -23,7 +23,6 @@ from zyre.endpoint import Endpoint
 from zyre.errors import DecodeError, InvalidEndpoint
 from zyre.events import Collision
 from zyre.identity import PeerId
-from zyre.support.light.tuples import NamedTuple
 from zyre.wire import incarnations
 from zyre.wire.extensions import decode_extension, encode_extension
 

@@ -15,6 +15,7 @@ ROUTER socket accepts only one connection per identity.
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import dataclass
 from typing import Final
 
 from zyre.core.own_addresses import Locality, is_address
@@ -22,7 +23,6 @@ from zyre.core.peers.peer import PeerRecord
 from zyre.core.timers import NEVER
 from zyre.endpoint import Endpoint
 from zyre.identity import PeerId
-from zyre.support.light.dataclasses import dataclass
 
 __all__ = ["Dial", "Dialling"]
 

@@ -22,7 +22,7 @@ carries these two messages between the I/O layers of the two nodes.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
-from typing import Final
+from typing import Final, NamedTuple
 
 from zyre.core.effects import (
     AcceptDirect,
@@ -48,7 +48,6 @@ from zyre.core.part import Part, ReportHandler, Shared
 from zyre.core.peers.direct_link import COUNTER_OFFER_DELAY, DirectLink, Phase
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.states import READY, Violation
-from zyre.support.light.tuples import NamedTuple
 from zyre.wire.direct import LinkMessage, Step, decode_link, encode_link
 from zyre.wire.roster import CALM
 

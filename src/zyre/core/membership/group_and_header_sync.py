@@ -16,6 +16,7 @@ CHECK to each peer at once, because the CONFIRM also says whether that peer supp
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
 from enum import Enum
 from typing import Final
 
@@ -26,7 +27,6 @@ from zyre.core.peers.peer import PeerRecord
 from zyre.core.states import PeerState, Violation
 from zyre.events import Gap
 from zyre.identity import PeerId
-from zyre.support.light.dataclasses import dataclass
 from zyre.wire import state_sync
 from zyre.wire.extensions import decode_extension, encode_extension
 from zyre.wire.roster import USES_HEADER

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from typing import Final
 
 from zyre.config import Limits
@@ -24,7 +25,6 @@ from zyre.core.security.key_rotation import KeyRotation
 from zyre.core.security.revocations import Revocations
 from zyre.core.states import PENDING, READY, Violation
 from zyre.core.ways.switching import Switching
-from zyre.support.light.dataclasses import replace
 from zyre.wire import state_sync, zre
 
 __all__ = ["Handshake"]

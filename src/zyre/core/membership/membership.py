@@ -6,8 +6,9 @@ For each event, this module looks up the actions in the tables of ``core.states`
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
+from dataclasses import replace
 from itertools import chain
-from typing import Final
+from typing import Final, NamedTuple
 
 from zyre.core.admission.access import AccessControl
 from zyre.core.admission.hello import HelloFields, ReceivedHello
@@ -43,8 +44,6 @@ from zyre.endpoint import Endpoint
 from zyre.events import Exit, ExitReason, new_enter, new_join
 from zyre.identity import PeerId
 from zyre.roster import Peer
-from zyre.support.light.dataclasses import replace
-from zyre.support.light.tuples import NamedTuple
 from zyre.wire.discovery.envelope import envelope_of
 
 __all__ = ["LargeCluster", "Leaving", "Membership", "GroupSnapshot"]

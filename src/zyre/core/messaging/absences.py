@@ -8,13 +8,12 @@ Shouts go to the members of a group and to its followers, which are peers that s
 
 from __future__ import annotations
 
-from typing import Final
+from dataclasses import dataclass
+from typing import Final, NamedTuple
 
 from zyre.core.peers.followers import Followers, Subscription
 from zyre.identity import PeerId
 from zyre.roster import Peer
-from zyre.support.light.dataclasses import dataclass
-from zyre.support.light.tuples import NamedTuple
 
 __all__ = ["Absences", "CutOff"]
 

@@ -20,7 +20,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from enum import Enum
-from typing import Final
+from typing import Final, NamedTuple
 
 from zyre.core.discovery.announcer import Announcer
 from zyre.core.effects import CheckDirect, DirectStalled, Dropped, Pressure
@@ -33,7 +33,6 @@ from zyre.core.part import Handler, Part, ReportHandler, Shared
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.states import READY, Violation
 from zyre.identity import PeerId
-from zyre.support.light.tuples import NamedTuple
 from zyre.wire import delivery_reports
 
 __all__ = ["DeliveryReports"]

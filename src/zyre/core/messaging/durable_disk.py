@@ -5,12 +5,11 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable, Mapping
 from enum import Enum
-from typing import Final
+from typing import Final, NamedTuple
 
 from zyre.core.effects import Discard, Keep, Mark, NotPersisted, Persisted
 from zyre.core.part import Part, ReportHandler, Shared
 from zyre.identity import PeerId
-from zyre.support.light.tuples import NamedTuple
 
 __all__ = ["DurableDisk", "PendingWrite"]
 

@@ -18,12 +18,11 @@ from __future__ import annotations
 
 from collections import OrderedDict, deque
 from collections.abc import Iterator
-from typing import Final
+from typing import Final, NamedTuple
 
 from zyre.core.messaging.reliable_stream import OpenProbes
 from zyre.fates import Fates
 from zyre.identity import PeerId
-from zyre.support.light.tuples import NamedTuple
 from zyre.wire.batch import Parcel
 
 __all__ = ["DurableInbox", "DurableMessage", "DurableOutbox", "MessageRun"]

@@ -14,6 +14,7 @@ After an Exit event, the counts are kept for as long as ``Absences`` remembers t
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass
 from typing import Final, TypeAlias
 
 from zyre.core.messaging.absences import Absences, CutOff
@@ -25,7 +26,6 @@ from zyre.core.timers import NEVER
 from zyre.events import Event, ExitReason, Gap
 from zyre.identity import PeerId
 from zyre.roster import Peer
-from zyre.support.light.dataclasses import dataclass
 from zyre.wire.extensions import decode_extension, encode_extension
 from zyre.wire.gaps import EXTENSION, TOTAL, TOTAL_OK, Total, TotalOk
 

@@ -3,9 +3,10 @@ the ``TransferQueue`` for large ones."""
 
 from __future__ import annotations
 
+from typing import NamedTuple
+
 from zyre.core.messaging.chunks import ChunkedTransfers
 from zyre.core.peers.peer import PeerRecord
-from zyre.support.light.tuples import NamedTuple
 
 __all__ = ["Position", "position_of"]
 

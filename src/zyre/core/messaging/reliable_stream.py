@@ -18,11 +18,10 @@ from collections import deque
 from collections.abc import Sequence
 from itertools import chain
 from operator import attrgetter, itemgetter
-from typing import Final
+from typing import Final, NamedTuple
 
 from zyre.config import Limits
 from zyre.identity import PeerId
-from zyre.support.light.tuples import NamedTuple
 from zyre.wire.batch import Batch, Parcel
 from zyre.wire.reliable import INITIAL_CREDIT_BYTES, INITIAL_CREDIT_MESSAGES, Ack
 

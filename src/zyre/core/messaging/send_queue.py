@@ -16,8 +16,9 @@ messages of services (``slow_peers``).
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass
 from math import inf
-from typing import Final
+from typing import Final, NamedTuple
 
 from zyre.config import Limits
 from zyre.core.effects import AskRoom, CloseLink, Effect, OpenLink, Send, TimeLink, Warn
@@ -43,8 +44,6 @@ from zyre.fates import Fate
 from zyre.identity import PeerId
 from zyre.large_content import LARGE_FROM
 from zyre.roster import Peer
-from zyre.support.light.dataclasses import dataclass
-from zyre.support.light.tuples import NamedTuple
 from zyre.wire import bundle, chunk, delivery_reports, durable, relay, reliable, roster, state_sync, zre
 from zyre.wire.direct import Step, decode_link, is_link
 from zyre.wire.elections import leases

@@ -13,6 +13,7 @@ unconfirmed.
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
 from typing import Final
 
 from zyre.core.messaging.chunks import ChunkedTransfers
@@ -23,7 +24,6 @@ from zyre.core.peers.lag import Lag
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.states import ALIVE
 from zyre.core.timers import NEVER
-from zyre.support.light.dataclasses import dataclass
 from zyre.wire import zre
 
 __all__ = ["SlowPeers"]

@@ -15,11 +15,11 @@ overdue, so that messages do not pile up for a reader that has stopped.
 from __future__ import annotations
 
 from collections import deque
+from dataclasses import dataclass, field
 from typing import Final
 
 from zyre.core.timers import NEVER
 from zyre.identity import PeerId
-from zyre.support.light.dataclasses import dataclass, field
 from zyre.wire.bundle import Content
 
 __all__ = ["Flow"]

@@ -15,11 +15,12 @@ link together, some shouts arrive later.
 
 from __future__ import annotations
 
+from dataclasses import dataclass
+
 from zyre.core.newest.sender import NewestSender
 from zyre.core.part import Component, Shared
 from zyre.core.peers.groups import Departure
 from zyre.core.peers.reach import Reach
-from zyre.support.light.dataclasses import dataclass
 from zyre.wire.bundle import Content
 
 __all__ = ["LiveGroups"]

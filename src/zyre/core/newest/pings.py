@@ -8,6 +8,7 @@ too. Therefore a round ends only when all PINGs to the peer have been answered.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
 from typing import Final
 
 from zyre.core.messaging.chunks import ChunkedTransfers
@@ -15,7 +16,6 @@ from zyre.core.messaging.queue_position import Position, position_of
 from zyre.core.part import Handler, Part, ReportHandler, Shared
 from zyre.core.peers.peer import PeerRecord
 from zyre.identity import PeerId
-from zyre.support.light.dataclasses import dataclass
 from zyre.wire import zre
 
 __all__ = ["PingRounds"]

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass
 from typing import Final
 
 from zyre.core.effects import SkipUnread
@@ -14,7 +15,6 @@ from zyre.core.part import Handler, Part, Shared
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.timers import NEVER
 from zyre.identity import PeerId
-from zyre.support.light.dataclasses import dataclass
 from zyre.wire.extensions import decode_extension, encode_extension
 
 __all__ = ["Arrivals", "NewestReceiver"]

@@ -4,10 +4,9 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Sequence
-from typing import Final
+from typing import Final, NamedTuple
 
 from zyre.identity import PeerId
-from zyre.support.light.tuples import NamedTuple
 
 __all__ = ["SUBSCRIPTIONS_HEADER", "NewestSubscription", "covered", "format_subscriptions", "read_subscriptions"]
 

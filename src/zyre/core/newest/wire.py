@@ -11,10 +11,9 @@ Specified in docs/reference/protocol/wire-delivery.md.
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Final
+from typing import Final, NamedTuple
 
 from zyre.core.peers.lag import URGENT_PREFIXES
-from zyre.support.light.tuples import NamedTuple
 from zyre.wire.codec import Number8, ShortStr
 
 __all__ = [

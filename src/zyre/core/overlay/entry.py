@@ -11,8 +11,10 @@ from __future__ import annotations
 
 import struct
 from collections.abc import Sequence
+from dataclasses import dataclass
 from functools import lru_cache
-from typing import Final, cast, get_args
+from hashlib import blake2b
+from typing import Final, NamedTuple, cast, get_args
 
 from zyre.core.admission.hello import is_group
 from zyre.core.admission.own_hello import PUBLIC_KEY_HEADER
@@ -24,9 +26,6 @@ from zyre.events import Enter, Event, ExitReason, Join
 from zyre.identity import PeerId
 from zyre.roster import Peer
 from zyre.support.frozen_dict import FrozenDict
-from zyre.support.light.dataclasses import dataclass
-from zyre.support.light.hashes import blake2b
-from zyre.support.light.tuples import NamedTuple
 from zyre.wire.extensions import application_headers, told_version
 from zyre.wire.roster import Details, Member, State, encode_member, extensions_of
 

@@ -8,6 +8,7 @@ closes a connection.
 from __future__ import annotations
 
 from collections.abc import Callable
+from typing import NamedTuple
 
 from zyre.core.io_layer import Signer
 from zyre.core.membership.membership import Membership
@@ -22,7 +23,6 @@ from zyre.core.overlay.table import Table
 from zyre.core.part import Shared
 from zyre.core.profile import NodeProfile
 from zyre.endpoint import Endpoint
-from zyre.support.light.tuples import NamedTuple
 
 __all__ = ["Members", "is_signed", "new_members"]
 

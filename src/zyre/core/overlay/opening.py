@@ -7,6 +7,7 @@ because another process may have taken over the peer's port.
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from typing import Final
 
 from zyre.core.admission.hello import HelloFields
@@ -24,7 +25,6 @@ from zyre.endpoint import Endpoint
 from zyre.events import Returned
 from zyre.identity import PeerId
 from zyre.support.frozen_dict import FrozenDict
-from zyre.support.light.dataclasses import replace
 from zyre.wire import roster, zre
 from zyre.wire.bundle import Content
 

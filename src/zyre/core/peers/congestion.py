@@ -10,9 +10,8 @@ and keeps the messages that exceed the window in the peer's ``OutQueue``, where 
 
 from __future__ import annotations
 
+from dataclasses import dataclass, field
 from typing import Final
-
-from zyre.support.light.dataclasses import dataclass, field
 
 __all__ = ["CongestionWindow"]
 

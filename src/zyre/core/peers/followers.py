@@ -10,11 +10,10 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence
 from fnmatch import fnmatchcase
 from functools import lru_cache
-from typing import Final
+from typing import Final, NamedTuple
 
 from zyre.core.peers.lag import URGENT_PREFIXES
 from zyre.identity import PeerId
-from zyre.support.light.tuples import NamedTuple
 from zyre.valid_names import ROLE_PREFIXES, STRING_MAX
 
 __all__ = [

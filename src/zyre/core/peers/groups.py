@@ -10,12 +10,11 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from functools import lru_cache
 from types import MappingProxyType
-from typing import Final
+from typing import Final, NamedTuple
 
 from zyre.core.peers.followers import PATTERNS_HEADER, Followers, is_for_followers, permits
 from zyre.core.peers.peer import PeerRecord
 from zyre.identity import PeerId
-from zyre.support.light.tuples import NamedTuple
 from zyre.wire.bundle import Content
 
 __all__ = ["Arrival", "Departure", "Groups", "NewFollower", "permits"]

@@ -4,9 +4,9 @@ overtake the queue."""
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import dataclass
 from typing import Final
 
-from zyre.support.light.dataclasses import dataclass
 from zyre.wire.services import FIRSTS, MARK, RELAY
 
 __all__ = ["URGENT_PREFIXES", "Lag", "is_urgent"]

@@ -14,10 +14,9 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Sequence
 from math import inf
-from typing import Final
+from typing import Final, NamedTuple
 
 from zyre.config import Limits
-from zyre.support.light.tuples import NamedTuple
 
 __all__ = [
     "MAX_SMALL_BYTES",

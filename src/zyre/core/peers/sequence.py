@@ -21,11 +21,11 @@ look the same.
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from functools import lru_cache
 from typing import TYPE_CHECKING, Final
 
 from zyre.identity import PeerId
-from zyre.support.light.dataclasses import dataclass
 
 if TYPE_CHECKING:
     from zyre.core.peers.peer import PeerRecord

@@ -20,6 +20,7 @@ Evasive comes after about 15 s, and Exit 10 to 30 s later.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
+from typing import NamedTuple
 
 from zyre.core.effects import LinkAnswered, LinkLost, LinkRefused, Probe
 from zyre.core.part import Part, ReportHandler, Shared
@@ -27,7 +28,6 @@ from zyre.core.peers.peer import PeerRecord
 from zyre.core.presence.failure_detector import FailureDetector
 from zyre.core.states import ALIVE, READY, Input
 from zyre.core.timers import NEVER
-from zyre.support.light.tuples import NamedTuple
 from zyre.wire import zre
 
 __all__ = ["Recheck", "Verification"]

@@ -9,14 +9,13 @@ has received something from the peer just before.
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import Final
+from typing import Final, NamedTuple
 
 from zyre.core.part import Handler, Part, ReportHandler, Shared
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.presence.timeouts import SilencePhases
 from zyre.core.states import ALIVE, READY
 from zyre.identity import PeerId
-from zyre.support.light.tuples import NamedTuple
 from zyre.wire import indirect_probe, zre
 from zyre.wire.extensions import decode_extension, encode_extension
 

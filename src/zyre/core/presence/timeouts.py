@@ -10,11 +10,12 @@ when the next state could begin, and is set again if a heartbeat has arrived sin
 
 from __future__ import annotations
 
+from dataclasses import dataclass
+
 from zyre.config import Timing
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.states import ALIVE, Phase
 from zyre.core.timers import NEVER
-from zyre.support.light.dataclasses import dataclass
 
 __all__ = ["SilencePhases", "Silence"]
 

@@ -7,10 +7,9 @@ without peers has no timer. Removing a peer only clears ``record.watched``; its 
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from zyre.core.peers.peer import PeerRecord, WheelSlot
-from zyre.support.light.tuples import NamedTuple
 
 if TYPE_CHECKING:
     from zyre.core.timers import Deadlines

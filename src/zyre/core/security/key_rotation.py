@@ -14,7 +14,8 @@ opens a new connection, and sends the messages that it has held back.
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import Final
+from dataclasses import replace
+from typing import Final, NamedTuple
 
 from zyre.core.admission.hello import ReceivedHello
 from zyre.core.admission.own_hello import PUBLIC_KEY_HEADER
@@ -29,8 +30,6 @@ from zyre.core.states import PeerState
 from zyre.endpoint import Endpoint
 from zyre.identity import PeerId
 from zyre.support.frozen_dict import FrozenDict
-from zyre.support.light.dataclasses import replace
-from zyre.support.light.tuples import NamedTuple
 from zyre.wire import delivery_reports
 from zyre.wire.extensions import decode_extension, encode_extension
 from zyre.wire.security import key_rotation

@@ -6,13 +6,13 @@ peer's kernel accepts that connection, so a trial succeeds even while the peer's
 
 from __future__ import annotations
 
+from dataclasses import dataclass, field
 from typing import Final
 
 from zyre.core.own_addresses import Interface, Locality, is_link_local, without_scope
 from zyre.core.timers import NEVER
 from zyre.core.ways.wire import MAX_HOSTS, OTHER, VPN, WIRED, Address, Ways
 from zyre.endpoint import Endpoint
-from zyre.support.light.dataclasses import dataclass, field
 
 __all__ = ["HEARTBEAT_TIMEOUT", "Pair", "Way", "interface_at"]
 

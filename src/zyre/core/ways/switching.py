@@ -8,6 +8,7 @@ messages. Peers with a single way need no state here. The protocol is in docs/re
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
+from dataclasses import replace
 from enum import Enum
 from typing import Final
 
@@ -24,7 +25,6 @@ from zyre.core.timers import NEVER
 from zyre.core.ways.pair import HEARTBEAT_TIMEOUT, Pair, Way, interface_at
 from zyre.core.ways.wire import ANSWER, EXTENSION, LAYOUT, MOVE, TELL
 from zyre.identity import PeerId
-from zyre.support.light.dataclasses import replace
 from zyre.wire import zre
 from zyre.wire.direct import LinkMessage, Step
 

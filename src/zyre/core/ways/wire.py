@@ -5,9 +5,8 @@ Specified in docs/reference/protocol/ways.md.
 
 from __future__ import annotations
 
-from typing import Annotated, Final
+from typing import Annotated, Final, NamedTuple
 
-from zyre.support.light.tuples import NamedTuple
 from zyre.wire.codec import Count, Layout, Number1, ShortStr
 
 __all__ = ["ANSWER", "EXTENSION", "LAYOUT", "MAX_HOSTS", "MOVE", "OTHER", "TELL", "VPN", "WIRED", "Address", "Ways"]

@@ -21,7 +21,7 @@ from zyre.endpoint import Endpoint
 from zyre.engine.fallback import optional
 from zyre.engine.threads import spawn
 from zyre.engine.transport.transport import ZmqTransport
-from zyre.support.light.late_imports import delaying_forks
+from zyre.process.late_imports import delaying_forks
 
 if TYPE_CHECKING:
     from zyre.engine.circuits.listener import CircuitListener

@@ -12,12 +12,12 @@ secrets, so no key ever encrypts two streams.
 from __future__ import annotations
 
 import os
+from hmac import compare_digest
+from typing import NamedTuple
 
 from zyre.engine.direct.ciphers import agree, ciphers, fastest_cipher
 from zyre.errors import DecodeError
 from zyre.security.direct_keys import PROOF_SIZE, derive_keys, prove
-from zyre.support.light.hashes import compare_digest
-from zyre.support.light.tuples import NamedTuple
 from zyre.wire.direct_offers import (
     GREETING,
     KEY_PART_SIZE,

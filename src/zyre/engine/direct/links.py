@@ -13,7 +13,7 @@ import time
 from collections.abc import Callable, Collection, Sequence
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from zyre.config import NodeConfig
 from zyre.core.effects import (
@@ -48,8 +48,7 @@ from zyre.engine.direct.watchers import Found, Watcher, new_watcher
 from zyre.engine.fallback import optional
 from zyre.engine.transport.dealers import Dealers
 from zyre.engine.transport.descriptor_budget import budget
-from zyre.support.light.late_imports import delaying_forks
-from zyre.support.light.tuples import NamedTuple
+from zyre.process.late_imports import delaying_forks
 from zyre.support.signals import interruptible
 from zyre.support.system.processors import usable_processors
 from zyre.wire.door import DIRECT

@@ -14,7 +14,7 @@ import socket
 import threading
 from collections.abc import Callable, Sequence
 from functools import partial
-from typing import Final
+from typing import Final, NamedTuple
 
 from zyre.config import peer_ports
 from zyre.engine import clock
@@ -23,7 +23,6 @@ from zyre.engine.direct.handshakes import Accepting, Keys, Offering
 from zyre.engine.direct.streams import is_own_user, is_unix, listen_tcp, listen_unix, wait_for, ways_to
 from zyre.engine.fallback import optional
 from zyre.engine.transport.descriptor_budget import EXHAUSTED
-from zyre.support.light.tuples import NamedTuple
 
 __all__ = ["FEATURE", "Opener", "Ready"]
 

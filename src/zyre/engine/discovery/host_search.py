@@ -7,10 +7,9 @@ beacon, it connects to us.
 from __future__ import annotations
 
 from collections.abc import Collection
-from typing import Final
+from typing import Final, NamedTuple
 
 from zyre.core.discovery.lost_peers import MAX_RETRY_DELAY, retry_delay
-from zyre.support.light.tuples import NamedTuple
 
 __all__ = ["HostSearch"]
 

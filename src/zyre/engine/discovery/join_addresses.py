@@ -17,6 +17,7 @@ import logging
 import threading
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
+from dataclasses import dataclass
 from typing import Final, Protocol, TypeAlias
 
 from zyre.core.timers import NEVER
@@ -26,7 +27,6 @@ from zyre.engine.background_thread import Engine, EngineAlarm
 from zyre.engine.network.dns_lookup import look_up, look_up_services
 from zyre.errors import InvalidConfig, InvalidEndpoint, NodeStopped
 from zyre.support.environment import from_environment
-from zyre.support.light.dataclasses import dataclass
 from zyre.support.system.command_lines import quote
 from zyre.valid_names import check_collection
 

@@ -13,6 +13,7 @@ import selectors
 import socket
 import time
 from collections.abc import Iterable
+from dataclasses import dataclass, field, replace
 from typing import Final, cast
 
 from zyre.core.own_addresses import Interface
@@ -23,7 +24,6 @@ from zyre.engine.network.interfaces import ChoiceReason, InterfaceChoice
 from zyre.engine.network.local_network import is_denied
 from zyre.engine.transport.descriptor_budget import budget
 from zyre.errors import DecodeError
-from zyre.support.light.dataclasses import dataclass, field, replace
 from zyre.wire.discovery.beacon import decode_beacon
 from zyre.wire.discovery.beacon_request import is_request
 from zyre.wire.discovery.envelope import open_envelope

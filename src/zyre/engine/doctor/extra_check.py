@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 from importlib.util import find_spec
 
 from zyre.diagnosis import Finding
 from zyre.engine.direct.ciphers import ciphers
 from zyre.support.installation import install_command, missing_wheels
-from zyre.support.light.dataclasses import replace
 
 __all__ = ["check_extra"]
 

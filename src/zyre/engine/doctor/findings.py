@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ipaddress
 from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass, replace
 from typing import Final
 
 from zyre.core.admission.access import FAILURES, VIOLATIONS
@@ -12,7 +13,6 @@ from zyre.diagnosis import Diagnosis, Finding, worst_first
 from zyre.endpoint import Endpoint
 from zyre.engine.doctor.doctor import NetworkFacts, Reach, is_off, used
 from zyre.engine.network.interfaces import ChoiceReason
-from zyre.support.light.dataclasses import dataclass, replace
 
 __all__ = ["PeerFacts", "NodeFacts", "judge"]
 

@@ -6,6 +6,7 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Collection, Iterator
+from dataclasses import dataclass, field
 
 from zyre.core.own_addresses import without_scope
 from zyre.diagnosis import Finding
@@ -14,7 +15,6 @@ from zyre.engine.discovery.join_addresses import Seed, SeedHost, SeedName, SeedS
 from zyre.engine.doctor.doctor import Reach, ReceivedBeacon, reach
 from zyre.engine.doctor.findings import PeerFacts
 from zyre.engine.network.dns_lookup import is_address, look_up, look_up_services
-from zyre.support.light.dataclasses import dataclass, field
 
 __all__ = ["SeedFacts", "SeedLookUp", "host_to_join", "judge_seeds"]
 

@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import itertools
 from collections.abc import Callable, Iterator
+from dataclasses import dataclass, field, replace
 from functools import partial
 
 import zmq
@@ -29,7 +30,6 @@ from zyre.engine.network.interfaces import list_interfaces
 from zyre.engine.security.zap_handler import shared_zap_handler
 from zyre.errors import AddressInUse, NetworkError
 from zyre.support import rebind
-from zyre.support.light.dataclasses import dataclass, field, replace
 from zyre.support.system.socket_options import can_limit_resends
 
 __all__ = ["GossipSockets"]

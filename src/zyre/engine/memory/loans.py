@@ -10,12 +10,11 @@ import mmap
 import weakref
 from collections import deque
 from itertools import count
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from zyre.engine.memory.segments import slot_type
 from zyre.process.forks import on_fork
 from zyre.process.switch import hooks_are_on
-from zyre.support.light.tuples import NamedTuple
 from zyre.wire.direct_stream import INHERITED
 
 __all__ = ["Loans", "PeerSegment", "Usage"]

@@ -11,13 +11,12 @@ import weakref
 from collections import deque
 from collections.abc import Callable, Sequence
 from itertools import count
-from typing import Any, Final, Protocol, TypeAlias
+from typing import Any, Final, NamedTuple, Protocol, TypeAlias
 
 from zyre.engine import clock
 from zyre.engine.direct.streams import Buffer
 from zyre.engine.memory.reuse import ROTATION_BYTES, Reuse
 from zyre.engine.memory.segments import Descriptor, create_segment, slot_type
-from zyre.support.light.tuples import NamedTuple
 from zyre.wire.direct_stream import MAX_SEGMENTS
 
 __all__ = ["Audience", "Pool", "Segment", "Slot", "slot_of"]

@@ -11,10 +11,9 @@ import os
 import socket
 import struct
 import sys
-from typing import Final
+from typing import Final, NamedTuple
 
 from zyre.engine.network import netlink
-from zyre.support.light.tuples import NamedTuple
 
 __all__ = ["Address", "system_addresses"]
 

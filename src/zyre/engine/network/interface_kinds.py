@@ -9,10 +9,9 @@ import struct
 import sys
 from array import array
 from itertools import islice
-from typing import Final
+from typing import Final, NamedTuple
 
 from zyre.core.own_addresses import InterfaceKind
-from zyre.support.light.tuples import NamedTuple
 
 __all__ = [
     "DefaultRoute",

@@ -14,6 +14,7 @@ import re
 import socket
 import sys
 from collections.abc import Callable, Iterable
+from dataclasses import dataclass
 from enum import StrEnum
 from functools import cache
 from typing import Final, TypeAlias
@@ -33,7 +34,6 @@ from zyre.engine.network.interface_kinds import (
 from zyre.engine.network.routes import own_address_toward
 from zyre.errors import InvalidConfig, NetworkError, NoInterface
 from zyre.support.environment import from_environment
-from zyre.support.light.dataclasses import dataclass
 from zyre.valid_names import check_collection
 
 __all__ = [

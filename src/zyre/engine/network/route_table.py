@@ -6,10 +6,9 @@ import socket
 import struct
 from contextlib import closing, suppress
 from itertools import islice
-from typing import Final
+from typing import Final, NamedTuple
 
 from zyre.engine.network import netlink
-from zyre.support.light.tuples import NamedTuple
 
 __all__ = ["Route", "narrow_routes"]
 

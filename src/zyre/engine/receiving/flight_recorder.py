@@ -15,8 +15,9 @@ import threading
 import weakref
 from collections import deque
 from collections.abc import Callable, Mapping
+from dataclasses import dataclass
 from itertools import count
-from typing import TYPE_CHECKING, Any, Final, TypeAlias
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias
 
 from zyre.config import NodeConfig
 from zyre.core.driver import Driver
@@ -30,8 +31,6 @@ from zyre.large_content import frames_of
 from zyre.roster import Roster
 from zyre.statistics import Statistics
 from zyre.support.environment import from_environment
-from zyre.support.light.dataclasses import dataclass
-from zyre.support.light.tuples import NamedTuple
 
 if TYPE_CHECKING:
     from zyre.engine.receiving.event_queue import EventQueue

@@ -9,13 +9,12 @@ from __future__ import annotations
 
 import logging
 from collections import deque
-from typing import Final
+from typing import Final, NamedTuple
 from weakref import WeakSet
 
 from zyre.core.host import Host
 from zyre.engine import clock
 from zyre.support import log_shield
-from zyre.support.light.tuples import NamedTuple
 
 __all__ = ["LogLine", "RecentWarnings", "of_zyre", "private_hosts", "watch"]
 

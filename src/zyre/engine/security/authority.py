@@ -21,6 +21,7 @@ import secrets
 import time
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
+from dataclasses import dataclass
 from itertools import chain, count
 from pathlib import Path
 from typing import Final
@@ -49,7 +50,6 @@ from zyre.support.disk.damage import DamagedSettings, give_up, report_damage
 from zyre.support.disk.filelock import lock
 from zyre.support.disk.textfiles import user_path
 from zyre.support.folders.walk import files_in
-from zyre.support.light.dataclasses import dataclass
 from zyre.wire.zpl import Setting
 
 __all__ = [

@@ -10,7 +10,8 @@ from __future__ import annotations
 import logging
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Mapping
-from typing import TYPE_CHECKING, Final
+from dataclasses import replace
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 import zmq
 
@@ -37,8 +38,6 @@ from zyre.roster import Peer, Roster
 from zyre.security.access_rules import ANYONE, Access, groups_of, judge, judge_key
 from zyre.security.certificate import Certificate
 from zyre.security.keys import KeyPair, encode_key
-from zyre.support.light.dataclasses import replace
-from zyre.support.light.tuples import NamedTuple
 from zyre.wire.security.zap import ZapRequest
 
 if TYPE_CHECKING:

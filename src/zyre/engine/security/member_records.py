@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import threading
 from collections import OrderedDict
+from typing import NamedTuple
 
 from zyre.engine.security.signing import VerifyingKey, is_signed
 from zyre.refusals import RefusalCode
@@ -12,7 +13,6 @@ from zyre.security.certificate import Certificate
 from zyre.security.credential import NAME, Credential
 from zyre.security.keys import public_key_text
 from zyre.security.revocation import Revocations
-from zyre.support.light.tuples import NamedTuple
 
 __all__ = ["MemberRecord", "MemberRecords", "record_of"]
 

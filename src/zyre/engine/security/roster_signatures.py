@@ -11,7 +11,7 @@ import secrets
 import time
 from base64 import b64encode
 from functools import lru_cache
-from typing import Final
+from typing import Final, NamedTuple
 
 from zyre.core.admission.hello import IDENTITY_SIZE
 from zyre.engine.security.member_records import MemberRecord, MemberRecords, record_of
@@ -19,7 +19,6 @@ from zyre.engine.security.signing import SigningKey, is_signed, signing_key_of
 from zyre.errors import DecodeError, InvalidKey
 from zyre.security.certificate import Certificate
 from zyre.security.credential import credential_of, format_certificate, parse_certificate
-from zyre.support.light.tuples import NamedTuple
 from zyre.wire import relay, roster
 from zyre.wire.extensions import decode_extension
 from zyre.wire.security.signed_roster import SALT_SIZE, SignedCopy, SignedEntry, digest_of

@@ -21,7 +21,7 @@ from collections import Counter
 from collections.abc import Callable, Container, Iterable, Mapping
 from contextlib import suppress
 from math import inf
-from typing import Final
+from typing import Final, NamedTuple
 
 from zyre.core.node import NodeMachine
 from zyre.core.own_addresses import without_scope
@@ -32,7 +32,6 @@ from zyre.engine.network.dns_lookup import without_mapping
 from zyre.engine.transport.black_holes import TcpState
 from zyre.engine.transport.tcp_options import each_connection, inode_of
 from zyre.identity import PeerId
-from zyre.support.light.tuples import NamedTuple
 from zyre.support.signals import was_told_to_end
 
 __all__ = ["Overtime", "Progress", "is_alive", "is_far_and_alive", "measure_progress"]

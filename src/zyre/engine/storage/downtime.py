@@ -10,10 +10,10 @@ and after. Otherwise a wrong date could make durable messages expire.
 from __future__ import annotations
 
 import time
+from typing import NamedTuple
 
 from zyre.engine import clock
 from zyre.support.kernel_clock import read_synchronisation
-from zyre.support.light.tuples import NamedTuple
 from zyre.support.system.identifiers import boot_id
 
 __all__ = ["Moment", "downtime", "this_moment"]

@@ -6,12 +6,11 @@ from __future__ import annotations
 
 import os
 import time
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from zyre.errors import InvalidConfig
 from zyre.identity import PeerId
 from zyre.support.disk.textfiles import user_path
-from zyre.support.light.tuples import NamedTuple
 
 if TYPE_CHECKING:
     from zyre.engine.storage.identity_file import KeptIdentity

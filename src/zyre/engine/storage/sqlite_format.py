@@ -5,11 +5,11 @@ earlier versions, which have none.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from zyre.engine.storage.sqlite_rows import Table
-from zyre.support.light.dataclasses import dataclass
 
 if TYPE_CHECKING:
     from zyre.engine.storage.sqlite_tables import SealedTables

@@ -11,12 +11,11 @@ import os
 import struct
 from contextlib import suppress
 from pathlib import Path
-from typing import Final
+from typing import Final, NamedTuple
 from zlib import crc32
 
 from zyre.engine.storage.sqlite_rows import FILE_ID_BYTES, PAGE, Tally
 from zyre.support.disk.syncing import create_private
-from zyre.support.light.tuples import NamedTuple
 
 __all__ = ["Frame", "TallyFile", "has_lost_commits", "read_frames"]
 

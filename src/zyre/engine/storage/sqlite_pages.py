@@ -12,11 +12,10 @@ import os
 import struct
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
-from typing import Any, BinaryIO, Final
+from typing import Any, BinaryIO, Final, NamedTuple
 
 from zyre.engine.storage.sqlite_log import Frame
 from zyre.engine.storage.sqlite_rows import MAGIC, PAGE
-from zyre.support.light.tuples import NamedTuple
 
 __all__ = ["Cell", "Pages", "content_start", "is_leaf", "pointers", "sealed_cells"]
 

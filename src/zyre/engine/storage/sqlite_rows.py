@@ -14,10 +14,8 @@ from __future__ import annotations
 import sqlite3
 import struct
 from collections.abc import Sequence
-from typing import Any, Final, TypeAlias
+from typing import Any, Final, NamedTuple, TypeAlias
 from zlib import crc32
-
-from zyre.support.light.tuples import NamedTuple
 
 __all__ = [
     "MAGIC",

@@ -10,14 +10,13 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
-from typing import Any, BinaryIO, Final
+from typing import Any, BinaryIO, Final, NamedTuple
 
 from zyre.engine.storage.sqlite_format import Format
 from zyre.engine.storage.sqlite_log import Frame
 from zyre.engine.storage.sqlite_pages import Cell, Pages, content_start, is_leaf, pointers, sealed_cells
 from zyre.engine.storage.sqlite_rows import PAGE, SUM_MODULUS, Table, Tally, checksum_of, commit_of, file_id_of
 from zyre.engine.storage.sqlite_tables import SealedTables
-from zyre.support.light.tuples import NamedTuple
 
 __all__ = ["Salvage"]
 

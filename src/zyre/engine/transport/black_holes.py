@@ -23,8 +23,9 @@ import sys
 import time
 from collections.abc import Callable, Container, Mapping
 from contextlib import suppress
+from dataclasses import dataclass, field
 from functools import partial
-from typing import Final
+from typing import Final, NamedTuple
 
 from zyre.core.own_addresses import without_scope
 from zyre.core.timers import NEVER
@@ -33,8 +34,6 @@ from zyre.engine import clock
 from zyre.engine.network.dns_lookup import without_mapping
 from zyre.engine.transport.tcp_options import each_connection, set_retry_delay
 from zyre.engine.transport.trials import Trials
-from zyre.support.light.dataclasses import dataclass, field
-from zyre.support.light.tuples import NamedTuple
 from zyre.support.system.socket_options import TCP_INFO
 
 __all__ = ["BlackHoles", "Places", "Suspicion", "TcpState"]

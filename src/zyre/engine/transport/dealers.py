@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Sequence
+from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -23,7 +24,6 @@ from zyre.engine.transport.descriptor_budget import INPROC_LINK, LINK, budget
 from zyre.engine.transport.large_messages import COUNTED_FROM, LAST, MORE, LargeSends
 from zyre.errors import InvalidEndpoint
 from zyre.refusals import RefusalCode
-from zyre.support.light.dataclasses import replace
 
 if TYPE_CHECKING:
     from zyre.engine.security.curve_protection import Protection

@@ -15,12 +15,11 @@ import time
 from collections import deque
 from collections.abc import Iterator
 from contextlib import contextmanager
-from typing import Final
+from typing import Final, NamedTuple
 
 from zyre.errors import NetworkError
 from zyre.process.forks import on_fork
 from zyre.process.limits import raise_open_limit
-from zyre.support.light.tuples import NamedTuple
 
 try:
     import resource

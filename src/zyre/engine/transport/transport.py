@@ -12,6 +12,7 @@ import time
 from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 import zmq
@@ -43,7 +44,6 @@ from zyre.engine.transport.trials import Trials
 from zyre.errors import NoInterface
 from zyre.large_content import LARGE_FROM
 from zyre.refusals import RefusalCode
-from zyre.support.light.dataclasses import replace
 from zyre.wire.bundle import BUNDLE
 from zyre.wire.discovery.knock import QUESTION, QUESTION_ID
 from zyre.wire.zre import identity_frame

@@ -21,14 +21,13 @@ from collections import deque
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import partial
-from typing import Final
+from typing import Final, NamedTuple
 
 from zyre.core.host import PEER_POLL_INTERVAL, Host, Lifecycle, Waker, is_name, wait_for_discovery
 from zyre.errors import NodeStopped, ZyreError
 from zyre.roster import Peer, Roster
 from zyre.services.meeting.search import STALL_TIMEOUT, FirstPeers, poll_interval
 from zyre.support.haste import is_in_haste
-from zyre.support.light.tuples import NamedTuple
 from zyre.support.signals import ShieldedLock
 
 __all__ = ["FirstMessages"]

@@ -13,9 +13,7 @@ import re
 import struct
 import zlib
 from collections.abc import Iterator
-from typing import Final
-
-from zyre.support.light.tuples import NamedTuple
+from typing import Final, NamedTuple
 
 __all__ = ["Damage", "packed", "read_entries"]
 

@@ -11,9 +11,7 @@ import errno
 import os
 import shutil
 from contextlib import suppress
-from typing import Final
-
-from zyre.support.light.tuples import NamedTuple
+from typing import Final, NamedTuple
 
 __all__ = ["Space", "disk_space", "file_system_id", "inode_space"]
 

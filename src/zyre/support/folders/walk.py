@@ -10,13 +10,13 @@ import stat
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import suppress
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, Literal
 
 from zyre.support.folders.left_out import reason_of
 from zyre.support.folders.marks import MARK_FILES, marks_in
 from zyre.support.folders.names import NOT_UTF8, OWN, is_litter, is_utf8
-from zyre.support.light.dataclasses import dataclass
 
 __all__ = ["MAX_FOLDER_DEPTH", "Walk", "files_in", "is_link"]
 

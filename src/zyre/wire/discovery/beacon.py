@@ -6,10 +6,10 @@ Specified in docs/reference/protocol/formats.md.
 from __future__ import annotations
 
 import struct
+from dataclasses import dataclass
 from typing import Final
 
 from zyre.errors import DecodeError
-from zyre.support.light.dataclasses import dataclass
 
 __all__ = ["MAX_SIZE", "STARTS", "Beacon", "decode_beacon", "encode_beacon"]
 

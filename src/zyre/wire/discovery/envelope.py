@@ -9,9 +9,8 @@ Specified in docs/reference/protocol/formats.md.
 from __future__ import annotations
 
 from functools import lru_cache
+from hashlib import sha256
 from typing import Final
-
-from zyre.support.light.hashes import sha256
 
 __all__ = ["CLUSTER_HEADER", "CLUSTER_START", "ENVELOPE_SIZE", "envelope_of", "gossip_key", "open_envelope"]
 

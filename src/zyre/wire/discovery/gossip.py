@@ -7,11 +7,10 @@ from __future__ import annotations
 
 import struct
 from collections.abc import Iterable, Iterator, Sequence
-from typing import Final
+from dataclasses import dataclass
+from typing import Final, NamedTuple
 
 from zyre.errors import DecodeError
-from zyre.support.light.dataclasses import dataclass
-from zyre.support.light.tuples import NamedTuple
 from zyre.wire.discovery.zgossip import read_key
 from zyre.wire.fields import Cursor, pack_longstr, pack_string
 

@@ -6,9 +6,8 @@ Specified in docs/reference/protocol/wire-membership.md.
 
 from __future__ import annotations
 
-from typing import Annotated, Final
+from typing import Annotated, Final, NamedTuple
 
-from zyre.support.light.tuples import NamedTuple
 from zyre.wire.codec import Count, ShortStr, raw
 
 __all__ = [

@@ -13,10 +13,9 @@ import ipaddress
 import struct
 from collections.abc import Iterable
 from functools import lru_cache
-from typing import Final
+from typing import Final, NamedTuple
 
 from zyre.errors import DecodeError
-from zyre.support.light.tuples import NamedTuple
 
 __all__ = [
     "MAX_SEALED",

@@ -9,10 +9,10 @@ Specified in docs/reference/protocol/wire-gossip.md.
 from __future__ import annotations
 
 import struct
+from dataclasses import dataclass
 from typing import Final
 
 from zyre.errors import DecodeError
-from zyre.support.light.dataclasses import dataclass
 from zyre.wire.fields import Cursor, pack_longstr, pack_string
 
 __all__ = [

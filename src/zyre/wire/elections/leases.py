@@ -5,9 +5,8 @@ Specified in docs/reference/protocol/wire-membership.md.
 
 from __future__ import annotations
 
-from typing import Final
+from typing import Final, NamedTuple
 
-from zyre.support.light.tuples import NamedTuple
 from zyre.wire.codec import Number4, Number8, ShortStr
 
 __all__ = ["CLAIM", "HELD", "MESSAGE_NAMES", "POLLING", "RELEASE", "VOTE", "Claim", "Release", "Vote"]

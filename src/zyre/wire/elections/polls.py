@@ -8,10 +8,9 @@ Specified in docs/reference/protocol/wire-membership.md.
 from __future__ import annotations
 
 from functools import lru_cache
-from typing import Final
+from typing import Final, NamedTuple
 
 from zyre.identity import PeerId
-from zyre.support.light.tuples import NamedTuple
 from zyre.wire.codec import Codec, Number1, Number4, Number8, ShortStr
 
 __all__ = ["CODEC", "DUPLICATE", "FLOOD", "HOLDS", "LAST", "Answer", "Outcome", "Poll", "decode"]

@@ -5,9 +5,8 @@ Specified in docs/reference/protocol/wire-membership.md.
 
 from __future__ import annotations
 
-from typing import Final
+from typing import Final, NamedTuple
 
-from zyre.support.light.tuples import NamedTuple
 from zyre.wire.codec import Number8, ShortStr
 
 __all__ = ["MESSAGE_NAMES", "POLLING", "SEEN", "TERM", "GroupTerm"]

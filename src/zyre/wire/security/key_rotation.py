@@ -6,9 +6,8 @@ Specified in docs/reference/protocol/wire-security.md.
 
 from __future__ import annotations
 
-from typing import Final
+from typing import Final, NamedTuple
 
-from zyre.support.light.tuples import NamedTuple
 from zyre.wire.codec import Number4
 
 __all__ = ["MESSAGE_NAMES", "PARK", "PARKED", "PAUSE", "PAUSED", "Pause"]

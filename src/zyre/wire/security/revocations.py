@@ -5,10 +5,9 @@ Specified in docs/reference/protocol/wire-security.md.
 
 from __future__ import annotations
 
-from typing import Final
+from typing import Final, NamedTuple
 
 from zyre.errors import DecodeError
-from zyre.support.light.tuples import NamedTuple
 from zyre.wire.codec import Number8
 from zyre.wire.zre import HEADER_SIZE
 

@@ -6,10 +6,9 @@ Specified in docs/reference/protocol/wire-roster.md.
 
 from __future__ import annotations
 
-from typing import Annotated, Final, TypeAlias
+from hashlib import blake2b
+from typing import Annotated, Final, NamedTuple, TypeAlias
 
-from zyre.support.light.hashes import blake2b
-from zyre.support.light.tuples import NamedTuple
 from zyre.wire.codec import Layout, raw
 from zyre.wire.relay import Relayed
 from zyre.wire.roster import Member, escape, unescape

@@ -7,10 +7,9 @@ reply    "1.0"  id  status code  status text  user id  metadata
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Final
+from typing import Final, NamedTuple
 
 from zyre.errors import DecodeError
-from zyre.support.light.tuples import NamedTuple
 
 __all__ = ["ALLOWED", "DENIED", "ZapRequest", "decode_zap_request", "encode_zap_reply"]
 

@@ -13,6 +13,7 @@ releases a lease names a waiting member as the next favourite.
 from __future__ import annotations
 
 import math
+from dataclasses import dataclass
 from typing import Any, Final, Protocol
 
 from zyre.core.elections.lease_state import LEADER, MAX_TERM, Claim, VoterState
@@ -20,7 +21,6 @@ from zyre.core.elections.polling.large_groups import LargeGroups, Wake
 from zyre.core.elections.polling.polls import UUID_BYTES, Polls, Round, Tally, Topic
 from zyre.core.peers.reach import Reach
 from zyre.identity import PeerId
-from zyre.support.light.dataclasses import dataclass
 from zyre.wire.elections import leases
 from zyre.wire.elections.polls import FLOOD, HOLDS, Outcome, Poll
 

@@ -5,10 +5,9 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import cache
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from zyre.core.part import Part, ReportHandler, Shared
-from zyre.support.light.tuples import NamedTuple
 
 if TYPE_CHECKING:
     from zyre.core.elections.polling.electorate import Electorate

@@ -14,6 +14,7 @@ polls cost as much as a few. The safety of locks does not depend on this module:
 from __future__ import annotations
 
 from collections.abc import Iterable
+from dataclasses import dataclass, field
 from typing import Any, ClassVar, Final
 
 from zyre.core.elections.polling.large_groups import LargeGroups, Wake
@@ -23,7 +24,6 @@ from zyre.core.peers.reach import Reach
 from zyre.core.timers import NEVER
 from zyre.errors import DecodeError
 from zyre.identity import PeerId
-from zyre.support.light.dataclasses import dataclass, field
 from zyre.wire.elections.polls import CODEC, DUPLICATE, FLOOD, HOLDS, LAST, Answer, Outcome, Poll, decode
 from zyre.wire.zre import HEADER_SIZE
 

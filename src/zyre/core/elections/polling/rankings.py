@@ -11,6 +11,7 @@ An election in a large group costs each member one to three messages per second.
 from __future__ import annotations
 
 import math
+from dataclasses import dataclass
 from typing import Any, Final, Protocol
 
 from zyre.core.elections.lease_state import LEADER
@@ -19,7 +20,6 @@ from zyre.core.elections.polling.polls import Polls, Round, Tally, Topic
 from zyre.core.elections.terms import MAX_TERM, Terms
 from zyre.core.peers.reach import Reach
 from zyre.identity import PeerId
-from zyre.support.light.dataclasses import dataclass
 from zyre.wire.elections.polls import FLOOD, HOLDS, Outcome, Poll
 from zyre.wire.elections.terms import POLLING
 

@@ -16,7 +16,7 @@ is_whole = True
 """
 PROGRAM = """
 import os, sys, threading
-from zyre.support.light import late_imports
+from zyre.process import late_imports
 late_imports._FORK_TIMEOUT = None
 importing, forking = threading.Event(), threading.Event()
 def load():
