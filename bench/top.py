@@ -58,7 +58,7 @@ def main() -> None:
         crowd(options.nodes, options.crowd)
         return
     enter()
-    from tests.overview.session import Session  # after the private network was entered
+    from tests.cli.top.session import Session  # after the private network was entered
 
     # the command's node gets a certain port, so that the crowd can connect to it
     port = unused_port()

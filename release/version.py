@@ -9,7 +9,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[1]
 VERSION: str = runpy.run_path(str(ROOT / "src/zyre/version.py"))["VERSION"]
 COPIES = (
-    "src/zyre/web/pages/shared/package.json",
+    "src/zyre/web/client/package.json",
     "micropython/package.json",
     "micropython/zyre.py",
     "java/Zyre.java",

@@ -25,7 +25,7 @@ from pathlib import Path
 from statistics import median
 from typing import Any
 
-from zyre.web.site.app import PAGES
+from zyre.web.files.client_folder import CLIENT
 
 HERE = Path(__file__).resolve().parent
 WORK = HERE.parents[1] / ".cache" / "pages"
@@ -154,7 +154,7 @@ def main() -> None:
     if unknown := set(options.parts) - set(PARTS):
         parser.error(f"there is no measurement {min(unknown)!r}; choose from {', '.join(PARTS)}")
     shutil.copytree(HERE, WORK, dirs_exist_ok=True)
-    shutil.copytree(PAGES / "shared", WORK / "zyre", dirs_exist_ok=True)
+    shutil.copytree(CLIENT, WORK / "zyre", dirs_exist_ok=True)
     if options.install:
         subprocess.run(["npm", "install", "--no-audit", "--no-fund", "--ignore-scripts"], cwd=WORK, check=True)
         return

@@ -132,7 +132,6 @@ if _typing.TYPE_CHECKING:  # many programs never use these names, so ``__getattr
     from zyre import timeline as timeline
     from zyre import triggers as triggers
     from zyre import web as web
-    from zyre.calls.values import Reply, Request
     from zyre.clock import Clock as Clock
     from zyre.diagnosis import Diagnosis, Finding
     from zyre.engine.earlier_nodes import stop_node
@@ -150,6 +149,7 @@ if _typing.TYPE_CHECKING:  # many programs never use these names, so ``__getattr
     from zyre.jobs.values import JobCancelled, JobFailed, JobTimeout
     from zyre.node.async_node import AsyncNode
     from zyre.node.exactly_once import once
+    from zyre.requests.values import Reply, Request
     from zyre.security.access_rules import Access
     from zyre.security.certificate import Certificate
     from zyre.share import SharedFolder as SharedFolder
@@ -319,8 +319,8 @@ __version__ = _VERSION
 #: Names that are imported on first access, each with its module.
 _LATER: _typing.Final = {
     "AsyncNode": "node.async_node",
-    "Reply": "calls.values",
-    "Request": "calls.values",
+    "Reply": "requests.values",
+    "Request": "requests.values",
     "Diagnosis": "diagnosis",
     "Finding": "diagnosis",
     "load_certificate": "engine.security.certificate_files",

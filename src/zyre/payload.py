@@ -104,7 +104,7 @@ def plain_number(value: object) -> object:
     """Convert a NumPy number to a Python number, and raise TypeError for any other value. Pass this function as the
     ``default`` argument of a JSON encoder.
     """
-    from zyre.arrays import plain
+    from zyre.conversion.arrays import plain
 
     return plain.plain_number(value)
 
@@ -283,20 +283,20 @@ def _encode_frame(index: int, frame: object, join: Join) -> Any:
 # import statement would cost a microsecond for every message.
 @cache
 def _load_pack() -> Callable[[object], list[bytes | memoryview] | None]:
-    from zyre.arrays.packing import pack
+    from zyre.conversion.arrays.packing import pack
 
     return pack
 
 
 @cache
 def _load_unpack() -> Callable[[memoryview, bool], Any]:
-    from zyre.arrays.unpacking import unpack
+    from zyre.conversion.arrays.unpacking import unpack
 
     return unpack
 
 
 def _why_invalid(frame: bytes, error: Exception) -> str:
-    from zyre.arrays.layout import MARK
+    from zyre.conversion.arrays.layout import MARK
 
     if frame[: len(MARK)] == MARK:
         return "it was sent without a codec: read it with unpack()"

@@ -14,7 +14,7 @@ from tests.cli.awkward import NAME, all_commands, assert_harmless
 from tests.house.checks import modules
 from zyre.cli import COMMANDS, cli
 from zyre.diagnosis import COMPLAINTS
-from zyre.remote_diagnosis.sentences import SENTENCES
+from zyre.doctor.sentences import SENTENCES
 
 #: A command in quotes, after a colon or a prompt, or at the beginning of a line.
 NAMED = re.compile(r"(?:['`]|[:$] +|^ *)zyre ([a-z][^`;,#()|>\n]*?)(?=(?<! )'|[`;,#()|>]|[.:] |  |$)", re.MULTILINE)

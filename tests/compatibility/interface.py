@@ -24,13 +24,13 @@ import click
 
 #: The documented modules. What docs and examples import from elsewhere is added to them.
 MODULES = (
-    *("zyre", "zyre.calls", "zyre.config", "zyre.errors", "zyre.events", "zyre.gossip", "zyre.groups", "zyre.node"),
+    *("zyre", "zyre.requests", "zyre.config", "zyre.errors", "zyre.events", "zyre.gossip", "zyre.groups", "zyre.node"),
     *("zyre.sockets", "zyre.sockets.errors", "zyre.streams", "zyre.testing"),
     *("zyre.lowlevel", "zyre.sim", "zyre.sim.actions", "zyre.sim.faults"),
     *("zyre.files", "zyre.share", "zyre.localsend", "zyre.filemq", "zyre.web", "zyre.guests", "zyre.bridge"),
     *("zyre.bridge.mqtt", "zyre.bridge.nats", "zyre.state", "zyre.documents", "zyre.eventlog", "zyre.clock"),
     *("zyre.timeline", "zyre.jobs", "zyre.compute", "zyre.logs", "zyre.metrics", "zyre.recording", "zyre.triggers"),
-    *("zyre.vitals", "zyre.overview", "zyre.remote_diagnosis", "zyre.devices", "zyre.services"),
+    *("zyre.vitals", "zyre.cli.top", "zyre.doctor", "zyre.devices", "zyre.services"),
     *("zyre.pyre", "zyre.pyre.zactor", "zyre.pyre.zbeacon", "zyre.pyre.zhelper", "zyre.pyre.zsocket"),
 )
 

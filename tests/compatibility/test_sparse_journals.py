@@ -26,6 +26,6 @@ def test_the_journal_is_replayed_with_the_same_events(commit, tmp_path):
 
 @pytest.mark.parametrize("commit", BEFORE_THE_MOVE)
 def test_the_events_depend_on_state_that_has_moved_to_another_class(commit, tmp_path, monkeypatch):
-    monkeypatch.delitem(MOVED, "zyre.core.overlay.relay.Relay._streams")
+    monkeypatch.delitem(MOVED, "zyre.core.overlay.multicast.Relay._streams")
     with pytest.raises(ReplayDiffers):
         replay(commit, tmp_path)

@@ -27,7 +27,7 @@ USERS_OF_THE_HOST = {
     "filemq.publisher": "the header VOLUME identifies the folder, too",
     "localsend.device": "apps know a device by its stored certificate",
     "metrics.server": "a label for the present run",
-    "remote_diagnosis.computer": "compared only among running nodes",
+    "doctor.computer": "compared only among running nodes",
     "support.system.identifiers": "defines lasting_host_id",
     "web.http.hosts_and_origins": "the present name opens the site",
     "web.pages.inbox.backup.folder": "names only a file that is being written",

@@ -25,8 +25,8 @@ from hypothesis import example, given
 from hypothesis import strategies as st
 from numpy.typing import NDArray
 
-from zyre.arrays.layout import MARK
 from zyre.conversion import check_annotation, from_frames, from_plain, to_frames, to_plain
+from zyre.conversion.arrays.layout import MARK
 from zyre.conversion.frames import MAX_JSON_BYTES
 from zyre.errors import InvalidPayload, InvalidType, PayloadError
 

@@ -85,7 +85,7 @@ CASES = {
     "groups.Group": lambda node, place: node.group("G"),
     "groups.Changes": lambda node, place: node.group("G").changes(),
     "groups.Lock": lambda node, place: node.group("G").lock("door"),
-    "calls.Answers": lambda node, place: node.ask("G", "nothing"),
+    "requests.Answers": lambda node, place: node.ask("G", "nothing"),
     "state.State": lambda node, place: node.state("G"),
     "state.StateMap": lambda node, place: node.state("G").map("votes"),
     "state.Counter": lambda node, place: node.state("G").counter("visitors"),
@@ -124,7 +124,7 @@ ASYNC_CASES = {
     "groups.AsyncGroup": lambda node: node.group("G"),
     "groups.AsyncChanges": lambda node: node.group("G").changes(),
     "groups.AsyncLock": lambda node: node.group("G").lock("door"),
-    "calls.AsyncAnswers": lambda node: node.ask("G", "nothing"),
+    "requests.AsyncAnswers": lambda node: node.ask("G", "nothing"),
     "services.Feed as an iterator": lambda node: aiter(node.state("G").changes()),
 }
 

@@ -13,7 +13,7 @@ from tests.bridge.support import new_node
 from tests.devices.raw import RawDevice
 from tests.support.patience import PATIENCE
 from tests.web.page_client import PageClient
-from zyre.calls.open_streams import Streams
+from zyre.requests.open_streams import Streams
 
 
 def add(x: int, y: int) -> int:

@@ -6,8 +6,8 @@ import numpy as np
 from tests.fuzz.guided import fuzz, instrumented
 
 with instrumented():
-    import zyre.arrays.unpacking  # noqa: F401  # loaded here, so that it is instrumented
-    from zyre.arrays.summary import summarize
+    import zyre.conversion.arrays.unpacking  # noqa: F401  # loaded here, so that it is instrumented
+    from zyre.conversion.arrays.summary import summarize
     from zyre.errors import PayloadError
     from zyre.events import Whisper
     from zyre.identity import PeerId

@@ -6,12 +6,12 @@ from types import SimpleNamespace
 from tests.fuzz.guided import fuzz, instrumented
 
 with instrumented():
-    from zyre.calls import wire
-    from zyre.calls.dispatcher import Calls
     from zyre.config import Limits
     from zyre.errors import DecodeError
     from zyre.events import Exit, Whisper
     from zyre.identity import PeerId
+    from zyre.requests import wire
+    from zyre.requests.dispatcher import Calls
 
 PEER = PeerId("5" * 32)
 LIMITS = Limits(service_requests=8, service_requests_of_peer=4)

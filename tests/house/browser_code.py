@@ -16,7 +16,7 @@ from pathlib import Path
 from tests.house.checks import ROOT
 
 TOOLS = ROOT / "node_modules" / ".bin"
-SHARED = Path("src/zyre/web/pages/shared")
+SHARED = Path("src/zyre/web/client")
 SCRIPTS = (".js", ".mjs", ".cjs", ".jsx", ".ts", ".mts", ".cts", ".tsx")
 #: Folders with installed or built files, besides virtual environments.
 GENERATED = {".git", ".cache", ".hypothesis", ".mypy_cache", "__pycache__", "build", "dist", "node_modules"}

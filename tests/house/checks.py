@@ -15,18 +15,18 @@ SRC = ROOT / "src" / "zyre"
 #: The layer of every top-level package and module of zyre. "" is zyre/__init__.py.
 LAYERS = {
     **dict.fromkeys(("errors", "identity", "endpoint", "events", "roster", "config", "statistics", "refusals"), 0),
-    **dict.fromkeys(("payload", "arrays", "valid_names", "large_content", "fates", "diagnosis", "support"), 0),
+    **dict.fromkeys(("payload", "valid_names", "large_content", "fates", "diagnosis", "support"), 0),
     **dict.fromkeys(("version", "peer_versions", "process", "conversion"), 0),
     **dict.fromkeys(("support.rebind", "support.textfiles", "support.wakeup"), 0),
     **dict.fromkeys(("wire", "security"), 1),
     "core": 2,
     **dict.fromkeys(("engine", "sim"), 3),
-    **dict.fromkeys(("waiting", "calls", "services", "streams", "gossip", "lowlevel"), 4),
+    **dict.fromkeys(("waiting", "requests", "services", "streams", "gossip", "lowlevel"), 4),
     **dict.fromkeys(("sockets", "conformance", "clock", "files", "guests", "topics", "functions"), 5),
     **dict.fromkeys(("groups", "state", "eventlog", "documents", "timeline", "share", "filemq", "localsend"), 6),
-    **dict.fromkeys(("logs", "triggers", "jobs", "vitals", "remote_diagnosis", "flight"), 6),
+    **dict.fromkeys(("logs", "triggers", "jobs", "vitals", "doctor", "flight"), 6),
     **dict.fromkeys(("node", "aio", "testing", "pytest_plugin"), 7),
-    **dict.fromkeys(("recording", "overview", "compute", "web", "devices", "bridge", "metrics", "pyre"), 8),
+    **dict.fromkeys(("recording", "compute", "web", "devices", "bridge", "metrics", "pyre"), 8),
     "": 9,
     **dict.fromkeys(("cli", "__main__"), 10),
 }
@@ -49,6 +49,7 @@ INNER_LAYERS = {
     ],
     "cli": [
         {"command_list", "common"},
+        {"top"},
         {"messages", "files", "data_and_work", "watch_and_test", "security_and_network"},
         {"start", ""},  # the doctor examines what other commands have set up
     ],
@@ -58,7 +59,7 @@ INNER_LAYERS = {
 PURE_LAYERS = {1, 2}
 #: State machines of higher layers that are pure, too.
 PURE_MODULES = {
-    *("calls.wire", "calls.pending", "calls.incoming_requests"),
+    *("requests.wire", "requests.pending", "requests.incoming_requests"),
     *("clock.offset", "clock.machine", "clock.steering", "clock.wire", "clock.schedule", "clock.barriers"),
     *("bridge.wire", "bridge.outbox", "bridge.route", "bridge.site"),
     *("documents.machine", "share.replica", "share.changed_files", "share.versions", "support.folders.settling"),
@@ -68,10 +69,7 @@ PURE_MODULES = {
     *("timeline.machine", "timeline.plan", "timeline.wire"),
     *("vitals.wire", "vitals.values", "vitals.reporter", "vitals.viewer"),
     *(f"logs.{name}" for name in ("machine", "merging", "sender", "viewer", "wire")),
-    *(
-        f"remote_diagnosis.{name}"
-        for name in ("examination", "judgement", "machine", "messages", "report", "sentences")
-    ),
+    *(f"doctor.{name}" for name in ("examination", "judgement", "machine", "messages", "report", "sentences")),
     *("jobs.issuer", "jobs.machine", "jobs.all_jobs", "jobs.wire", "jobs.worker"),
     *("jobs.refusals", "jobs.stuck_jobs"),
     *("metrics.families", "metrics.text", "metrics.totals", "metrics.wire"),

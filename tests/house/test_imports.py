@@ -52,7 +52,8 @@ print(*sorted(name for name in sys.modules if name.startswith("zyre.")))
 
 #: Packages and modules that are loaded on first use.
 LATER = [
-    "aio", "calls.dispatcher", "calls.async_services", "calls.async_requests", "calls.requests", "calls.values", "cli",
+    "aio", "requests.dispatcher", "requests.async_services", "requests.async_requests", "requests.requests",
+    "requests.values", "cli",
     "conformance", "core.journal.checkpoint", "core.gossip", "core.journal.journal", "diagnosis",
     "engine.security.curve_protection", "engine.security.factory", "engine.security.member_certificates",
     "engine.security.authority", "engine.doctor.doctor", "engine.gossip.host", "engine.store_link",
@@ -62,7 +63,7 @@ LATER = [
     "node.async_node", "node.exactly_once", "pytest_plugin",
     "security.access_rules", "security.beacon_seal", "security.certificate", "security.credential",
     "security.revocation",
-    "security.secret", "sim", "sockets", "streams", "testing", "arrays",
+    "security.secret", "sim", "sockets", "streams", "testing", "conversion.arrays",
     "engine.discovery.join_addresses", "engine.direct.records", "waiting.waits", "support.installation",
 ]  # fmt: skip
 

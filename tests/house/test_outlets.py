@@ -31,7 +31,7 @@ RULES = {
     "use make_console and styled_line": Rule(
         r"\bConsole\(|rich\.(text|segment)|from rich import",
         "from rich.text import Text",
-        ("cli.common.tables", "overview.drawing", "cli.start.demo.live", "cli.start.demo.screen"),
+        ("cli.common.tables", "cli.top.drawing", "cli.start.demo.live", "cli.start.demo.screen"),
     ),
     "use safe_join, styled or html": Rule(
         r"\b(SafeText|Html|command_below)\(",

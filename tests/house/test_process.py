@@ -28,7 +28,7 @@ CHANGING_CALLS = re.compile(
 )
 #: Modules that run only in a process of zyre's own: the command, and the helper processes that zyre starts.
 OWN_PROCESSES = (
-    *("cli", "__main__", "overview.terminal"),
+    *("cli", "__main__", "cli.top.terminal"),
     *("compute.process", "compute.worker_process", "compute.scheduler_process", "web.files.media.reading_process"),
     "support.system.sandbox_probe",
 )

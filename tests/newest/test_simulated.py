@@ -7,13 +7,13 @@ import pytest
 
 import zyre
 from tests.newest.test_real_nodes import contents, film, frame
-from zyre.calls.wire import MAGIC
 from zyre.core.journal.checkpoint import freeze, thaw
 from zyre.core.newest import wire as newest
 from zyre.core.newest.flow import Flow
 from zyre.core.newest.subscription import NewestSubscription, format_subscriptions, read_subscriptions
 from zyre.errors import InvalidType, UsageError
 from zyre.identity import NOBODY
+from zyre.requests.wire import MAGIC
 from zyre.sim import Conditions, Fixed
 from zyre.testing import Lan, simulated
 from zyre.wire import zre

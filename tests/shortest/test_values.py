@@ -9,8 +9,8 @@ import pytest
 
 import zyre
 from tests.support.nodes import drain
-from zyre.arrays import large_integers
-from zyre.arrays.plain import plain_frames
+from zyre.conversion.arrays import large_integers
+from zyre.conversion.arrays.plain import plain_frames
 from zyre.payload import encode_frames, encode_objects
 from zyre.wire.guests import ALONE
 

@@ -11,10 +11,10 @@ from itertools import islice
 from types import NoneType, SimpleNamespace
 from typing import NamedTuple, get_args, get_origin, get_type_hints
 
-from zyre.calls import wire as calls
 from zyre.core.newest import wire as newest
 from zyre.core.ways import wire as ways
 from zyre.identity import PeerId
+from zyre.requests import wire as calls
 from zyre.security import credential
 from zyre.security.certificate import Certificate
 from zyre.security.keys import encode_key

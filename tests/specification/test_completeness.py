@@ -8,8 +8,8 @@ import zyre
 from tests.core.rig import Rig
 from tests.specification.bindings import BINDINGS
 from tests.specification.manual import LAYOUTS, example, page, rows
-from zyre.calls import wire as calls
 from zyre.config import NOTICES, SUPPORTED_EXTENSIONS
+from zyre.requests import wire as calls
 from zyre.state import wire as state
 from zyre.wire import circuits, direct, guests, roster, services, zre
 from zyre.wire.discovery import gossip

@@ -7,7 +7,7 @@ import pytest
 
 from tests.specification.bindings import BINDINGS, CONSTANTS
 from tests.specification.manual import LAYOUTS, VECTORS, Mismatch, example, parse, rows
-from zyre.arrays.unpacking import unpack
+from zyre.conversion.arrays.unpacking import unpack
 from zyre.core.gossip import tuple_table
 from zyre.core.overlay.entry import entries_of
 from zyre.engine.security.signing import SigningKey

@@ -13,7 +13,7 @@ from tests.support.patience import PATIENCE
 from tests.web.bundlers.project import install_package
 from tests.web.npm_setup import TOOLS, TOOLS_SOURCE
 from zyre.web import serve
-from zyre.web.site.app import PAGES
+from zyre.web.files.client_folder import CLIENT
 
 pytestmark = pytest.mark.slow
 
@@ -71,7 +71,7 @@ def test_a_program_uses_the_stores_and_ends(node, project, tmp_path, name):
 
 def test_the_types_accept_programs_and_find_mistakes(project):
     for name in ("zyre.d.ts", "page.d.ts"):  # beside a page
-        shutil.copy(PAGES / "shared" / name, project)
+        shutil.copy(CLIENT / name, project)
     options = ("--noEmit", "--strict", "--module", "nodenext", "--target", "es2022")
     done = run("node", MODULES / "typescript" / "bin" / "tsc", *options, "types.ts", "page.d.ts", cwd=project)
     assert done.returncode == 0, done.stdout + done.stderr

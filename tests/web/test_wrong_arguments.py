@@ -2,15 +2,14 @@
 
 import re
 import shutil
-from pathlib import Path
 
 import pytest
 
-import zyre.web
 from tests.support.nodes import until
 from zyre.web import serve
+from zyre.web.files.client_folder import CLIENT
 
-SHARED = Path(zyre.web.__file__).parent / "pages" / "shared"
+SHARED = CLIENT
 DECLARATIONS = re.sub(r"(?s)/\*\*.*?\*/", "", "".join(path.read_text() for path in sorted(SHARED.rglob("*.d.ts"))))
 #: A function or method, and its parameters.
 SIGNATURE = re.compile(r"(?m)^(?:export (?:default )?function |  )(\w+)(?:<.*?>)?\(((?:[^()]|\([^()]*\))*)\):")

@@ -28,7 +28,7 @@ from typing import Any, NamedTuple
 from PIL import Image
 
 from bench.pages.__main__ import HERE, PATIENCE, WORK
-from zyre.web.site.app import PAGES
+from zyre.web.files.client_folder import CLIENT
 
 KINDS = ("vote", "talk", "photos", "socketio")
 VOTE = ("vote", "Eat?", "Pizza", "Ramen", "Falafel")
@@ -57,7 +57,7 @@ class Cost(NamedTuple):
 def prepare(work: Path) -> None:
     """Copy the scripts to a folder with ``node_modules``."""
     shutil.copytree(HERE / "crowd", work / "crowd", dirs_exist_ok=True)
-    shutil.copytree(PAGES / "shared", work / "zyre", dirs_exist_ok=True)
+    shutil.copytree(CLIENT, work / "zyre", dirs_exist_ok=True)
     for number in range(3):
         Image.effect_mandelbrot((1600, 1200), (-2, -1, 1, 1), 20 + number).save(work / "crowd" / f"{number}.jpg")
 

@@ -21,7 +21,6 @@ from dataclasses import dataclass
 from typing import Any, Final
 from urllib.parse import urlsplit
 
-from zyre.calls.values import Request
 from zyre.compute.announcements import (
     DASHBOARD_HEADER,
     GROUP,
@@ -44,6 +43,7 @@ from zyre.errors import CallError, NetworkError, NodeStopped
 from zyre.events import Exit, NetworkChanged, Refused
 from zyre.identity import PeerId
 from zyre.node import Node
+from zyre.requests.values import Request
 from zyre.services.runtime import runtime_of
 from zyre.support.deadline import take_from
 from zyre.support.plain_text import counted

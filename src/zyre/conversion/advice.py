@@ -11,7 +11,7 @@ import json
 from collections.abc import Callable
 from typing import Any, Final
 
-from zyre.arrays.packing import pack
+from zyre.conversion.arrays.packing import pack
 from zyre.conversion.faults import UnsendableValue
 from zyre.conversion.writing import to_plain
 

@@ -1,13 +1,13 @@
 """Encodes a value as one frame, and decodes it. The frame is ordinary JSON if JSON can hold the value, and otherwise
-has the format of ``zyre.arrays``."""
+has the format of ``zyre.conversion.arrays``."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 from typing import Any, Final
 
-from zyre.arrays.layout import MARK
 from zyre.conversion import integer_keys
+from zyre.conversion.arrays.layout import MARK
 from zyre.conversion.faults import UnsendableValue, WrongValue, mismatch
 from zyre.conversion.integer_keys import may_have_integer_keys
 from zyre.conversion.reading import from_plain
@@ -47,7 +47,7 @@ def to_frames(value: object, name: str = "value", join: Join = b"".join) -> tupl
 
 
 def _pack(data: object, name: str, join: Join) -> Any:
-    from zyre.arrays.packing import pack_value
+    from zyre.conversion.arrays.packing import pack_value
 
     try:
         parts = pack_value(data)
@@ -96,7 +96,7 @@ def from_frames(frames: Sequence[bytes | memoryview], annotation: Any = Any, nam
 
 
 def _unpack(frame: bytes | memoryview, name: str) -> Any:
-    from zyre.arrays.unpacking import unpack
+    from zyre.conversion.arrays.unpacking import unpack
 
     try:
         return unpack(memoryview(frame), True)

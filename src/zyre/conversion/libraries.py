@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from typing import Any, get_args
 
-from zyre.arrays.element_types import load_numpy
+from zyre.conversion.arrays.element_types import load_numpy
 from zyre.conversion.faults import Fault, mismatch, refusal, shorten, step_to
 from zyre.conversion.scalars import Hook
 

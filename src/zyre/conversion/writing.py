@@ -12,9 +12,9 @@ from functools import lru_cache
 from operator import attrgetter
 from typing import Any, Final
 
-from zyre.arrays.layout import KEY_LIMIT
-from zyre.arrays.plain import plain_number
-from zyre.arrays.sources import elements_of
+from zyre.conversion.arrays.layout import KEY_LIMIT
+from zyre.conversion.arrays.plain import plain_number
+from zyre.conversion.arrays.sources import elements_of
 from zyre.conversion.faults import Fault, UnsendableValue, shorten, step_to
 from zyre.conversion.integer_keys import IntegerKey
 from zyre.conversion.kinds import CACHED_TYPES, is_model, is_written_as_text

@@ -27,7 +27,7 @@ from zyre.core.effects import Effect, LinkRefused, PeerRefused, Report
 from zyre.core.elections.election_messages import Elections
 from zyre.core.elections.lease_voting import Leases
 from zyre.core.elections.polling.large_groups import LargeGroups
-from zyre.core.guests.relay import new_guest_relay
+from zyre.core.guests.routing import new_guest_relay
 from zyre.core.io_layer import Signer
 from zyre.core.membership.collisions import Collisions
 from zyre.core.membership.direct_links import DirectLinks

@@ -8,7 +8,7 @@ from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager, suppress
 from typing import Final
 
-from zyre.arrays.plain import plain_frames
+from zyre.conversion.arrays.plain import plain_frames
 from zyre.devices.admission import Rights
 from zyre.devices.handover import Handover
 from zyre.devices.hello import Hello, Slot, texts_field

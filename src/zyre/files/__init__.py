@@ -2,7 +2,7 @@
 
 Transfers are driven by the receiver: the sender only offers files, and the receiver requests their contents. The
 receiver can therefore accept, resume or throttle a transfer by choosing which request to send next. Each message is a
-request (see ``zyre.calls``) to the service ``zyre.files``.
+request (see ``zyre.requests``) to the service ``zyre.files``.
 """
 
 from zyre.files.incoming import Incoming

@@ -9,7 +9,6 @@ import weakref
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any, Final
 
-from zyre.calls import requests
 from zyre.config import peer_ports
 from zyre.core.host import Lifecycle, is_name, wait_for_discovery
 from zyre.core.messaging.send_queue import MessagesLost
@@ -20,6 +19,7 @@ from zyre.engine.node_host import NodeHost
 from zyre.errors import InvalidPeer, NodeNotStarted, ZyreError
 from zyre.files.thread_priority import ThreadPriority
 from zyre.files.wire import SERVICE, Message, encode
+from zyre.requests import requests
 from zyre.services.circles import circles_of
 from zyre.services.meeting.absence import add_refusal
 from zyre.services.runtime import ServiceNode, runtime_of
@@ -28,10 +28,10 @@ from zyre.wire.guests import NO_NODE_HEADER, ROUTE_HEADER
 from zyre.wire.services import FILES, MARK
 
 if TYPE_CHECKING:
-    from zyre.calls.values import Request
     from zyre.engine.circuits.listener import CircuitListener
     from zyre.files.data_connection import DataConnections
     from zyre.identity import PeerId
+    from zyre.requests.values import Request
     from zyre.roster import Peer, Roster
 
 __all__ = ["OwnNode"]

@@ -34,7 +34,7 @@ from zyre.support.disk.textfiles import user_path
 from zyre.support.signals import ShieldedLock
 
 if TYPE_CHECKING:
-    from zyre.calls.values import Request
+    from zyre.requests.values import Request
 
 __all__ = ["Accept", "FileNode", "Files", "Inbox"]
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import AsyncIterator, Callable, Coroutine, Generator
 from typing import Any, NoReturn
 
-from zyre.calls.values import StreamReply
 from zyre.errors import InvalidType
 from zyre.functions.calling import Remote
+from zyre.requests.values import StreamReply
 from zyre.waiting.waits import checkpoint, new_async_parker
 
 __all__ = ["AsyncCall", "AsyncRemote"]
@@ -35,7 +35,7 @@ class AsyncRemote(Remote):
             raise
 
     def _items(self, reply: StreamReply, decode: Callable[[tuple[bytes, ...]], Any]) -> object:
-        from zyre.calls.stream_items import AsyncItems
+        from zyre.requests.stream_items import AsyncItems
 
         return AsyncItems(reply, decode)
 

@@ -1,5 +1,5 @@
 """Sends the calls of a function, and returns their results. Threads and tasks use the same coroutines; see
-``zyre.calls.requests``."""
+``zyre.requests.requests``."""
 
 from __future__ import annotations
 
@@ -9,9 +9,6 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Any, Final, TypeVar
 
-from zyre.calls.dispatcher import Calls, next_backoff
-from zyre.calls.requests import BaseAnswers, NewParker, ask_peer, in_thread, run
-from zyre.calls.values import Reply, StreamReply
 from zyre.conversion import from_frames, to_frames
 from zyre.core.host import Lifecycle, is_name, require_own_process, why_not
 from zyre.core.messaging.outcome import Outcome
@@ -29,6 +26,9 @@ from zyre.functions.parameters import Parameters
 from zyre.functions.providers import Providers, Wanted
 from zyre.functions.wire import WRONG_ARGUMENTS, pack_arguments
 from zyre.identity import GuestId, NamedPeer, PeerId
+from zyre.requests.dispatcher import Calls, next_backoff
+from zyre.requests.requests import BaseAnswers, NewParker, ask_peer, in_thread, run
+from zyre.requests.values import Reply, StreamReply
 from zyre.roster import Peer
 from zyre.services.meeting.first_messages import FirstMessages
 from zyre.services.runtime import ServiceNode, runtime_of, service_of
@@ -126,7 +126,7 @@ class Remote:
         return _decode(reply.peer, reply.name, annotation, "result", reply.content) if reply.content else None
 
     def _items(self, reply: StreamReply, decode: Callable[[tuple[bytes, ...]], Any]) -> object:
-        from zyre.calls.stream_items import Items
+        from zyre.requests.stream_items import Items
 
         return Items(reply, decode)
 

@@ -11,11 +11,11 @@ from contextlib import suppress
 from functools import partial
 from typing import Any, Final
 
-from zyre.calls.values import Failure, Request
 from zyre.conversion import from_frames, to_frames
 from zyre.errors import InvalidConfig, InvalidType, PayloadError, UsageError
 from zyre.functions.parameters import Parameters
 from zyre.functions.wire import DESCRIBE, HEADER, WRONG_ARGUMENTS, Description, check_function, unpack_arguments
+from zyre.requests.values import Failure, Request
 from zyre.services.runtime import Runtime
 from zyre.support.plain_text import text_of
 from zyre.support.system.definitions import Definition
@@ -54,7 +54,7 @@ class _Function:
         try:
             result = self.function(*args, **kwargs)
             if isinstance(result, Iterator):
-                from zyre.calls.outgoing_streams import send_items
+                from zyre.requests.outgoing_streams import send_items
 
                 send_items(_as_generator(result), _encode_item)
                 return None
@@ -70,7 +70,7 @@ class _Function:
             if inspect.isawaitable(result):
                 result = await result
             if isinstance(result, (AsyncGenerator, Generator)):
-                from zyre.calls.outgoing_streams import send_items_in_task
+                from zyre.requests.outgoing_streams import send_items_in_task
 
                 await send_items_in_task(result, _encode_item)
                 return None

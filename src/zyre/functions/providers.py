@@ -8,7 +8,6 @@ import re
 from collections.abc import Collection, Sequence
 from typing import Final, NamedTuple
 
-from zyre.calls.requests import NewParker
 from zyre.core.host import Lifecycle, is_name, why_not
 from zyre.core.states import ALIVE
 from zyre.core.timers import NEVER
@@ -16,6 +15,7 @@ from zyre.errors import InvalidPeer, NoSuchFunction
 from zyre.functions.directory import providers_in
 from zyre.functions.wire import HEADER
 from zyre.identity import PeerId
+from zyre.requests.requests import NewParker
 from zyre.roster import Peer, Roster
 from zyre.services.runtime import ServiceNode, runtime_of
 from zyre.support.spelling import closest

@@ -24,12 +24,12 @@ from zyre.waiting.receipts import Receipts
 from zyre.waiting.waits import SILENCE, explain_wait, take_in_task, take_in_thread
 
 if TYPE_CHECKING:
-    from zyre.calls.async_requests import AsyncAnswers
-    from zyre.calls.requests import Answers
     from zyre.clock import Clock
     from zyre.groups.gathering import Gathering
     from zyre.groups.nodes import AsyncMember, BlockingMember, Member
     from zyre.payload import Codec
+    from zyre.requests.async_requests import AsyncAnswers
+    from zyre.requests.requests import Answers
 
 #: Minimum and maximum duration of a lease, in seconds. A vote must complete within the minimum. The maximum limits how
 #: long the other nodes wait after the holder has crashed.

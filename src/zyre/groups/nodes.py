@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable
 from typing import Protocol
 
-from zyre.calls.async_requests import AsyncAnswers
-from zyre.calls.requests import Answers
 from zyre.identity import PeerId
+from zyre.requests.async_requests import AsyncAnswers
+from zyre.requests.requests import Answers
 from zyre.roster import Roster
 from zyre.services.runtime import ServiceNode
 from zyre.waiting.receipts import Receipts

@@ -1,5 +1,5 @@
 """Requests from a guest to peers in the cluster, and from peers to the guest. On the side of the peers, they are the
-requests and replies of ``zyre.calls``."""
+requests and replies of ``zyre.requests``."""
 
 from __future__ import annotations
 
@@ -7,13 +7,24 @@ from collections.abc import Callable, Sequence
 from hashlib import blake2b
 from typing import Final, NamedTuple, Protocol
 
-from zyre.arrays.large_integers import warn_of_message
-from zyre.arrays.plain import plain_frames
-from zyre.calls.wire import MAGIC, Answer, Ask, Cancel, Fault, Reason, decode, encode_answer, encode_ask, encode_fault
+from zyre.conversion.arrays.large_integers import warn_of_message
+from zyre.conversion.arrays.plain import plain_frames
 from zyre.errors import DecodeError, UsageError
 from zyre.events import Shout, Whisper
 from zyre.guests.fields import text_field
 from zyre.identity import PeerId
+from zyre.requests.wire import (
+    MAGIC,
+    Answer,
+    Ask,
+    Cancel,
+    Fault,
+    Reason,
+    decode,
+    encode_answer,
+    encode_ask,
+    encode_fault,
+)
 from zyre.support.event_json import Record
 from zyre.valid_names import check_service
 

@@ -17,7 +17,6 @@ from typing import TYPE_CHECKING, Any, Self, overload
 # Import these now. They take time, and would block the event loop if the first node imported them.
 import zyre.engine.discovery.join_addresses
 import zyre.engine.factory  # noqa: F401
-from zyre.calls.async_services import new_runner
 from zyre.config import NodeConfig, require_ttl
 from zyre.core.host import Host, require_started, stop_times
 from zyre.core.messaging.outcome import Outcome
@@ -30,6 +29,7 @@ from zyre.node.calling import AsyncCaller
 from zyre.node.functions import AsyncFunctions
 from zyre.node.topics import AsyncTopics
 from zyre.payload import Codec, Frame
+from zyre.requests.async_services import new_runner
 from zyre.support.deadline import deadline_of, grace_after_pause, seconds_until
 from zyre.valid_names import check_group
 from zyre.waiting.handlers import await_handlers, call_handlers

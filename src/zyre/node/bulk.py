@@ -7,11 +7,11 @@ from collections.abc import Callable, Iterable, Iterator
 from itertools import chain
 from typing import Any, Final
 
-from zyre.calls.readable import readable
 from zyre.core.host import Host, identify
 from zyre.identity import NOBODY, PeerId
 from zyre.node.sending import Sends
 from zyre.payload import encode_frames
+from zyre.requests.readable import readable
 from zyre.valid_names import check_group
 from zyre.wire.bundle import MAX_FRAMES_PER_MESSAGE, Content
 

@@ -9,11 +9,11 @@ from functools import cache, wraps
 from types import EllipsisType
 from typing import TYPE_CHECKING, Any, Final, Generic, Literal, TypeAlias, TypeVar, overload
 
-from zyre.calls.readable import readable
 from zyre.core.host import Host, Lifecycle, identify, why_not
 from zyre.errors import InvalidPeer, InvalidType, RequestTimeout, UsageError, require_function
 from zyre.identity import NOBODY, PeerId
 from zyre.payload import Codec, encode_content
+from zyre.requests.readable import readable
 from zyre.services.runtime import Runtime
 from zyre.statistics import Statistics
 from zyre.support.deadline import require_seconds
@@ -21,11 +21,11 @@ from zyre.support.event_loop import TaskStarter, checkpoint
 from zyre.valid_names import check_group, check_service
 
 if TYPE_CHECKING:
-    from zyre.calls.async_requests import AsyncAnswers
-    from zyre.calls.async_services import Runner
-    from zyre.calls.requests import Answers
-    from zyre.calls.values import Reply
     from zyre.node.sending import EarlySends
+    from zyre.requests.async_requests import AsyncAnswers
+    from zyre.requests.async_services import Runner
+    from zyre.requests.requests import Answers
+    from zyre.requests.values import Reply
 
 __all__ = ["AsyncCaller", "Caller", "Offering"]
 
@@ -44,7 +44,7 @@ _RUNNING: Final = Lifecycle.RUNNING
 @cache
 def _load_ask_peer_in_task() -> Callable[..., Coroutine[Any, Any, Reply]]:
     """Import the code of requests on first use. An import statement would take 0.5 µs of each request."""
-    from zyre.calls.async_requests import ask_peer_in_task
+    from zyre.requests.async_requests import ask_peer_in_task
 
     return ask_peer_in_task
 
@@ -246,12 +246,12 @@ class Caller(_Requesting["Reply"]):
         if self._is_early:
             self._discover_receivers(arguments[0], arguments[3])
         target, group, service, content, seconds = self._prepare(*arguments)
-        from zyre.calls.requests import ask_peer, in_thread, run
+        from zyre.requests.requests import ask_peer, in_thread, run
 
         new_parker = in_thread(self._host)
         if target is not None:
             return run(ask_peer(self._node_runtime.calls, target, service, content, seconds, new_parker, retry=retry))
-        from zyre.calls.one_member import ask_any
+        from zyre.requests.one_member import ask_any
 
         return run(ask_any(self._node_runtime.calls, group, service, content, seconds, new_parker))
 
@@ -273,7 +273,7 @@ class Caller(_Requesting["Reply"]):
         if that takes longer than ``timeout`` seconds (default: ``Timing.request``). Also raises InvalidName,
         InvalidFrame, InvalidPayload, NodeNotStarted, NodeStopped.
         """
-        from zyre.calls.requests import Answers
+        from zyre.requests.requests import Answers
 
         self._require_running("ask")
         content = readable(self._host, frames, encode_content(frames, codec), None, check_group(group))
@@ -311,7 +311,7 @@ class AsyncCaller(_Requesting[Coroutine[Any, Any, "Reply"]]):
         runtime = self._node_runtime
         is_needed = runtime.made_calls is not None or runtime.on_loop
         if is_needed and runtime.runner is not None and runtime.runner.has_ended():
-            from zyre.calls.async_services import new_runner
+            from zyre.requests.async_services import new_runner
 
             self._serve_in(new_runner())
 
@@ -338,7 +338,7 @@ class AsyncCaller(_Requesting[Coroutine[Any, Any, "Reply"]]):
         try:
             if target is not None:
                 return await _load_ask_peer_in_task()(calls, target, service, content, seconds, retry=retry)
-            from zyre.calls.one_member import ask_any
+            from zyre.requests.one_member import ask_any
             from zyre.waiting.waits import new_async_parker
 
             return await ask_any(calls, group, service, content, seconds, new_async_parker)
@@ -357,13 +357,13 @@ class AsyncCaller(_Requesting[Coroutine[Any, Any, "Reply"]]):
     ) -> AsyncAnswers:
         """Send a request to all other members of a group, and return their replies for ``async for``. ``Node.ask``
         explains the arguments."""
-        from zyre.calls.async_requests import AsyncAnswers
+        from zyre.requests.async_requests import AsyncAnswers
 
         self._require_running("ask")
         content = readable(self._host, frames, encode_content(frames, codec), None, check_group(group))
         seconds = self._request_timeout(timeout)
         if self._is_early and (early := self._early(NOBODY)) is not None:
-            from zyre.calls.deferred_answers import DeferredAnswers
+            from zyre.requests.deferred_answers import DeferredAnswers
 
             calls, keep = self._node_runtime.calls, early.keep_request
             return DeferredAnswers(calls, group, check_service(service), content, quorum, seconds, keep=keep)

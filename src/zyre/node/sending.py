@@ -9,7 +9,6 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeAlias
 
-from zyre.calls.readable import readable
 from zyre.config import NodeConfig, require_mode, require_ttl
 from zyre.core.host import Host, Lifecycle, Sender, identify, is_name
 from zyre.core.messaging.outcome import Outcome
@@ -17,6 +16,7 @@ from zyre.errors import InvalidConfig, InvalidFrame, NodeStopped, PlainPeer, Sto
 from zyre.fates import Fate
 from zyre.identity import NOBODY, PeerId
 from zyre.payload import Codec, encode_frames, encode_objects
+from zyre.requests.readable import readable
 from zyre.support.haste import is_in_haste
 from zyre.valid_names import check_group
 from zyre.waiting.receipts import REFUSED, TAKEN, KeptReceipts, Receipt, Receipts, taken_by

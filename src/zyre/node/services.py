@@ -18,6 +18,7 @@ from zyre.valid_names import check_group, check_text
 if TYPE_CHECKING:
     from zyre.clock import Clock
     from zyre.diagnosis import Diagnosis
+    from zyre.doctor.service import RemoteDiagnosis
     from zyre.documents.shared_doc import SharedDoc
     from zyre.eventlog.agreed.log import AgreedLog
     from zyre.eventlog.log import EventLog
@@ -25,7 +26,6 @@ if TYPE_CHECKING:
     from zyre.guests.service import Guests
     from zyre.jobs import Jobs
     from zyre.node.base import BaseNode
-    from zyre.remote_diagnosis.service import RemoteDiagnosis
     from zyre.share.node_files import NodeFiles
     from zyre.state import State
     from zyre.timeline import Timeline
@@ -48,8 +48,8 @@ def _recording(node: ServiceNode) -> RecordingService:
     return recording_of(node)
 
 
-def _remote_diagnosis(node: ServiceNode) -> RemoteDiagnosis:
-    from zyre.remote_diagnosis.service import diagnosis_of
+def _doctor(node: ServiceNode) -> RemoteDiagnosis:
+    from zyre.doctor.service import diagnosis_of
 
     return diagnosis_of(node)
 
@@ -77,16 +77,16 @@ class Services:
         OnDemand(node, RECORDING, _recording)
         OnDemand(node, FILES, _files)
         if "services" in node._host.machine.extensions:
-            diagnosis = OnDemand(node, DIAGNOSIS, _remote_diagnosis)
+            diagnosis = OnDemand(node, DIAGNOSIS, _doctor)
             node._host.answer_doctor(diagnosis.start_soon)
 
     def _service(self, key: str, make: Callable[[ServiceNode], T]) -> T:
         return service_of(cast("BaseNode", self), key, make)
 
     def _diagnose_with(self, peer: object, seconds: float) -> Diagnosis:
-        from zyre.remote_diagnosis.consultation import examine_cluster, examine_with
+        from zyre.doctor.consultation import examine_cluster, examine_with
 
-        service = _remote_diagnosis(cast("BaseNode", self))
+        service = _doctor(cast("BaseNode", self))
         if peer is None:
             return examine_cluster(service, seconds)
         return examine_with(service, str(getattr(peer, "uuid", peer)), seconds)

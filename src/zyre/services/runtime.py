@@ -18,12 +18,12 @@ from zyre.services.last_messages import LastMessages
 from zyre.valid_names import check_group
 
 if TYPE_CHECKING:
-    from zyre.calls.async_services import Runner
-    from zyre.calls.dispatcher import Calls
     from zyre.engine.node_host import NodeHost
     from zyre.engine.security.curve_protection import Protection
     from zyre.identity import PeerId
     from zyre.payload import Codec
+    from zyre.requests.async_services import Runner
+    from zyre.requests.dispatcher import Calls
     from zyre.roster import Roster
     from zyre.statistics import Statistics
     from zyre.support.event_loop import TaskStarter
@@ -71,7 +71,7 @@ class Runtime:
         requests from peers as ordinary events."""
         calls = self.made_calls
         if calls is None:
-            from zyre.calls.dispatcher import Calls  # imported here because most programs make no requests
+            from zyre.requests.dispatcher import Calls  # imported here because most programs make no requests
 
             with self._calls_guard:
                 calls = self.made_calls

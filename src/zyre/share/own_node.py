@@ -9,7 +9,6 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
-from zyre.calls import requests
 from zyre.core.own_addresses import is_loopback
 from zyre.core.peers.recent_peers import RecentPeers
 from zyre.engine.security.secured_marks import Privacy
@@ -18,6 +17,7 @@ from zyre.events import Join
 from zyre.files.link.adaptive_timeout import AdaptiveTimeout
 from zyre.files.link.compression import Decompressor
 from zyre.files.service import FileNode
+from zyre.requests import requests
 from zyre.services.circles import circles_of
 from zyre.services.group_limit import GroupLimit
 from zyre.services.runtime import runtime_of

@@ -15,8 +15,8 @@ from zyre.share.wire import SERVICE, decode_page, decode_request
 from zyre.wire.services import SHARE
 
 if TYPE_CHECKING:
-    from zyre.calls.values import Request
     from zyre.identity import PeerId
+    from zyre.requests.values import Request
     from zyre.share.folder import SharedFolder
 
 __all__ = ["Shares"]

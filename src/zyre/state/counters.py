@@ -20,7 +20,7 @@ import struct
 from contextlib import suppress
 from typing import Final
 
-from zyre.arrays.plain import plain_number
+from zyre.conversion.arrays.plain import plain_number
 from zyre.state.replica import COUNTER, Replica, Slot
 from zyre.state.values import StateError
 

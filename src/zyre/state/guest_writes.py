@@ -8,7 +8,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from types import MappingProxyType
 from typing import Any, Final, NamedTuple
 
-from zyre.arrays.large_integers import has_long_number, restore_digits
+from zyre.conversion.arrays.large_integers import has_long_number, restore_digits
 from zyre.state import counters
 from zyre.state.guest_notes import (
     AUTHORS,

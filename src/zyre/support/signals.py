@@ -53,7 +53,7 @@ _INSIDE: Final = (
 #: the module itself: if the handler raised an exception there, the event that the module is about to return could be
 #: lost.
 _BETWEEN: Final = (
-    "zyre.calls.",
+    "zyre.requests.",
     "zyre.gossip",
     "zyre.groups.",
     "zyre.node.",

@@ -9,11 +9,11 @@ from operator import attrgetter
 from typing import Any, Final
 
 from zyre import large_content
-from zyre.calls.wire import MAGIC
 from zyre.core.host import Closed, why_ended
 from zyre.errors import WouldBlock
 from zyre.events import Enter, Event, Exit, Gap, ReliableShout, Shout, Updated
 from zyre.identity import PeerId
+from zyre.requests.wire import MAGIC
 from zyre.services.interests import follow
 from zyre.services.runtime import ServiceNode, runtime_of, service_of
 from zyre.support.patterns import selects_group

@@ -5,6 +5,7 @@ If an asynchronous handler is cancelled, the event still goes to the other handl
 
 from __future__ import annotations
 
+import inspect
 import logging
 import sys
 import threading
@@ -37,10 +38,6 @@ __all__ = [
 Handler = TypeVar("Handler", bound=Callable[..., object])
 
 _log = logging.getLogger("zyre")
-
-#: The value of ``inspect.CO_OPTIMIZED``, a flag that is set in the code object of every function. It is repeated here
-#: because importing ``inspect`` is slow.
-_IN_FUNCTION: Final = 0x1
 
 #: The handlers that are running now, so that a watchdog can warn about a stuck one. The key is a thread id, or the
 #: awaitable that an async handler has returned. The value is a new (handler, event) tuple for each call, so its
@@ -208,7 +205,7 @@ class _Statement(NamedTuple):
 
 
 def _statement_of(caller: FrameType, peer: object) -> _Statement | None:
-    if caller.f_code.co_flags & _IN_FUNCTION:
+    if caller.f_code.co_flags & inspect.CO_OPTIMIZED:
         return None
     module, peer = caller.f_globals.get("__name__"), getattr(peer, "uuid", peer)
     return _Statement(module, caller.f_code, caller.f_lasti, caller.f_lineno, peer)

@@ -7,7 +7,7 @@ import pytest
 import zyre
 from tests.cli.command import Command, run, run_among
 from tests.support.patience import PATIENCE
-from zyre.overview.topics import Topic, TopicMeter
+from zyre.cli.top.topics import Topic, TopicMeter
 from zyre.services.interests import follow
 
 

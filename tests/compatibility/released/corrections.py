@@ -245,7 +245,7 @@ CORRECTIONS = [
     *(
         Correction(
             commit,
-            "tests/calls/test_requests.py::TestGroups::test_no_quorum",
+            "tests/requests/test_requests.py::TestGroups::test_no_quorum",
             "a node that had just started gave up on a quorum without waiting for further members",
             {"began, got = lan.now, list[Reply]()": "lan.run_for(1)\n        began, got = lan.now, list[Reply]()"},
         )
@@ -321,7 +321,7 @@ RENAMED = {
     "tests/bridge/test_trunk.py": {"_DISCOVERY": "_DISCOVERY_DELAY"},
     "tests/damage/sqlite_formats.py": {"Book": "JobStore"},
     "tests/devices/test_host.py": {"_HANDOVER_TIME": "_HANDOVER_TIMEOUT", "_MEETING": "_DISCOVERY_DELAY"},
-    "tests/remote_diagnosis/test_service.py": {"_CONTACT": "_CONTACT_TIMEOUT", "_RESULT": "_RESULT_TIMEOUT"},
+    "tests/doctor/test_service.py": {"_CONTACT": "_CONTACT_TIMEOUT", "_RESULT": "_RESULT_TIMEOUT"},
     "tests/web/stores/test_page_stores.py": {"_SETTLING": "_SETTLING_DELAY"},
 }
 

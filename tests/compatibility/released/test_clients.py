@@ -15,7 +15,7 @@ import zyre.web
 
 pytestmark = pytest.mark.slow
 
-SHARED = "src/zyre/web/pages/shared"
+SHARED = "src/zyre/web/client"
 MODULES = ("zyre.js", "page.js", "files.js")
 WITH_PAGES = RELEASES[1:]
 #: The types of 0dfd30be contain the members and options of eb1b977c.

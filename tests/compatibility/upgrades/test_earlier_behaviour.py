@@ -10,7 +10,7 @@ from tests.support.nodes import PATIENCE, expect
 from tests.test_exactly_once import durable_message
 
 import zyre
-from zyre.remote_diagnosis.sentences import finding_of
+from zyre.doctor.sentences import finding_of
 from zyre.web import serve
 from zyre.web.http.proxy import Proxy
 from zyre.web.pages.talk.slides import read_slides

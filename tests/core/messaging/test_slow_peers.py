@@ -6,11 +6,11 @@ import pytest
 
 import zyre
 from tests.newest.test_real_nodes import contents, film, frame
-from zyre.calls.wire import MAGIC
 from zyre.config import SUPPORTED_EXTENSIONS
 from zyre.core.journal.checkpoint import freeze, thaw
 from zyre.core.peers.congestion import CongestionWindow
 from zyre.core.peers.outqueue import OutQueue, Waiting
+from zyre.requests.wire import MAGIC
 from zyre.wire import zre
 
 SIZE = 300_000

@@ -123,7 +123,7 @@ def test_a_paused_node_that_was_taken_for_gone_gets_a_gap(make, way):
 @pytest.mark.full
 @pytest.mark.parametrize("shouts_again", [False, True])
 def test_shouts_that_all_have_forgotten_are_a_gap_for_a_sleeper_but_not_for_a_newcomer(shouts_again, monkeypatch):
-    monkeypatch.setattr("zyre.core.overlay.relay.COPY_RETENTION", 10.0)
+    monkeypatch.setattr("zyre.core.overlay.multicast.COPY_RETENTION", 10.0)
     monkeypatch.setattr("zyre.core.overlay.copies.COPY_RETENTION", 10.0)
     monkeypatch.setattr("zyre.core.overlay.copies._STREAM_RETENTION", 15.0)
     cluster = sparse()

@@ -9,13 +9,13 @@ import pytest
 
 import zyre
 from tests.support.nodes import expect, meeting, until
-from zyre.calls.wire import encode_answer
 from zyre.engine.direct import streams
 from zyre.engine.direct.ciphers import AES_GCM
 from zyre.engine.direct.factory import new_connection
 from zyre.engine.direct.handshakes import Keys
 from zyre.engine.direct.message_reader import MessageReader
 from zyre.engine.direct.states import ACKNOWLEDGE, INTACT, LOST
+from zyre.requests.wire import encode_answer
 from zyre.wire.direct_stream import ASK, HEADER, TWO_SIZES, encode
 
 IDENTITY = b"\x01" + bytes(16)

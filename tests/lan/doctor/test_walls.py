@@ -200,8 +200,8 @@ def test_a_survey_from_behind_a_wall_gets_no_joined_hosts_and_nothing_of_a_node_
     a, b, c = start(network, ZYRE_RELAY="off")
     for neighbour in (a, c, network["B"].node("interface='lo'", name="diary")):
         meet(b, neighbour)
-    a.ask("from zyre.remote_diagnosis.survey import survey")
-    a.ask("from zyre.remote_diagnosis.service import diagnosis_of")
+    a.ask("from zyre.doctor.survey import survey")
+    a.ask("from zyre.doctor.service import diagnosis_of")
     views = a.wait("len(views := survey(diagnosis_of(node)).views) == 4 and repr(views)")
     assert "name='C'" in views
     assert "diary" not in views

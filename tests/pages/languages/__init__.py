@@ -5,7 +5,7 @@ from pathlib import Path
 
 from tests.web.browser import PHONE
 from tests.web.engines.webkit import WebKit
-from zyre.web.site.app import PAGES
+from zyre.web.files.client_folder import CLIENT
 
 #: Each text of the catalogues has accents, and is a third longer. Intl writes Greek, so no plain Latin word is left.
 MADE_UP = "made-up"
@@ -29,7 +29,7 @@ def open_in(browser, url, language, size=PHONE, *arguments, **options):
 
 def _shared_sentences():
     """The English by which a page recognizes sentences of the server. An English browser does not get it."""
-    catalogues = (json.loads(path.read_bytes()) for path in (PAGES / "shared").rglob("en.json"))
+    catalogues = (json.loads(path.read_bytes()) for path in CLIENT.rglob("en.json"))
     return {key: text for texts in catalogues for key, text in texts.items() if key.startswith("said-")}
 
 

@@ -4,6 +4,7 @@ import json
 import re
 from functools import cache
 
+from zyre.web.files.client_folder import CLIENT
 from zyre.web.site.app import PAGES
 
 _PLACEHOLDER = re.compile(r"\{\{\w+\}\}")
@@ -69,7 +70,7 @@ class Reader:
 
     def _lookup(self, english):
         """Return the script for the shortest text that contains some English words."""
-        folders = (PAGES / (self.run("location.pathname").strip("/") or "home"), PAGES / "shared")
+        folders = (PAGES / (self.run("location.pathname").strip("/") or "home"), CLIENT)
         count = re.match(r"\d*", english)[0]
         wanted = re.sub(r"^\d+", "{{count}}", english)
         fitting = [item for folder in folders for item in _texts(folder, "en") if wanted in item[1]]

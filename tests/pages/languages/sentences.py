@@ -5,6 +5,7 @@ import re
 from functools import cache
 from typing import NamedTuple
 
+from zyre.web.files.client_folder import CLIENT
 from zyre.web.site.app import PAGES
 
 SOURCE = PAGES.parents[1]
@@ -81,7 +82,7 @@ def _in_script(path):
 @cache
 def all_sentences():
     talking = {path for pattern in GUEST_MODULES for path in SOURCE.glob(pattern)}
-    found = [sentence for path in (PAGES / "shared").glob("*.js") for sentence in _in_script(path)]
+    found = [sentence for path in (CLIENT).glob("*.js") for sentence in _in_script(path)]
     for path in talking.union(PAGES.parent.rglob("*.py")):
         tree = ast.parse(path.read_text("utf-8"))
         constants = {ast.unparse(one.target): one.value for one in tree.body if isinstance(one, ast.AnnAssign)}

@@ -11,6 +11,7 @@ from html import unescape
 
 import pytest
 
+from zyre.web.files.client_folder import CLIENT
 from zyre.web.site.app import PAGES
 
 #: The plural forms of each language, as `Intl.PluralRules` names them.
@@ -81,7 +82,7 @@ def test_no_shared_catalogue_hides_a_text_of_another():
     assert [key for key in keys if keys.count(key) > 1] == []
 
 
-@pytest.mark.parametrize("page", [PAGES / "shared", *TRANSLATED], ids=name_of)
+@pytest.mark.parametrize("page", [CLIENT, *TRANSLATED], ids=name_of)
 def test_the_code_names_only_existing_texts_and_has_the_same_english(page):
     english, code = english_of(page), "\n".join(sources(page, ".js", ".html")).replace(r"\u2011", "\u2011")
     assert set(USED_KEY.findall(code)) - set(english) == set()
@@ -103,7 +104,7 @@ def test_each_refusal_of_a_page_has_a_code_with_a_text(page):
 def test_shared_sentences_are_recognized_because_the_code_still_has_their_words():
     texts = [text for name in ("web", "state", "guests") for text in sources(PAGES.parents[1] / name, ".py", ".js")]
     code = re.sub(r'"\n\s+f?"', "", "\n".join(texts))
-    for key, text in read(PAGES / "shared" / "texts" / "common").items():
+    for key, text in read(CLIENT / "texts" / "common").items():
         if key.startswith("said-errno-"):
             assert sys.platform != "linux" or text == os.strerror(getattr(errno, key.rpartition("-")[2].upper()))
         elif key.startswith(("said-", "refusal-")) and f'"{key}"' not in code:  # a general text is named by its key
@@ -117,7 +118,7 @@ def test_hints_about_slides_are_recognized_because_the_code_still_has_their_word
 
 
 def test_the_reasons_of_closed_sockets_have_their_codes():
-    reasons = re.findall(r'^  "([\w-]+)": /(.*)/,$', (PAGES / "shared" / "zyre-refusals.js").read_text("utf-8"), re.M)
+    reasons = re.findall(r'^  "([\w-]+)": /(.*)/,$', (CLIENT / "zyre-refusals.js").read_text("utf-8"), re.M)
     assert reasons
     for code, start in reasons:
         assert re.match(start, PLACEHOLDER.sub("3", english_of(PAGES)[f"refusal-{code}"]))

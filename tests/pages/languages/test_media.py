@@ -12,12 +12,13 @@ from tests.pages.films.test_keeping import HAS_FALLBACK, switch_off
 from tests.pages.languages import MADE_UP, flaws, open_in
 from tests.support.nodes import until
 from tests.web.engines import in_engines
+from zyre.web.files.client_folder import CLIENT
 from zyre.web.files.media.shrinking import _CAUSES
 from zyre.web.site.app import PAGES
 
 
 def test_each_cause_of_an_unreadable_or_withheld_file_has_a_text():
-    catalogues = (PAGES / "shared/texts/media/en.json", PAGES / "films/texts/en.json")
+    catalogues = (CLIENT / "texts/media/en.json", PAGES / "films/texts/en.json")
     known = {text for path in catalogues for text in json.loads(path.read_bytes()).values()}
     sources = [*(PAGES.parent / "files/media").rglob("*.py"), *(PAGES / "films").glob("*.py")]
     code = "".join(path.read_text("utf-8") for path in sources)

@@ -13,6 +13,7 @@ from tests.pages.languages.test_catalogues import FOLDERS, FORMS, PLACEHOLDER, S
 from tests.pages.languages.test_mechanism import PROGRAM, folder, join, site  # noqa: F401, fixtures
 from tests.web.conftest import node  # noqa: F401, a fixture
 from tests.web.http_client import LOCAL
+from zyre.web.files.client_folder import CLIENT
 from zyre.web.files.refusal_pages import recognize
 from zyre.web.site.app import PAGES
 
@@ -48,7 +49,7 @@ BY_WHY = {
     "barrier": (" barriers ",),
     "value": ("neither a map nor a counter", "was not written", "In a crowd, the function"),
 }
-SCRIPT = (PAGES / "shared" / "zyre-refusals.js").read_text("utf-8")
+SCRIPT = (CLIENT / "zyre-refusals.js").read_text("utf-8")
 GENERAL_TEXTS = dict(re.findall(r'^  (\w+): "(said-[\w-]+)",$', SCRIPT, re.MULTILINE))
 BROWSER = {"Accept": "text/html", "User-Agent": "Mozilla/5.0"}
 
@@ -144,7 +145,7 @@ def test_a_refusal_that_a_browser_shows_as_a_page_is_translated(site):  # noqa: 
     for language in set(FORMS) - {"en"}:
         answer = visit(language)
         assert answer.status_code == 404
-        assert read(PAGES / "shared/texts/common", language)["refusal-not-found"] in answer.text
+        assert read(CLIENT / "texts/common", language)["refusal-not-found"] in answer.text
     assert [visit("en").text, visit("de", Accept="*/*").text] == ["Not Found"] * 2
     advice = visit("de", "", Host="unknown.example")
     assert advice.status_code == 403

@@ -6,6 +6,7 @@ import re
 import pytest
 
 from tests.house import icons
+from zyre.web.files.client_folder import CLIENT
 from zyre.web.files.icons import with_own_icons
 from zyre.web.site.app import PAGES
 
@@ -14,7 +15,7 @@ from zyre.web.site.app import PAGES
 SYMBOL = re.compile(r"(?!\u23ce)[\u2190-\u2bff\U0001f000-\U0001faff]|(?<=[\">])[\u2039\u203a]|[\u2039\u203a](?=[\"<])")
 #: The home page shows this emoji for a host's copy of the page.
 ICON_OF_A_COPY = re.compile(r'<meta name="zyre-icon"[^>]*>')
-ALL_ICONS = PAGES / "shared" / "zyre-icons.css"
+ALL_ICONS = CLIENT / "zyre-icons.css"
 FOLDERS = sorted(path.name for path in PAGES.iterdir() if path.is_dir() and path.name != "__pycache__")
 
 

@@ -21,6 +21,7 @@ from zyre.bridge.connection import listening_socket
 from zyre.cli.common.waiting import check_reader
 from zyre.config import peer_ports
 from zyre.diagnosis import COMPLAINTS
+from zyre.doctor.sentences import SENTENCES
 from zyre.engine.background_thread import shared_engine
 from zyre.engine.direct.streams import listen_tcp
 from zyre.engine.discovery.udp import send_broadcast
@@ -35,7 +36,6 @@ from zyre.gossip import Gossip
 from zyre.localsend.http_server import HttpServer
 from zyre.metrics.port import SharedPort
 from zyre.recording.writing import LinesFile
-from zyre.remote_diagnosis.sentences import SENTENCES
 from zyre.support.folders.changes import read_part, state_of
 from zyre.web.http.ports import listen
 from zyre.web.pages.inbox.backup.folder import FolderTarget

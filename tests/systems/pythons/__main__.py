@@ -15,7 +15,7 @@ TALKS = "systems/pythons/test_talks.py"
 PARTS = (
     *("test_node.py", "test_aio.py", "test_handlers.py", "test_streams.py", "test_exactly_once.py"),
     *("engine/direct", "engine/memory", "engine/sending", "engine/receiving", "engine/circuits", "engine/storage"),
-    *("arrays", "calls", "lifecycle", "process", "values"),
+    *("conversion/arrays", "requests", "lifecycle", "process", "values"),
     *(f"support/package/test_{name}.py" for name in ("event_loop", "signals", "wakeup")),
 )
 

@@ -10,7 +10,7 @@ import segno
 
 from tests.systems.pythons.setup import ROOT
 from zyre.cli.start.web.screen import Code, side_by_side
-from zyre.overview.lines import fit
+from zyre.cli.top.lines import fit
 from zyre.support.system.terminal_encoding import as_shown
 
 LINK = "http://192.168.1.20:8080/#key"
@@ -46,7 +46,7 @@ def test_a_column_keeps_its_width():
 
 
 def test_no_text_of_a_command_becomes_an_escape():
-    paths = [path for folder in ("cli", "overview", "logs") for path in (ROOT / "src/zyre" / folder).rglob("*.py")]
+    paths = [path for folder in ("cli", "logs") for path in (ROOT / "src/zyre" / folder).rglob("*.py")]
     sources = [source for path in paths if re.search(r"[^\0-~]|\\[uN]", source := path.read_text("utf-8"))]
     nodes = [node for source in sources for node in ast.walk(ast.parse(source))]
     docstrings = {node.body[0].value for node in nodes if isinstance(node, ast.Module)}

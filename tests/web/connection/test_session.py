@@ -5,10 +5,20 @@ import json
 import pytest
 
 from tests.web.fakes import BEN, EVE, GATEWAY, FakeGuest, Rig, enter, peer, shout, whisper
-from zyre.calls.wire import Answer, Ask, Fault, Reason, decode, encode_answer, encode_ask, encode_cancel, encode_fault
 from zyre.errors import DecodeError
 from zyre.events import Exit, Join, Leave, ReliableShout, ReliableWhisper, Updated
 from zyre.identity import PeerId
+from zyre.requests.wire import (
+    Answer,
+    Ask,
+    Fault,
+    Reason,
+    decode,
+    encode_answer,
+    encode_ask,
+    encode_cancel,
+    encode_fault,
+)
 from zyre.web.limits import WebLimits
 
 

@@ -10,9 +10,9 @@ from tests.pages.host import Guest, Host
 from zyre.web import serve
 from zyre.web.files import library
 from zyre.web.files.bundles import Bundles
-from zyre.web.site.app import PAGES
+from zyre.web.files.client_folder import CLIENT
 
-SOURCES = {name: (PAGES / "shared" / name).read_text("utf-8") for name in library.LIBRARY_NAMES}
+SOURCES = {name: (CLIENT / name).read_text("utf-8") for name in library.LIBRARY_NAMES}
 RESERVED = {"zyre.js", "page.js", "files.js", "zyre.css", "zyre.d.ts", "page.d.ts"}
 OWN = "/* of the user */"
 
@@ -62,7 +62,7 @@ def test_a_guest_cannot_upload_a_file_that_would_replace_a_module(node, tmp_path
 
 @pytest.mark.parametrize("encoding", ["gzip", "identity"])
 def test_a_browser_may_keep_a_bundle_because_an_edit_changes_its_address(node, tmp_path, monkeypatch, encoding):
-    monkeypatch.setattr(library, "_FOLDER", shutil.copytree(PAGES / "shared", tmp_path / "shared"))
+    monkeypatch.setattr(library, "CLIENT", shutil.copytree(CLIENT, tmp_path / "shared"))
     with serve(node) as site, client(site.url) as http:
         http.headers["Accept-Encoding"] = encoding
         entry = http.get("zyre.js")
@@ -97,7 +97,7 @@ def test_a_bundle_has_the_comments_of_a_module_without_its_types():
 
 @pytest.mark.slow
 def test_each_module_exports_the_same_names_as_its_source(browser, node, tmp_path):
-    shutil.copytree(PAGES / "shared", tmp_path / "sources")
+    shutil.copytree(CLIENT, tmp_path / "sources")
     modules = [name for name, text in SOURCES.items() if name.endswith(".js") and re.search(r"\nexport (?!{})", text)]
     kinds = "(module) => Object.entries(module).map(([name, value]) => [name, typeof value])"
     with serve(node, tmp_path) as site:

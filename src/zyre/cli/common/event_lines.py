@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 
 import zyre
-from zyre.arrays.summary import summarize
+from zyre.conversion.arrays.summary import summarize
 from zyre.support.plain_text import safe
 from zyre.wire.guests import ROUTE_HEADER
 

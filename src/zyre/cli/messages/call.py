@@ -15,7 +15,6 @@ from typing import Any, Final
 import click
 
 import zyre
-from zyre.calls.requests import in_thread, run
 from zyre.cli.common.errors_and_exit_codes import ExitCode, NoResult
 from zyre.cli.common.event_lines import shown
 from zyre.cli.common.find_peer import find_only_peer
@@ -30,6 +29,7 @@ from zyre.conversion import to_frames
 from zyre.functions.directory import offered
 from zyre.functions.providers import Providers, Wanted
 from zyre.groups.gathering import SETTLE
+from zyre.requests.requests import in_thread, run
 from zyre.services.runtime import runtime_of
 from zyre.support.event_json import content_record
 

@@ -21,10 +21,10 @@ from zyre.cli.common.refused_nodes import refusals_explained, refusals_reported,
 from zyre.cli.common.tables import make_console
 from zyre.cli.common.terminal import say, warn
 from zyre.cli.common.waiting import deadline_after, events_to_print
-from zyre.overview.drawing import Screen
-from zyre.overview.lines import Line, heading, layout, natural, paragraph, row, sentence
-from zyre.overview.terminal import Terminal
-from zyre.overview.topics import COLUMNS, Topic, TopicMeter
+from zyre.cli.top.drawing import Screen
+from zyre.cli.top.lines import Line, heading, layout, natural, paragraph, row, sentence
+from zyre.cli.top.terminal import Terminal
+from zyre.cli.top.topics import COLUMNS, Topic, TopicMeter
 from zyre.services.interests import follow, patterns_of
 from zyre.services.runtime import runtime_of
 

@@ -23,7 +23,7 @@ __all__ = ["npm"]
 
 #: The folder of the JavaScript modules. The path is built here, not imported from ``zyre.web``, so that the command
 #: works without the optional web packages.
-_MODULES: Final = Path(zyre.__file__).parent / "web" / "pages" / "shared"
+_MODULES: Final = Path(zyre.__file__).parent / "web" / "client"
 
 
 def _contents() -> Iterator[tuple[str, bytes]]:

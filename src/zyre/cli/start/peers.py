@@ -109,7 +109,7 @@ def _print_lines(rows: list[dict[str, str]]) -> None:
     from rich.cells import cell_len
 
     from zyre.cli.common.tables import make_console
-    from zyre.overview.lines import pad
+    from zyre.cli.top.lines import pad
 
     room = make_console().width + 2  # the last column has no gap
     rows = [{title: title for title in rows[0]}, *rows]

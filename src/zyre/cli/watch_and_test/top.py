@@ -23,12 +23,12 @@ from zyre.cli.common.refused_nodes import refusals_reported
 from zyre.cli.common.tables import make_console
 from zyre.cli.common.terminal import say, warn
 from zyre.cli.common.waiting import wait_for_all_peers
-from zyre.overview import Entry, Overview
-from zyre.overview.columns import SORTS, node_columns
-from zyre.overview.drawing import Screen
-from zyre.overview.lines import heading, layout, natural, row
-from zyre.overview.observer import Observer
-from zyre.overview.terminal import Terminal
+from zyre.cli.top import Entry, Overview
+from zyre.cli.top.columns import SORTS, node_columns
+from zyre.cli.top.drawing import Screen
+from zyre.cli.top.lines import heading, layout, natural, row
+from zyre.cli.top.observer import Observer
+from zyre.cli.top.terminal import Terminal
 from zyre.support.event_json import peer_record, timestamp
 from zyre.vitals import Vitals, Watch
 from zyre.vitals.selection import MAX_WATCHED_PEERS

@@ -25,7 +25,7 @@ __all__ = ["Outgoing", "RelayShouts", "ShoutToConnected"]
 #: Sends shouts to the connected members of a group. Returns how many get them, and the members with full queues.
 ShoutToConnected: TypeAlias = Callable[[str, Sequence[Content]], tuple[int, list[PeerId]]]
 #: A function that sends shouts to all members of a group. It calls its third argument for the connected members, and
-#: relays the shouts to the others through the cluster; see ``overlay.relay``.
+#: relays the shouts to the others through the cluster; see ``overlay.multicast``.
 RelayShouts: TypeAlias = Callable[[str, Sequence[Content], ShoutToConnected], tuple[int, list[PeerId]]]
 
 #: The header of a WHISPER without its sequence number.

@@ -44,8 +44,8 @@ from zyre.core.overlay.entry import RINGS
 from zyre.core.overlay.exchange import Round
 from zyre.core.overlay.heartbeats import HeartbeatPolicy
 from zyre.core.overlay.members import Members, is_signed
+from zyre.core.overlay.multicast import Relay
 from zyre.core.overlay.outsiders import Outsiders
-from zyre.core.overlay.relay import Relay
 from zyre.core.overlay.suspicion import FailureReporter
 from zyre.core.overlay.throttle import HandshakeThrottle, Turn
 from zyre.core.overlay.upkeep import Upkeep

@@ -20,7 +20,7 @@ from zyre.core.messaging.outgoing import ShoutToConnected
 from zyre.core.overlay.copies import decode_copy
 from zyre.core.overlay.entry import entries_of
 from zyre.core.overlay.members import Members
-from zyre.core.overlay.relay import Relay
+from zyre.core.overlay.multicast import Relay
 from zyre.core.overlay.rings import Rings
 from zyre.core.overlay.signed_table import SignedTable
 from zyre.core.overlay.stream import Stream, stream_of

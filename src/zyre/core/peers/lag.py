@@ -11,7 +11,7 @@ from zyre.wire.services import FIRSTS, MARK, RELAY
 
 __all__ = ["URGENT_PREFIXES", "Lag", "is_urgent"]
 
-#: The prefixes that identify a message of a service, and a request or reply (``zyre.calls.wire``).
+#: The prefixes that identify a message of a service, and a request or reply (``zyre.requests.wire``).
 URGENT_PREFIXES: Final = (MARK, b"ZYC\x01")
 #: Prefixes of the services that carry or count the program's own messages for guests. Their messages are not urgent,
 #: because they must stay in order with the program's other messages.

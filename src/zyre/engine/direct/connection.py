@@ -36,7 +36,7 @@ PUSH_TIMEOUT: Final = 0.01
 _MAX_UNDRAINED_BYTES: Final = 65536
 _HEADER_SIZE: Final = HEADER.size
 _WHOLE: Final = zre.pack_beginning(chunk.WHOLE)
-#: The beginning of a request or a reply; see ``zyre.calls.wire``.
+#: The beginning of a request or a reply; see ``zyre.requests.wire``.
 _CALL: Final = b"ZYC\x01"
 _pack: Final = HEADER.pack
 

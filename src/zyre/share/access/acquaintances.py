@@ -17,11 +17,11 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias
 
-from zyre.calls import requests
 from zyre.engine.security.secured_marks import FOLDER_MARKER
 from zyre.errors import CallError, NodeStopped
 from zyre.events import Exit, Join, Leave
 from zyre.files.link.adaptive_timeout import AdaptiveTimeout
+from zyre.requests import requests
 from zyre.services.circles import circles_of
 from zyre.services.runtime import ServiceNode, runtime_of
 from zyre.share.access.credentials import MAX_TICKETS, digest_of_ticket, proof_of

@@ -6,8 +6,8 @@ from collections import OrderedDict
 from collections.abc import Hashable
 from typing import Final
 
-from zyre.arrays.large_integers import warn_of_message
-from zyre.arrays.plain import plain_frames
+from zyre.conversion.arrays.large_integers import warn_of_message
+from zyre.conversion.arrays.plain import plain_frames
 from zyre.events import Enter, Event, Shout, Whisper
 from zyre.roster import Peer
 from zyre.support.event_json import event_record, timestamp

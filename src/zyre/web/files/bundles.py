@@ -1,4 +1,4 @@
-"""Joins the modules of ``pages/shared`` into a few bundles, because each request costs a phone a round trip.
+"""Joins the modules of ``web/client`` into a few bundles, because each request costs a phone a round trip.
 
 Each module keeps its text and its comments, except for JSDoc's types. It becomes a function that returns its
 exports:

@@ -22,12 +22,13 @@ from starlette.responses import Response
 
 from zyre.support.folders.changes import file_state
 from zyre.support.folders.walk import files_in
+from zyre.web.files.client_folder import CLIENT
 from zyre.web.files.language_tags import Tag, best_match, fallback_chain, read_tag, read_wish
 
 __all__ = ["LANGUAGE_SCRIPT", "catalogues_in", "language_answer", "language_script", "shared_text", "texts_for"]
 
 LANGUAGE_SCRIPT: Final = "zyre-language.js"
-_SHARED: Final = Path(__file__).parents[1] / "pages" / "shared" / "texts"
+_SHARED: Final = CLIENT / "texts"
 _ENGLISH: Final = Tag("en", language="en", script="", region="", variant="")
 _WISH: Final = re.compile(r"\s*([\w@.-]+)\s*(?:;\s*q=([01](?:\.[0-9]*)?))?\s*")
 _PLURAL: Final = re.compile(r"_(zero|one|two|few|many|other)$")

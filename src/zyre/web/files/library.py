@@ -1,4 +1,4 @@
-"""Serves the library: zyre.js and the other files of ``pages/shared``, which lie beside each page."""
+"""Serves the library: zyre.js and the other files of ``web/client``, which lie beside each page."""
 
 from __future__ import annotations
 
@@ -19,6 +19,7 @@ from starlette.types import ASGIApp, Scope
 
 from zyre.support.folders.changes import file_state
 from zyre.web.files.bundles import Bundles, without_version
+from zyre.web.files.client_folder import CLIENT
 from zyre.web.files.icons import with_own_icons
 from zyre.web.files.languages import LANGUAGE_SCRIPT, catalogues_in, language_answer
 from zyre.web.files.site_files import SiteFiles
@@ -27,8 +28,7 @@ from zyre.web.http.media_types import media_type
 
 __all__ = ["LIBRARY_NAMES", "Library", "LibraryRoute", "is_in_library", "linked_page"]
 
-_FOLDER: Final = Path(__file__).parents[1] / "pages" / "shared"
-LIBRARY_NAMES: Final = frozenset(path.name for path in _FOLDER.iterdir() if path.suffix in (".js", ".css", ".ts"))
+LIBRARY_NAMES: Final = frozenset(path.name for path in CLIENT.iterdir() if path.suffix in (".js", ".css", ".ts"))
 #: The names that always get the library's file, as the manual says. Do not add one: it could hide a file of an existing
 #: site.
 _RESERVED: Final = ("zyre.js", "page.js", "files.js", "zyre.css", "zyre.d.ts", "page.d.ts")
@@ -49,18 +49,18 @@ def is_in_library(name: str) -> bool:
 def linked_page(page: Path, request: Request) -> bytes:
     """Return a ready page that names the library's files with their version, and contains its icons. Reads the disk."""
     marked = page.read_text("utf-8").replace("<html", "<html data-zyre-ready", 1)  # for zyre-host-key.js
-    return _current_bundles().link(with_own_icons(marked, page.parent, _FOLDER / "zyre-icons.css")).encode()
+    return _current_bundles().link(with_own_icons(marked, page.parent, CLIENT / "zyre-icons.css")).encode()
 
 
 def _current_bundles() -> Bundles:
     with _bundling:
-        return _bundles_at(tuple(file_state(_FOLDER / name) for name in LIBRARY_NAMES))
+        return _bundles_at(tuple(file_state(CLIENT / name) for name in LIBRARY_NAMES))
 
 
 @lru_cache(1)
 def _bundles_at(states: tuple[tuple[int, ...], ...]) -> Bundles:
     """Build the bundles. ``states`` is only the cache key, so that they are built again after a file was edited."""
-    return Bundles({name: (_FOLDER / name).read_text("utf-8") for name in LIBRARY_NAMES})
+    return Bundles({name: (CLIENT / name).read_text("utf-8") for name in LIBRARY_NAMES})
 
 
 class LibraryRoute(Route):
@@ -79,7 +79,7 @@ class Library(SiteFiles):
     """The library beside one page."""
 
     def __init__(self) -> None:
-        super().__init__(_FOLDER)
+        super().__init__(CLIENT)
         self.own_files: SiteFiles | None = None
         """The page's own files. One of them overrides a library file of the same name, unless that name is reserved."""
         self._compressor = Compressor(is_repeated=True)

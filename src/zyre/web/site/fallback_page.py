@@ -7,7 +7,6 @@ page replaces itself as soon as any server answers; see zyre-fallback.js.
 
 from __future__ import annotations
 
-from pathlib import Path
 from typing import Final
 
 from starlette.requests import Request
@@ -15,13 +14,14 @@ from starlette.responses import HTMLResponse, Response
 from starlette.types import Scope
 
 from zyre.support.markup import html
+from zyre.web.files.client_folder import CLIENT
 from zyre.web.files.languages import shared_text
 
 __all__ = ["LASTING", "fallback_page"]
 
 #: Lets a browser use its copy for a year. A proxy must not give it to other browsers.
 LASTING: Final = "private, max-age=31536000"
-_SCRIPT: Final = Path(__file__).parents[1] / "pages" / "shared" / "zyre-fallback.js"
+_SCRIPT: Final = CLIENT / "zyre-fallback.js"
 _START: Final = """<!doctype html><html lang="{language}"><title>{text}</title>
 <meta name="viewport" content="width=device-width"><meta name="color-scheme" content="light dark">
 <p dir="auto">{text}</p><script type="module">"""

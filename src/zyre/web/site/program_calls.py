@@ -21,8 +21,8 @@ from starlette.requests import ClientDisconnect, Request
 from starlette.responses import Response
 from starlette.routing import Route
 
-from zyre.arrays.large_integers import has_long_number, warn_of_value
 from zyre.conversion import WrongValue, from_plain, to_plain
+from zyre.conversion.arrays.large_integers import has_long_number, warn_of_value
 from zyre.support.system.signatures import annotated_name, signature_of
 from zyre.web.access.gate import entry_of
 from zyre.web.access.link_validity import Grant, NotAdmitted

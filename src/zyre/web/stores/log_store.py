@@ -15,8 +15,8 @@ from base64 import b64encode
 from contextlib import suppress
 from typing import Any, Final
 
-from zyre.arrays.large_integers import has_long_number, warn_of_value
-from zyre.arrays.plain import plain_frames
+from zyre.conversion.arrays.large_integers import has_long_number, warn_of_value
+from zyre.conversion.arrays.plain import plain_frames
 from zyre.errors import NodeStopped, PayloadError, StoreError, UsageError
 from zyre.eventlog.log import EventLog
 from zyre.eventlog.receipt import Receipt

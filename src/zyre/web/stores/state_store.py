@@ -9,7 +9,7 @@ from collections import OrderedDict
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from zyre.arrays.large_integers import warn_of_value
+from zyre.conversion.arrays.large_integers import warn_of_value
 from zyre.errors import DecodeError, InvalidConfig
 from zyre.node.base import BaseNode
 from zyre.services.machine import REPLY_TIMEOUT

@@ -1,5 +1,5 @@
 """The knock: a UDP datagram with which ``zyre doctor`` asks a node to answer diagnostic queries. See
-``zyre.remote_diagnosis.messages``.
+``zyre.doctor.messages``.
 
 It arrives on the port for beacons. Nodes of other implementations ignore it.
 """

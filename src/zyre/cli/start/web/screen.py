@@ -18,8 +18,8 @@ from rich.cells import cell_len, set_cell_size
 import zyre
 from zyre.cli.common.output import JsonOutput, make_output
 from zyre.cli.common.terminal import line_eraser
+from zyre.cli.top.lines import fit
 from zyre.guests.fields import is_internal
-from zyre.overview.lines import fit
 from zyre.support.plain_text import SafeText, safe, safe_join
 from zyre.web.site.qr import has_blocks, qr_text
 

@@ -22,6 +22,7 @@ from zyre.support.closing import Closing
 from zyre.support.disk.syncing import write_file
 from zyre.support.disk.temporary import temporary_place
 from zyre.support.folders.walk import files_in
+from zyre.web.files.client_folder import CLIENT
 from zyre.web.files.languages import LANGUAGE_SCRIPT, language_script
 from zyre.web.files.refusal_pages import RefusalPages
 from zyre.web.files.site_files import SiteFiles
@@ -52,8 +53,8 @@ class Setup(Closing):
             self._issue(hosts)
             self.tls = (str(path), str(path))
             """The files with the certificate of the site and with its key."""
-            shared = SiteFiles(PAGES / "shared")
-            shared.hidden = files_in(PAGES / "shared" / "texts", ".md", is_deep=True)  # the notes for translators
+            shared = SiteFiles(CLIENT)
+            shared.hidden = files_in(CLIENT / "texts", ".md", is_deep=True)  # the notes for translators
             routes = [
                 Route("/", SiteFiles(PAGES / "household")),
                 Route("/about", self._send_about),
