@@ -4,7 +4,7 @@
  * docs/reference/protocol/page-protocol.md has the protocol. License: MPL-2.0. */
 #ifndef ZYRE_DEVICE_H
 #define ZYRE_DEVICE_H
-#define ZYRE_VERSION "1.1.0"
+#define ZYRE_VERSION "2.0.0"
 
 #if defined(__STRICT_ANSI__) && !defined(_POSIX_C_SOURCE)
 #define _POSIX_C_SOURCE 200809L /* -std=c99 would hide the clock */

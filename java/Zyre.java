@@ -20,7 +20,7 @@ import javax.net.ssl.*;
  * Any thread may call any method. One thread reads from the host and one writes, and neither runs your handlers.
  */
 public final class Zyre implements AutoCloseable {
-    public static final String VERSION = "1.1.0";
+    public static final String VERSION = "2.0.0";
 
     /** Size limit for each message and value, in bytes. Hosts accept from 256 to 65535. */
     private static final int MAX_VALUE_BYTES = 16384;

@@ -25,7 +25,7 @@ if False:  # for editors: MicroPython's compiler skips annotations, and knows co
 
     from micropython import const
 
-__version__ = "1.1.0"
+__version__ = "2.0.0"
 
 #: The UDP port at which hosts answer, and the usual TCP port of a host.
 _PORT = const(5667)

@@ -65,7 +65,7 @@ CLOCKS: Final = ("cluster", "system")
 #: firewall opens these ports, up to 64 nodes on one computer can be reached.
 PEER_PORTS: Final = 64
 
-#: Extensions of the protocol 36/ZRE that this version supports. Nodes list theirs in the HELLO header X-ZYRE-EXT, and
+#: Extensions of the protocol 36/ZRE that this version supports. Nodes list theirs in the HELLO header X-ZYRE-EXT-2, and
 #: use an extension only with peers that list it.
 #: ``bulletin``     members of a cluster with an authority exchange the latest list of revoked keys
 #: ``bundle``       several small messages are sent as one

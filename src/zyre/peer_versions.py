@@ -6,30 +6,41 @@ from collections.abc import Iterable
 from typing import Final
 
 from zyre.roster import Peer
+from zyre.version import PROTOCOL
 
-__all__ = ["reported_version", "version_lines", "version_of", "versions_of"]
+__all__ = ["reported_version", "speaks_other_protocol", "upgrade_advice", "version_lines", "version_of", "versions_of"]
 
-#: Nodes before version 1.0 do not announce their version, so we infer it from their protocol extensions. These are the
-#: extensions that were added in 1.0 and in 0.4.
-_SINCE_1_0: Final = frozenset({"roll", "ways", "live", "calm", "crowd", "polls", "tree"})
-_SINCE_0_4: Final = frozenset({"circuits", "gaps", "memory", "newest"})
 #: Maximum number of node names that are listed for one version, so that a large cluster does not fill the screen.
 _MAX_NAMES_PER_LINE: Final = 8
 
 
 def version_of(peer: Peer) -> str:
-    """Return the version that a peer has announced. If it has announced none, estimate the version from its
-    extensions.
-    """
+    """Return the version that a peer has announced, or a remark on why it has announced none."""
     if peer.version:
         return peer.version
     if peer.via is not None:
         return "unknown (guest)"
-    if not peer.extensions:
-        return "unknown (plain ZRE)"
-    if peer.extensions & _SINCE_1_0:
-        return "after 0.4"
-    return "0.4" if peer.extensions & _SINCE_0_4 else "probably before 0.4"  # extensions can be switched off
+    return "unknown" if peer.protocol else "unknown (plain ZRE)"
+
+
+def speaks_other_protocol(peer: Peer) -> bool:
+    """Whether a peer runs a version of zyre with which this node exchanges only whispers and shouts."""
+    return peer.protocol not in (0, PROTOCOL)
+
+
+def upgrade_advice(peers: Iterable[Peer]) -> str:
+    """Name those ``peers`` that speak another protocol, and say where to upgrade zyre. Every error that such a peer can
+    cause ends with this text. It begins with a semicolon, or is empty if there is no such peer.
+    """
+    others = [peer for peer in peers if speaks_other_protocol(peer)]
+    if not others:
+        return ""
+    names = _first_of([f"{peer.name!r} ({peer.version})" if peer.version else repr(peer.name) for peer in others])
+    is_older = all(peer.protocol < PROTOCOL for peer in others)
+    return (
+        f"; {names} {'runs' if len(others) == 1 else 'run'} {'an older' if is_older else 'another'} version of zyre, "
+        f"with which only whispers and shouts pass: upgrade zyre {'there' if is_older else 'on all computers'}"
+    )
 
 
 def reported_version(text: str) -> str:

@@ -78,6 +78,10 @@ class Peer:
     """The version of zyre that the peer has announced, such as ``1.0.0``. It is empty for versions before 1.0, other
     implementations, guests and simulated nodes.
     """
+    protocol: int = field(default=0, compare=False)
+    """The number of the peer's protocol: 1 up to zyre 1.1, and 2 since. If it differs from this node's, the two nodes
+    exchange only whispers and shouts. It is 0 for other implementations, guests and nodes without extensions.
+    """
 
     @property
     def private(self) -> bool:

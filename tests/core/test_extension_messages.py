@@ -27,7 +27,7 @@ from zyre.wire.elections import leases, terms
 from zyre.wire.fields import pack_dictionary
 from zyre.wire.security import key_rotation, revocations
 
-HEADERS = {"X-ZYRE-EXT": " ".join(sorted(SUPPORTED_EXTENSIONS)), "X-ZYRE-INC": f"{7:016x}"}
+HEADERS = {"X-ZYRE-EXT-2": " ".join(sorted(SUPPORTED_EXTENSIONS)), "X-ZYRE-INC": f"{7:016x}"}
 
 #: The fields of each message. s: a short text, l: a list of texts, d: a dictionary, u: a UUID, x: 8 bytes, digits: the
 #: size of a number in bytes.

@@ -529,7 +529,7 @@ def test_effects_and_events_are_taken_once(rig):
 
 def test_only_peers_with_delivery_reports_limit_their_bytes():
     rig = Rig(extensions=["tally"])
-    peers = rig.ready(1, headers={"X-ZYRE-EXT": "tally"}), rig.ready(2), Foreign(rig, 3)
+    peers = rig.ready(1, headers={"X-ZYRE-EXT-2": "tally"}), rig.ready(2), Foreign(rig, 3)
     assert [rig.machine.limits_bytes(zre.identity_frame(one.id.octets)) for one in peers] == [True, False, False]
 
 

@@ -28,7 +28,7 @@ hellos = HELLOS | st.builds(
     st.sampled_from(["", "name", "000000"]),
     st.lists(groups, max_size=4).map(tuple),
     OCTET,
-    st.sampled_from([{}, {"X-ZYRE-EXT": "empty goodbye"}, {"A": "1"}, {"A": "1", "B": "2", "C": "3"}]),
+    st.sampled_from([{}, {"X-ZYRE-EXT-2": "empty goodbye"}, {"A": "1"}, {"A": "1", "B": "2", "C": "3"}]),
 )
 fields = st.one_of(
     hellos.map(zre.encode_hello),

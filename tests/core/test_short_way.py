@@ -11,7 +11,7 @@ from zyre.core.peers.outqueue import MAX_SMALL_BYTES
 from zyre.core.profile import RULES_OF_0_1
 from zyre.wire import zre
 
-HEADERS = {"X-ZYRE-EXT": "tally chunk direct"}
+HEADERS = {"X-ZYRE-EXT-2": "tally chunk direct"}
 
 
 def meet():

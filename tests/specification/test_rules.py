@@ -46,7 +46,7 @@ def meet(pair):
 
     def meet(extensions, /, headers=(), **options):
         node, raw = pair(**options)
-        raw.greet(node.endpoint, {"X-ZYRE-EXT": extensions, **dict(headers)})
+        raw.greet(node.endpoint, {"X-ZYRE-EXT-2": extensions, **dict(headers)})
         node.wait_for("raw", timeout=PATIENCE)
         return node, raw
 
@@ -55,7 +55,7 @@ def meet(pair):
 
 def test_only_common_extensions_and_notices_count(meet):
     node, raw = meet("probe tally teleport same-uuid", extensions=["news", "probe"])
-    assert raw.expect("HELLO").headers["X-ZYRE-EXT"] == "news probe"
+    assert raw.expect("HELLO").headers["X-ZYRE-EXT-2"] == "news probe"
     (peer,) = node.peers
     assert (peer.extensions, peer.headers) == ({"probe", "same-uuid"}, {})
 

@@ -11,7 +11,7 @@ from tests.support.conda import CACHE
 
 ROOT = Path(__file__).resolve().parents[2]
 #: The commits for which docs/reference/compatibility.md gives its promises, the oldest first.
-RELEASES = ("b47053c", "eb1b977c", "0dfd30be", "8a5a45de", "480f5721")
+RELEASES = ("b47053c", "eb1b977c", "0dfd30be", "8a5a45de", "480f5721", "b217c3594")
 LAST = RELEASES[-1]
 #: The releases whose own tests run against today's package. Those of 0.4 also play the examples of earlier releases.
 WITH_TESTS = RELEASES[3:]

@@ -198,7 +198,7 @@ def unknown_headers(stage: Stage) -> None:
     """Send headers that have a special meaning for some implementations, with invalid values."""
     actor = stage.stranger()
     headers = [
-        ("X-ZYRE-EXT", "no such thing"),
+        ("X-ZYRE-EXT-2", "no such thing"),
         ("X-PUBLICKEY", "no key"),
         ("X-\x01", "\x7f"),
         ("dup", "1"),

@@ -1,18 +1,20 @@
-"""Extensions of 36/ZRE. A node lists the extensions that it supports in the HELLO header ``X-ZYRE-EXT``.
+"""Extensions of 36/ZRE. A node lists the extensions that it supports in the HELLO header ``X-ZYRE-EXT-2``.
 
-A node sends the messages of an extension only to peers that have listed that extension. Other implementations take
-``X-ZYRE-EXT`` for an application header, and ignore it.
+The header's name ends with the number of zyre's protocol. So a node with another number does not find the header, and
+takes the sender for a plain 36/ZRE peer, as other implementations do. No other code has to tell versions apart.
 
 Most of these messages are defined as NamedTuples. Their fields follow the 36/ZRE header, encoded by zyre.wire.codec.
 """
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Mapping
 from functools import cache, lru_cache
 from typing import Any, Final
 
 from zyre.valid_names import RESERVED_PREFIX
+from zyre.version import PROTOCOL
 from zyre.wire.codec import Layout, M
 from zyre.wire.zre import HEADER_SIZE
 
@@ -25,11 +27,14 @@ __all__ = [
     "encode_extension",
     "format_extensions",
     "offered_extensions",
+    "told_protocol",
     "told_version",
     "with_version",
 ]
 
-EXTENSION_HEADER: Final = "X-ZYRE-EXT"
+EXTENSION_HEADER: Final = f"X-ZYRE-EXT-{PROTOCOL}"
+#: The same header of any protocol. Its name has no number in protocol 1, which zyre spoke up to version 1.1.
+_ANY_EXTENSION_HEADER: Final = re.compile(r"X-ZYRE-EXT(?:-([1-9][0-9]{0,3}))?")
 #: HELLO header with the certificate of a node, if its cluster has a certificate authority: see
 #: zyre.security.credential.
 CERTIFICATE_HEADER: Final = "X-ZYRE-CERTIFICATE"
@@ -58,13 +63,13 @@ def decode_extension(message: type[M], frame: bytes) -> M:
 
 
 def format_extensions(features: Iterable[str]) -> str:
-    """The value of the header ``X-ZYRE-EXT``: sorted names of extensions, separated by spaces."""
+    """The value of the header ``X-ZYRE-EXT-2``: sorted names of extensions, separated by spaces."""
     return " ".join(sorted(features))
 
 
 def offered_extensions(headers: Mapping[str, str]) -> frozenset[str] | None:
-    """The extensions that a peer has listed, including unknown ones. None for other implementations, which do not send
-    the header."""
+    """The extensions that a peer has listed, including unknown ones. None for other implementations, and for nodes with
+    another protocol number."""
     offered = headers.get(EXTENSION_HEADER)
     return None if offered is None else _names(offered)
 
@@ -73,6 +78,13 @@ def offered_extensions(headers: Mapping[str, str]) -> frozenset[str] | None:
 def _names(offered: str) -> frozenset[str]:
     """Split a list of extensions. Cached, so that similar peers share one set."""
     return frozenset(offered.split())
+
+
+def told_protocol(headers: Mapping[str, str]) -> int:
+    """Return the number of a peer's protocol, or 0 if the peer has no extensions of any protocol."""
+    if EXTENSION_HEADER in headers:
+        return PROTOCOL
+    return max((int(found[1] or 1) for found in map(_ANY_EXTENSION_HEADER.fullmatch, headers) if found), default=0)
 
 
 def with_version(headers: Mapping[str, str], version: str) -> dict[str, str]:

@@ -59,7 +59,7 @@ class Gateway:
 
     def __init__(self, rig, number=1, extensions="services"):
         self.rig = rig
-        self.peer = rig.ready(number, headers={"X-ZYRE-EXT": extensions})
+        self.peer = rig.ready(number, headers={"X-ZYRE-EXT-2": extensions})
         self.edition = 0
 
     def say(self, message, *frames):
@@ -395,7 +395,7 @@ def test_a_guest_cannot_have_the_identity_of_a_node(rig, gateway):
 
 def test_a_new_node_gets_the_list_of_guests_at_once_and_then_with_backoff(rig):
     own_guest(rig)
-    Foreign(rig).hello(headers={"X-ZYRE-EXT": "services"})
+    Foreign(rig).hello(headers={"X-ZYRE-EXT-2": "services"})
     lists = []
     for _ in range(5):
         lists.append(len(rig.frames(zre.WHISPER)))

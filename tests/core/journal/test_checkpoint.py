@@ -115,7 +115,7 @@ def test_contents_of_waiting_messages_can_be_left_out():
     """Regression test: a journal without contents had those of all messages that waited when it began a new file."""
     secret = b"a secret of 23 bytes..."
     rig = Rig(groups=["G"], extensions=["reliable", "durable", "chunk"])
-    peer = rig.ready(headers={"X-ZYRE-EXT": "reliable durable chunk"})
+    peer = rig.ready(headers={"X-ZYRE-EXT-2": "reliable durable chunk"})
     machine = rig.machine
     machine.reliable.post(peer.id, 1, "", (secret,), rig.now)
     machine.durable.keep(peer.id, 2, "", (secret,), 60.0, rig.now)

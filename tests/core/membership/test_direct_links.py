@@ -40,7 +40,7 @@ class Pair:
         extensions = ["direct", "tally", *more]
         # without congestion control, which adds its own probes
         self.rig = Rig(extensions=extensions, rules=RULES_OF_0_1)
-        self.peer = self.rig.ready(headers={"X-ZYRE-EXT": " ".join(extensions)})
+        self.peer = self.rig.ready(headers={"X-ZYRE-EXT-2": " ".join(extensions)})
         self.link = self.peer.link
 
     def report(self, report):
@@ -102,7 +102,7 @@ def test_the_first_message_to_a_peer_offers_a_connection_once(pair):
 
 def test_plain_peers_get_no_offer():
     rig = Rig(extensions=["direct", "tally"])
-    for headers in ({}, {"X-ZYRE-EXT": "tally"}):
+    for headers in ({}, {"X-ZYRE-EXT-2": "tally"}):
         peer = rig.ready(headers=headers)
         rig.machine.outgoing.whisper(peer.id, (b"hello",))
         assert not [effect for effect in rig.effects() if isinstance(effect, OfferDirect)]

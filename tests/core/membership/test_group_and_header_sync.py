@@ -95,7 +95,7 @@ def test_a_gap_causes_one_request_for_the_full_state(rig, peer):
 
 
 def test_ask_is_answered_with_the_full_state():
-    rig = Rig(extensions=["news"], groups=["A"], headers={"role": "gpu", "X-ZYRE-EXT": "mine"})
+    rig = Rig(extensions=["news"], groups=["A"], headers={"role": "gpu", "X-ZYRE-EXT-2": "mine"})
     peer = supporting_peer(rig)
     rig.machine.join("B", rig.now)
     rig.effects()

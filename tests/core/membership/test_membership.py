@@ -638,7 +638,7 @@ def test_an_explicit_connection_may_use_a_local_socket(rig):
 def test_the_beacon_of_a_peer_in_a_used_network_is_known_from_its_hello(address, is_expected):
     rig = Rig(locality=replace(LOCALITY, restricted=True))
     peer = Foreign(rig, address=address)
-    peer.hello(headers={"X-ZYRE-EXT": "goodbye"})
+    peer.hello(headers={"X-ZYRE-EXT-2": "goodbye"})
     assert (encode_beacon(Beacon(peer.id.octets, peer.port)) in rig.machine.directory.by_beacon) == is_expected
 
 

@@ -18,7 +18,7 @@ def test_only_the_difference_is_reported(rig):
     peer_updates.take_groups(peer.record, ("B", "C"), 9)
     assert rig.machine._groups.changes == [Departure("A", peer.id), Arrival("C", peer.id)]
     assert rig.events() == [Leave(peer.id, peer.name, "A"), Join(peer.id, peer.name, "C")]
-    peer_updates.take_headers(peer.record, {"load": "2", "same": "x", "X-ZYRE-EXT": "hidden"})
+    peer_updates.take_headers(peer.record, {"load": "2", "same": "x", "X-ZYRE-EXT-2": "hidden"})
     assert rig.events() == [Updated(peer.id, peer.name, {"load": "2"}, frozenset({"role"}))]
     assert rig.machine.roster[peer.id].headers == {"load": "2", "same": "x"}
     peer.join("D", status=10)

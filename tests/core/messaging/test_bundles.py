@@ -152,7 +152,7 @@ def test_a_sender_refused_by_a_full_link_is_woken_when_it_has_room():
     """The sender's queue is empty, but too many messages are unconfirmed."""
     limits = Limits(link_messages=50, inbox_messages=50)
     rig = Rig(extensions=("bundle", "tally"), limits=limits)
-    peer = rig.ready(headers={"X-ZYRE-EXT": "bundle tally"})
+    peer = rig.ready(headers={"X-ZYRE-EXT-2": "bundle tally"})
     rig.machine.join("A", rig.now)
     (join,) = (effect for effect in rig.machine.effects if isinstance(effect, Send))
     while peer.record.counters.unsettled < window_of(limits):
@@ -168,7 +168,7 @@ def test_a_sender_refused_by_a_full_link_is_woken_when_it_has_room():
 @pytest.mark.parametrize("contents", [[b""], [], [b"hello", b""]])
 def test_a_malformed_bundle_is_counted_and_ignored(contents):
     rig = Rig(extensions=("bundle", "tally"))
-    peer = rig.ready(headers={"X-ZYRE-EXT": "bundle tally"})
+    peer = rig.ready(headers={"X-ZYRE-EXT-2": "bundle tally"})
     fields, body = bundle.encode_bundle("", [(b"hello",)])
     peer.send(bundle.BUNDLE, fields, *contents)
     assert rig.count("frame_malformed") == 1

@@ -112,7 +112,7 @@ def test_an_idle_node_requests_no_reports():
 )
 def test_an_impossible_answer_is_a_violation(answer):
     rig = Rig(extensions=("tally",))
-    peer = rig.ready(headers={"X-ZYRE-EXT": "tally"})
+    peer = rig.ready(headers={"X-ZYRE-EXT-2": "tally"})
     rig.machine.outgoing.whisper(peer.id, (b"x",))
     peer.send(delivery_reports.TALLIED, delivery_reports.encode_tallied(answer._replace(link=peer.link)))
     assert rig.count("tally_wrong") == 1

@@ -465,7 +465,7 @@ def rig():
 
 def entered(rig):
     peer = Foreign(rig)
-    peer.hello(headers={"X-ZYRE-EXT": "durable"})
+    peer.hello(headers={"X-ZYRE-EXT-2": "durable"})
     assert [event for event in rig.events() if isinstance(event, Enter)]
     return peer
 

@@ -15,7 +15,7 @@ STREAM = 77
 
 
 def meet(rig, number=1):
-    return rig.ready(number, headers={"X-ZYRE-EXT": "durable"})
+    return rig.ready(number, headers={"X-ZYRE-EXT-2": "durable"})
 
 
 @pytest.fixture

@@ -156,7 +156,7 @@ def test_a_sender_continues_after_its_computer_was_restarted(rig, peer):
         sender = Rig(extensions=("reliable",), incarnation=life, start=False)
         sender.now = since_boot
         sender.machine.start(LOCALITY, since_boot)
-        receiver = sender.ready(headers={"X-ZYRE-EXT": "reliable"})
+        receiver = sender.ready(headers={"X-ZYRE-EXT-2": "reliable"})
         sender.effects()
         sender.machine.reliable.post(receiver.id, 1, "", (b"%d" % life,), sender.now)
         for effect in sender.effects():
@@ -171,7 +171,7 @@ def test_streams_of_an_earlier_process_do_not_count():
     made = Rig(extensions=("reliable", "incarnation"))
     peer = Foreign(made)
     for life, content in ((9, b"a"), (3, b"b")):
-        peer.hello(headers={"X-ZYRE-EXT": "reliable incarnation", INCARNATION_HEADER: format_incarnation(life)})
+        peer.hello(headers={"X-ZYRE-EXT-2": "reliable incarnation", INCARNATION_HEADER: format_incarnation(life)})
         peer.send(reliable.OPEN, reliable.encode_open(life, 0, 0))
         send_batch(peer, 0, content, stream=life)
     assert [event.content for event in made.events() if isinstance(event, ReliableWhisper)] == [(b"a",), (b"b",)]
@@ -258,7 +258,7 @@ def rig():
 
 @pytest.fixture
 def peer(rig):
-    return rig.ready(headers={"X-ZYRE-EXT": "reliable"})
+    return rig.ready(headers={"X-ZYRE-EXT-2": "reliable"})
 
 
 def send_batch(peer, first, *contents, stream=7):
@@ -344,7 +344,7 @@ def test_a_returning_peer_is_asked_for_its_position_at_once(rig, peer):
     rig.machine.reliable.post(peer.id, 1, "", (b"x",), rig.now)
     rig.machine._membership.remove(peer.record, "crashed")
     rig.effects()
-    peer.hello(headers={"X-ZYRE-EXT": "reliable"})
+    peer.hello(headers={"X-ZYRE-EXT-2": "reliable"})
     messages = [zre.unpack_header(effect.frames[0])[0] for effect in rig.effects() if isinstance(effect, Send)]
     assert messages == [zre.HELLO, reliable.OPEN]
 
@@ -415,7 +415,7 @@ def test_a_silent_receiver_is_asked_with_backoff(rig, peer):
 
 
 def test_only_unacknowledged_bytes_count_towards_the_limit():
-    peer = Rig(extensions=["reliable"], limits=Limits(kept_bytes=100)).ready(headers={"X-ZYRE-EXT": "reliable"})
+    peer = Rig(extensions=["reliable"], limits=Limits(kept_bytes=100)).ready(headers={"X-ZYRE-EXT-2": "reliable"})
     open_stream(peer)
     assert [post(peer, size) for size in (50, 50, 1)] == [Outcome.SENT, Outcome.SENT, Outcome.BLOCKED]
 
@@ -430,7 +430,7 @@ def test_a_sender_stops_when_its_credit_of_bytes_is_used(rig, peer):
 @pytest.mark.parametrize("quarter", [[b""] * 25, [bytes(25_000)]], ids=["messages", "bytes"])
 def test_an_acknowledgement_is_delayed_until_more_than_a_quarter_of_the_window_is_used(quarter):
     rig = Rig(extensions=["reliable"], limits=Limits(window_messages=100, window_bytes=100_000))
-    peer = rig.ready(headers={"X-ZYRE-EXT": "reliable"})
+    peer = rig.ready(headers={"X-ZYRE-EXT-2": "reliable"})
     peer.send(reliable.OPEN, reliable.encode_open(7, 0, 0))
     rig.effects()
     send_batch(peer, 0, *quarter)
@@ -454,7 +454,7 @@ def test_under_pressure_a_sender_gets_only_its_first_credit(rig, peer):
 def test_the_stream_of_an_absent_sender_makes_room_for_a_new_one():
     rig = Rig(extensions=["reliable"], limits=Limits(peers=2))
     for number in (1, 2, 3):
-        peer = rig.ready(number, headers={"X-ZYRE-EXT": "reliable"})
+        peer = rig.ready(number, headers={"X-ZYRE-EXT-2": "reliable"})
         peer.send(reliable.OPEN, reliable.encode_open(7, 0, 0))
         if number == 2:
             peer.send(zre.GOODBYE)

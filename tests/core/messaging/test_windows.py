@@ -34,7 +34,7 @@ def rig():
 
 @pytest.fixture
 def peer(rig):
-    return rig.ready(headers={"X-ZYRE-EXT": "tally bundle chunk"})
+    return rig.ready(headers={"X-ZYRE-EXT-2": "tally bundle chunk"})
 
 
 def whisper(peer, *frames):
@@ -173,7 +173,7 @@ def answers_to(peer, offset):
 
 def test_a_missing_chunk_is_told_once_and_a_second_sender_must_try_later(rig, peer):
     assert [answers_to(peer, offset) for offset in (0, 2, 3)] == [[0], [chunk.GAP], []]
-    assert answers_to(rig.ready(2, headers={"X-ZYRE-EXT": "chunk"}), 0) == [chunk.REFUSED]
+    assert answers_to(rig.ready(2, headers={"X-ZYRE-EXT-2": "chunk"}), 0) == [chunk.REFUSED]
 
 
 @pytest.mark.parametrize(("group", "shouts"), [("open", 2), ("closed", 0)])

@@ -96,7 +96,7 @@ class Neighbour(Foreign):
 
     def greet(self, incarnation=1):
         self.hello(
-            groups=("all",), headers={"X-ZYRE-EXT": " ".join(self.extensions), "X-ZYRE-INC": f"{incarnation:016x}"}
+            groups=("all",), headers={"X-ZYRE-EXT-2": " ".join(self.extensions), "X-ZYRE-INC": f"{incarnation:016x}"}
         )
 
     def status(self, *entries, flags=roster.CHOSEN, members=0, digest=0, root=1, depth=0):

@@ -11,7 +11,7 @@ from zyre.wire import zre
 from zyre.wire.extensions import encode_extension
 from zyre.wire.security import key_rotation
 
-EXTENSION_HEADERS = {"X-ZYRE-EXT": "renewal"}
+EXTENSION_HEADERS = {"X-ZYRE-EXT-2": "renewal"}
 
 
 def rig_of(limits=None):
@@ -178,7 +178,7 @@ def secured_pair():
 
 
 def with_key(key):
-    return {"X-ZYRE-EXT": "renewal incarnation", "X-ZYRE-INC": "0000000000000001 answer", PUBLIC_KEY_HEADER: key}
+    return {"X-ZYRE-EXT-2": "renewal incarnation", "X-ZYRE-INC": "0000000000000001 answer", PUBLIC_KEY_HEADER: key}
 
 
 def announce_key(peer, key):

@@ -6,7 +6,7 @@ from zyre.core.effects import ListProven, PeerJudged
 from zyre.wire.extensions import encode_extension
 from zyre.wire.security import revocations
 
-EXTENSION_HEADERS = {"X-ZYRE-EXT": "bulletin"}
+EXTENSION_HEADERS = {"X-ZYRE-EXT-2": "bulletin"}
 EXTENSIONS = ("bulletin", "goodbye")
 
 
@@ -41,7 +41,7 @@ def test_a_new_list_is_announced_and_sent(rig):
 
 
 def test_a_revoked_peer_gets_the_list_before_the_goodbye(rig):
-    peer = rig.ready(headers={"X-ZYRE-EXT": "bulletin goodbye"})
+    peer = rig.ready(headers={"X-ZYRE-EXT-2": "bulletin goodbye"})
     proven(rig)
     rig.effects()
     rig.machine.receive_report(PeerJudged(peer.id, "revoked", None), rig.now)

@@ -223,7 +223,7 @@ def test_a_page_that_misses_changes_of_peers_gets_the_whole_state():
         ({"type": "join", "group": "SECRET"}, "does not include"),
         ({"type": "whisper", "peer": EVE, "content": ["x"]}, "no peer called"),
         ({"type": "whisper", "peer": "Eve", "content": ["x"]}, "no peer called"),
-        ({"type": "header", "name": "X-ZYRE-EXT", "value": "x"}, "belong to zyre itself"),
+        ({"type": "header", "name": "X-ZYRE-EXT-2", "value": "x"}, "belong to zyre itself"),
         ({"type": "shout", "content": ["x"]}, "has no text 'group'"),
         ({"type": "shout", "group": "CLASS", "content": ["ZYC\x01forged"]}, "begins like a message of zyre"),
         ({"type": "shout", "group": "CLASS", "content": ["x" * 70_000]}, "use an upload"),

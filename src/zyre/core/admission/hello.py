@@ -19,7 +19,7 @@ from zyre.support.frozen_dict import FrozenDict
 from zyre.valid_names import check_group
 from zyre.wire import zre
 from zyre.wire.discovery.envelope import CLUSTER_HEADER
-from zyre.wire.extensions import VERSION_HEADER, application_headers, offered_extensions, told_version
+from zyre.wire.extensions import VERSION_HEADER, application_headers, offered_extensions, told_protocol, told_version
 from zyre.wire.incarnations import read_dialled, read_incarnation
 
 __all__ = [
@@ -73,6 +73,7 @@ class HelloFields:
     subscriptions: str = ""
     """The sender's conflated subscriptions: the messages of which it wants only the newest. See ``core.newest``."""
     version: str = ""
+    protocol: int = 0
 
 
 @dataclass(frozen=True, slots=True)
@@ -170,6 +171,7 @@ def decode_fields(frame: bytes) -> HelloFields | Violation:
         has_reachable_address=endpoint.is_tcp and not endpoint.any_host and is_reachable_address(endpoint.host),
         subscriptions=hello.headers.get(SUBSCRIPTIONS_HEADER, ""),
         version=told_version(hello.headers),
+        protocol=told_protocol(hello.headers),
     )
 
 

@@ -520,7 +520,7 @@ class Membership(Part):
             self.failure_detector.record_heartbeat(record, now)
         record.state, record.is_own_kind, record.incarnation = READY, True, incarnation
         record.name, record.extensions, record.headers = known.name, known.extensions, known.headers
-        record.version = known.version
+        record.version, record.protocol = known.version, known.protocol
         record.is_first_link = False
         self._groups.attach(record, tuple(sorted(known.groups)))
         for notify in self._entry_listeners:
@@ -598,7 +598,7 @@ class Membership(Part):
         record.name = hello_fields.name or record.peer.short
         record.extensions = common_extensions(self._extensions, hello_fields.extensions)
         record.headers, record.version = hello_fields.headers, hello_fields.version
-        record.is_own_kind = hello_fields.extensions is not None
+        record.protocol, record.is_own_kind = hello_fields.protocol, hello_fields.extensions is not None
         record.incarnation = hello_fields.incarnation if self._uses_incarnations else 0
         record.received = record.proven = hello_fields.sequence
         record.status = hello_fields.status

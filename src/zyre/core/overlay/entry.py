@@ -26,6 +26,7 @@ from zyre.events import Enter, Event, ExitReason, Join
 from zyre.identity import PeerId
 from zyre.roster import Peer
 from zyre.support.frozen_dict import FrozenDict
+from zyre.version import PROTOCOL
 from zyre.wire.extensions import application_headers, told_version
 from zyre.wire.roster import Details, Member, State, encode_member, extensions_of
 
@@ -143,6 +144,7 @@ def _decode(ours: frozenset[str], encoded: bytes) -> Entry:
         extensions=extensions,
         link="on demand",
         version=told_version(details.headers),
+        protocol=PROTOCOL,
     )
     return Entry(
         octets=encoded,

@@ -202,6 +202,7 @@ class PeerRecord(_RareAttributes, _LivenessAttributes):
         "name",
         "peer",
         "permitted",
+        "protocol",
         "queue",
         "sent",
         "snapshot",
@@ -224,6 +225,7 @@ class PeerRecord(_RareAttributes, _LivenessAttributes):
         """Patterns of the groups that the peer may join and send to; None for all groups."""
         self.status = 0
         self.extensions: frozenset[str] = frozenset()
+        self.protocol = 0
         self.is_own_kind = False
         self.incarnation = 0
         """Number of the peer's process, which increases with each restart; 0 if the peer does not tell it."""
@@ -415,6 +417,7 @@ class PeerRecord(_RareAttributes, _LivenessAttributes):
                 link=link if relay is None else "relayed",
                 relay=relay,
                 version=self.version,
+                protocol=self.protocol,
             )
         return self.snapshot
 

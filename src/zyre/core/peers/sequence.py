@@ -4,7 +4,7 @@ zeromq-pyre and zyre.js disconnect a sender that uses the number 65535; libzyre 
 So a node must know the modulus after 65,534 messages to a peer. The modulus is certain when the peer's own numbers
 start again at 0. Before that it is guessed from differences between the implementations:
 
-- A HELLO with the header X-ZYRE-EXT comes from this package.
+- A HELLO with the header X-ZYRE-EXT-2 comes from this package.
 - Default names are the first digits of the UUID: six lower-case digits in zeromq-pyre, twelve in zyre.js, six
   upper-case digits in libzyre.
 - zeromq-pyre and zyre.js use UUIDs of RFC 4122 version 4; libzyre only if it was built with libuuid. zyre.js sends
