@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from collections import deque
 from collections.abc import Callable, Mapping, MappingView, Set
-from dataclasses import fields
+from dataclasses import fields, is_dataclass
 from datetime import date, time, timedelta
 from enum import Enum
 from functools import lru_cache
@@ -120,7 +120,7 @@ def _simplifier_of(kind: type) -> Callable[[Any], Any] | None:
         return attrgetter("value")
     if is_model(kind):
         return _dump_model
-    if hasattr(kind, "__dataclass_fields__"):
+    if is_dataclass(kind):
         return _field_reader(tuple(field.name for field in fields(kind)))
     if hasattr(kind, "__attrs_attrs__"):
         return _field_reader(tuple(field.name for field in kind.__attrs_attrs__))
