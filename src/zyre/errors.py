@@ -341,14 +341,19 @@ class WouldBlock(Timeout):
 
 
 class PlainPeer(PeerError):
-    """Nothing was sent, because ``peer`` does not support the sending ``mode``."""
+    """Nothing was sent, because ``peer`` does not support the sending ``mode``. If the cause is the peer's version of
+    zyre, ``advice`` says where to upgrade.
+    """
 
-    def __init__(self, peer: object, mode: str) -> None:
-        super().__init__(peer, mode)
+    def __init__(self, peer: object, mode: str, advice: str = "") -> None:
+        super().__init__(peer, mode, advice)
         self.peer = peer
         self.mode = mode
+        self.advice = advice
 
     def __str__(self) -> str:
+        if self.advice:
+            return f"{self.peer} does not support {self.mode} messages{self.advice}"
         return (
             f"{self.peer} does not support {self.mode} messages: it is a device, a page, a plain 36/ZRE node or behind "
             "a bridge, has the extension disabled, or has no store for durable messages. Use node.request(), which "
