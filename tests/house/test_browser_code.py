@@ -54,7 +54,8 @@ def test_the_list_gets_no_new_files():
         released = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=True).stdout.splitlines()
     except (OSError, subprocess.CalledProcessError):
         pytest.skip("needs the history of the repository")
-    assert set(exempt_files(ROOT)) - set(released) == set()
+    moved = {name.replace("src/zyre/web/pages/shared/", f"{SHARED.as_posix()}/") for name in released}
+    assert set(exempt_files(ROOT)) - moved == set()
 
 
 def test_the_tools_are_pinned_without_a_registry():

@@ -12,6 +12,7 @@ from tests.pages.test_camera import EAR
 from tests.pages.test_films import VIDEO, plays_after
 from tests.support.nodes import until
 from tests.web.engines import in_engines
+from zyre.web.files.client_folder import CLIENT
 
 ROOT = Path(__file__).parents[3]
 PAGES = ROOT / "src" / "zyre" / "web" / "pages"
@@ -32,7 +33,7 @@ UPLOADING = sorted(page.parent.name for page in PAGES.glob("*/index.html") if 't
 
 
 def test_no_page_needs_more_than_safari_15_4():
-    files = [*PAGES.glob("*/*"), *ROOT.glob("examples/web/*"), *ROOT.glob("examples/web/*/page/*")]
+    files = [*CLIENT.glob("*"), *PAGES.glob("*/*"), *ROOT.glob("examples/web/*"), *ROOT.glob("examples/web/*/page/*")]
     found = [
         f"{file.relative_to(ROOT)}: {use[0]}"
         for file in files

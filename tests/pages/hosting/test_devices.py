@@ -6,6 +6,7 @@ import pytest
 
 from tests.pages.host import below
 from tests.web.browser import PROJECTOR
+from zyre.web.files.client_folder import CLIENT
 from zyre.web.site.app import PAGES
 from zyre.web.stores.devices import counted_devices
 
@@ -13,7 +14,7 @@ COUNTS_ALL = r"people\.data\.length|\{ length \} = room\.people|len\([\w.]*peopl
 
 
 def test_no_page_counts_all_guests():
-    sources = [path for path in PAGES.rglob("*") if path.suffix in (".js", ".html", ".py")]
+    sources = [path for path in (*CLIENT.rglob("*"), *PAGES.rglob("*")) if path.suffix in (".js", ".html", ".py")]
     assert [path for path in sources if re.search(COUNTS_ALL, path.read_text("utf-8"))] == []
 
 

@@ -24,7 +24,7 @@ def _texts(folder, language):
 
 @cache
 def _words(language):
-    text = _PLACEHOLDER.sub(" ", " ".join(text for _, text in _texts(PAGES, language)))
+    text = _PLACEHOLDER.sub(" ", " ".join(text for _, text in _texts(PAGES.parent, language)))
     return set(re.findall("[a-zß-ÿ]{2,}", text.lower()))
 
 

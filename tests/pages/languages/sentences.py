@@ -82,7 +82,7 @@ def _in_script(path):
 @cache
 def all_sentences():
     talking = {path for pattern in GUEST_MODULES for path in SOURCE.glob(pattern)}
-    found = [sentence for path in (CLIENT).glob("*.js") for sentence in _in_script(path)]
+    found = [sentence for path in CLIENT.glob("*.js") for sentence in _in_script(path)]
     for path in talking.union(PAGES.parent.rglob("*.py")):
         tree = ast.parse(path.read_text("utf-8"))
         constants = {ast.unparse(one.target): one.value for one in tree.body if isinstance(one, ast.AnnAssign)}

@@ -21,7 +21,7 @@ FORMS = {
     **dict.fromkeys(("zh", "ja"), ("other",)),
     "ar": ("zero", "one", "two", "few", "many", "other"),
 }
-FOLDERS = sorted(path.parent for path in PAGES.rglob("en.json"))
+FOLDERS = sorted(path.parent for root in (CLIENT, PAGES) for path in root.rglob("en.json"))
 SHARED = [folder for folder in FOLDERS if folder.name != "texts"]
 TRANSLATED = [folder.parent for folder in FOLDERS if folder not in SHARED]
 #: A text of up to this many words is unclear without its place, so it needs a note.
@@ -31,7 +31,7 @@ USED_KEY = re.compile(r'(?:\bt\(\s*|\bdata-t(?:-[\w-]+)?=|\btranslated\((?:\w+|\
 
 
 def name_of(folder):
-    return folder.relative_to(PAGES).as_posix()
+    return folder.relative_to(PAGES.parent).as_posix()
 
 
 @cache

@@ -19,8 +19,8 @@ ALL_ICONS = CLIENT / "zyre-icons.css"
 FOLDERS = sorted(path.name for path in PAGES.iterdir() if path.is_dir() and path.name != "__pycache__")
 
 
-def browser_files(page):
-    paths = (path for path in (PAGES / page).rglob("*") if path.suffix in (".html", ".js", ".css", ".json"))
+def browser_files(folder):
+    paths = (path for path in folder.rglob("*") if path.suffix in (".html", ".js", ".css", ".json"))
     return {path: path.read_text("utf-8") for path in paths if path.parent.name != "npm"}
 
 
@@ -28,16 +28,16 @@ def declared(style):
     return set(re.findall(r"--icon-([\w-]+):", style))
 
 
-@pytest.mark.parametrize("page", FOLDERS)
-def test_no_page_has_emoji_as_icons(page):
-    files = browser_files(page)
+@pytest.mark.parametrize("folder", [CLIENT, *(PAGES / page for page in FOLDERS)], ids=lambda folder: folder.name)
+def test_no_page_has_emoji_as_icons(folder):
+    files = browser_files(folder)
     found = [(path.name, one) for path, text in files.items() for one in SYMBOL.findall(ICON_OF_A_COPY.sub("", text))]
     assert not found
 
 
-@pytest.mark.parametrize("page", [page for page in FOLDERS if page != "shared"])
+@pytest.mark.parametrize("page", FOLDERS)
 def test_each_icon_that_a_page_names_is_served_with_it(page):
-    code = "".join(browser_files(page).values())
+    code = "".join(browser_files(PAGES / page).values())
     named = set(re.findall(r'(?:data-icon="|"data-icon": "|dataset\.icon = "|var\(--icon-)([a-z][\w-]*)', code))
     html = with_own_icons((PAGES / page / "index.html").read_text("utf-8"), PAGES / page, ALL_ICONS)
     assert named <= declared(html)

@@ -7,6 +7,7 @@ import pytest
 from tests.pages.content import film, needs_ffmpeg, photo, song
 from tests.pages.talk.test_keys import click
 from tests.web.browser import PROJECTOR
+from zyre.web.files.client_folder import CLIENT
 from zyre.web.site.app import PAGES
 
 #: Counts the presses of buttons that follow a key. The music page presses "Pause" by a script, which is not counted.
@@ -45,7 +46,8 @@ OPENERS = {"films": open_films, "music": open_music, "photos": open_photos}
 
 
 def test_each_script_that_uses_space_asks_the_shared_module():
-    scripts = {path: path.read_text("utf-8") for path in (*PAGES.glob("*/*.js"), *PAGES.glob("*/*.html"))}
+    paths = (*CLIENT.glob("*.js"), *PAGES.glob("*/*.js"), *PAGES.glob("*/*.html"))
+    scripts = {path: path.read_text("utf-8") for path in paths}
     space = re.compile(r'key [!=]== " "|" ": |" ", "Enter"|"Space"')
     users = [path for path, text in scripts.items() if space.search(text) and path.name != "zyre-keys.js"]
     assert {path.parent.name for path in users} == {*OPENERS, "talk"}

@@ -62,7 +62,7 @@ def test_a_guest_cannot_upload_a_file_that_would_replace_a_module(node, tmp_path
 
 @pytest.mark.parametrize("encoding", ["gzip", "identity"])
 def test_a_browser_may_keep_a_bundle_because_an_edit_changes_its_address(node, tmp_path, monkeypatch, encoding):
-    monkeypatch.setattr(library, "CLIENT", shutil.copytree(CLIENT, tmp_path / "shared"))
+    monkeypatch.setattr(library, "CLIENT", shutil.copytree(CLIENT, tmp_path / "client"))
     with serve(node) as site, client(site.url) as http:
         http.headers["Accept-Encoding"] = encoding
         entry = http.get("zyre.js")
@@ -72,7 +72,7 @@ def test_a_browser_may_keep_a_bundle_because_an_edit_changes_its_address(node, t
         assert http.get("zyre.js", headers=known).status_code == 304
         assert "immutable" in http.get(before).headers["Cache-Control"]
 
-        (tmp_path / "shared" / "zyre-log.js").write_text(SOURCES["zyre-log.js"] + "// edited", "utf-8")
+        (tmp_path / "client" / "zyre-log.js").write_text(SOURCES["zyre-log.js"] + "// edited", "utf-8")
         (after,) = re.findall('from "./(.*)"', http.get("zyre.js", headers=known).text)
         assert after != before
         assert "// edited" in http.get(after).text
