@@ -97,7 +97,14 @@ class Zenoh(Contestant):
         return len(self._session.info.peers_zid()) >= peers
 
     def _publisher(self, group: str) -> Callable[[bytes], object]:
-        return self._session.declare_publisher(group).put
+        """As zyre is told that the camera is live, zenoh is told which messages are urgent and which it may drop."""
+        from zenoh import CongestionControl, Priority
+
+        if group == "camera":
+            options = {"priority": Priority.BACKGROUND, "congestion_control": CongestionControl.DROP}
+        else:
+            options = {"priority": Priority.REAL_TIME, "congestion_control": CongestionControl.BLOCK, "express": True}
+        return self._session.declare_publisher(group, **options).put
 
 
 class Tcp(Contestant):

@@ -92,11 +92,6 @@ def _await_result(children: Sequence[Child], processes: Sequence[int]) -> _Resul
     return None
 
 
-def _has_case(source: str, case: str) -> bool:
-    """Whether the zyre in a folder can run a case. Version 1.0 has neither topics nor functions."""
-    return case not in ("function", "conversion", "publish") or os.path.isdir(os.path.join(source, "zyre", "topics"))
-
-
 def _run_case(hosts: tuple[Host, Host], case: str, options: argparse.Namespace, variables: dict[str, str]) -> None:
     about, goal, contestants, is_secured = CASES[case]
     print(f"{case}: {about}", flush=True)
@@ -108,7 +103,7 @@ def _run_case(hosts: tuple[Host, Host], case: str, options: argparse.Namespace, 
             print(f"  {name} is skipped: install {missing}")
         elif name == "zyre" or not options.alone:
             runs[name] = name, variables
-    if options.beside and _has_case(options.beside, case):
+    if options.beside:
         runs[_OTHER_VERSION] = "zyre", variables | {"PYTHONPATH": os.path.abspath(options.beside)}
     rounds = [{label: _measure(hosts, case, *run) for label, run in runs.items()} for _ in range(options.rounds)]
     results = {label: [found for one in rounds if (found := one[label])] for label in runs}
@@ -139,7 +134,7 @@ def main() -> None:
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--size", type=int, default=100, help="bytes in a message")
     parser.add_argument("--scale", type=float, default=1.0, help="multiplies all counts and durations")
-    parser.add_argument("--beside", metavar="SRC", help="also measure the zyre in this folder, such as that of 1.0")
+    parser.add_argument("--beside", metavar="SRC", help="also measure the version of zyre in this folder")
     parser.add_argument("--alone", action="store_true", help="leave out the other libraries")
     parser.add_argument("--busy", action="store_true", help="let a third process keep one core busy")
     options = parser.parse_args()

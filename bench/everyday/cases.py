@@ -6,12 +6,13 @@ python -m bench.everyday.cases CASE CONTESTANT server|client
 from __future__ import annotations
 
 import asyncio
-import json
 import sys
 from collections.abc import Callable, Coroutine
 from functools import partial
 from operator import attrgetter
 from typing import Final, NamedTuple
+
+from msgspec.json import Decoder, decode, encode
 
 import zyre
 from bench.everyday import rivals, with_zyre
@@ -36,7 +37,7 @@ class Case(NamedTuple):
     """Whether zyre's nodes have a secret. The other contestants stay unencrypted."""
 
 
-def _zenoh(total: int, write: Callable[[int], bytes | str], read: Callable[[bytes], object]) -> Contestant:
+def _zenoh(total: int, write: Callable[[int], bytes], read: Callable[[bytes], object]) -> Contestant:
     return Contestant(
         partial(rivals.zenoh_subscribe, total, read), partial(rivals.zenoh_publish, total, write), "zenoh"
     )
@@ -59,17 +60,14 @@ def _in_tasks(tasks: int) -> dict[str, Contestant]:
 
 _CONTENT: Final = attrgetter("content")
 _ZENOH_BYTES: Final = _zenoh(MESSAGES, lambda number: DATA, len)
-_ZENOH_JSON: Final = _zenoh(VALUES, lambda number: json.dumps(READING), json.loads)
-# ``vars`` is quicker than ``dataclasses.asdict``.
+_ZENOH_JSON: Final = _zenoh(VALUES, lambda number: encode(READING), decode)
 _ZENOH_DATACLASSES: Final = _zenoh(
-    VALUES,
-    lambda number: json.dumps(vars(Reading("kitchen", number, 21.5, True))),
-    lambda data: Reading(**json.loads(data)),
+    VALUES, lambda number: encode(Reading("kitchen", number, 21.5, True)), Decoder(Reading).decode
 )
 _BYTES: Final = {"zyre": _shouts(MESSAGES, DATA, _CONTENT), "zenoh": _ZENOH_BYTES}
 _REQUEST: Final = Contestant(with_zyre.serve_requests, with_zyre.request)
 _FUNCTION: Final = Contestant(with_zyre.serve_function, with_zyre.call)
-_PYRO_ECHO: Final = Contestant(rivals.pyro_serve, partial(rivals.pyro_call, "echo", DATA.decode()), "Pyro5")
+_PYRO_ECHO: Final = Contestant(rivals.pyro_serve, partial(rivals.pyro_call, "echo", DATA), "Pyro5")
 
 CASES: Final = {
     "function": Case(
@@ -137,7 +135,7 @@ CASES: Final = {
         1.0,
         {
             "zyre": Contestant(with_zyre.hold_keys, with_zyre.read_key),
-            "json.loads": Contestant(ready, rivals.decode_locally),
+            "msgspec": Contestant(ready, rivals.decode_locally),
         },
     ),
     "newcomer": Case(

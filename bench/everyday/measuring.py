@@ -20,6 +20,7 @@ KEYS: Final = round(30_000 * _SCALE)
 JOBS: Final = round(5000 * _SCALE)
 _SECONDS: Final = _SCALE
 _WARM_UP: Final = 200
+TOPIC: Final = "climate/kitchen"
 READING: Final = {"sensor": "kitchen", "celsius": 21.5, "at": 1700000000.25, "is_valid": True}
 
 

@@ -1,4 +1,8 @@
-"""The servers and clients that use other libraries. Each imports only its own, so that a missing one skips only it."""
+"""The servers and clients that use other libraries. Each imports only its own, so that a missing one skips only it.
+
+Each library does the same work as zyre, in its fastest usual set-up: values are encoded with msgspec, subscriptions
+name an exact key, and commands are pipelined wherever zyre's call does not wait for the other side either.
+"""
 
 from __future__ import annotations
 
@@ -10,12 +14,15 @@ from concurrent.futures import ThreadPoolExecutor
 from itertools import islice
 from typing import Any, Final
 
+from msgspec.json import decode, encode
+
 from bench.everyday.measuring import (
     ADDRESS,
     DATA,
     JOBS,
     KEYS,
     READING,
+    TOPIC,
     Stopwatch,
     add,
     counter,
@@ -28,8 +35,10 @@ from bench.everyday.measuring import (
 PORT: Final = 5000
 #: Number of commands that a client of Redis sends together.
 _PIPELINE: Final = 100
-#: Largest number of keys that a watcher of Redis fetches together.
+#: Largest number of keys or results that a client of Redis fetches together.
 _MAX_FETCHED: Final = 1000
+#: Number of jobs that a worker of Redis reads together: as many as the worker of zyre prefetches.
+_JOBS_AT_ONCE: Final = 256
 
 
 # -- zenoh -------------------------------------------------------------------------------------------------------------
@@ -56,24 +65,26 @@ def zenoh_answer() -> None:
 
 
 def zenoh_query() -> None:
+    import zenoh
+
     with _zenoh_session("connect") as session:
-        querier = session.declare_querier("echo")
+        querier = session.declare_querier("echo", express=True, consolidation=zenoh.ConsolidationMode.NONE)
         repeat(lambda: next(iter(querier.get(payload=DATA))).ok.payload.to_bytes())
 
 
 def zenoh_subscribe(total: int, read: Callable[[bytes], object]) -> None:
     count = counter(total)
     with _zenoh_session("listen") as session:
-        session.declare_subscriber("climate/*", lambda sample: count(read(sample.payload.to_bytes())))
+        session.declare_subscriber(TOPIC, lambda sample: count(read(sample.payload.to_bytes())))
         ready()
         rest()
 
 
-def zenoh_publish(total: int, write: Callable[[int], bytes | str]) -> None:
+def zenoh_publish(total: int, write: Callable[[int], bytes]) -> None:
     import zenoh
 
     with _zenoh_session("connect") as session:
-        publisher = session.declare_publisher("climate/kitchen", congestion_control=zenoh.CongestionControl.BLOCK)
+        publisher = session.declare_publisher(TOPIC, congestion_control=zenoh.CongestionControl.BLOCK)
         for number in range(total):
             publisher.put(write(number))
         rest()
@@ -104,8 +115,8 @@ def pyro_serve() -> None:
     from Pyro5 import api
 
     class Calculator:
-        def echo(self, text: str) -> str:
-            return text
+        def echo(self, data: bytes) -> bytes:
+            return data
 
         def add(self, x: float, y: float) -> float:
             return add(x, y)
@@ -117,9 +128,9 @@ def pyro_serve() -> None:
 
 
 def pyro_call(method: str, *arguments: object) -> None:
-    """Pyro5's usual serializer would send bytes as base64, so its echo gets a text."""
     from Pyro5 import api
 
+    api.config.SERIALIZER = "marshal"  # its fastest one
     remote = getattr(api.Proxy(f"PYRO:bench@{ADDRESS}:{PORT}"), method)
     repeat(lambda: remote(*arguments))
 
@@ -166,47 +177,54 @@ def redis_watch_keys() -> None:
     for first in watcher.listen():
         keys = [message["data"] for message in (first, *islice(iter(watcher.get_message, None), _MAX_FETCHED - 1))]
         for value in link.mget(keys):
-            count(json.loads(value))
+            count(decode(value))
 
 
 def redis_write_keys() -> None:
     pipeline = _redis().pipeline(transaction=False)
     for number in range(KEYS):
-        pipeline.set(f"key {number}", json.dumps(READING))
+        pipeline.set(f"key {number}", encode(READING))
         if len(pipeline) == _PIPELINE:
             pipeline.execute()
     pipeline.execute()
 
 
 def redis_hold_keys() -> None:
-    _redis().hset("S", mapping={f"key {number}": json.dumps(READING) for number in range(KEYS)})
+    _redis().hset("S", mapping={f"key {number}": encode(READING) for number in range(KEYS)})
     ready()
 
 
 def redis_fetch_keys() -> None:
     link, stopwatch = _redis(), Stopwatch()
-    stopwatch.finish(len({key.decode(): json.loads(value) for key, value in link.hgetall("S").items()}))
+    stopwatch.finish(len({key.decode(): decode(value) for key, value in link.hgetall("S").items()}))
 
 
 def redis_work() -> None:
-    """The reliable queue of Redis's manual: a job stays in a second list until it is done."""
+    """A consumer group, in which a job stays pending until its worker acknowledges it."""
     link = _redis()
+    link.xgroup_create("jobs", "workers", mkstream=True)
     ready()
     while True:
-        job = link.blmove("jobs", "working", 0)
-        link.pipeline().rpush("results", b"done").lrem("working", 1, job).execute()
+        for _, entries in link.xreadgroup("workers", "one", {"jobs": ">"}, count=_JOBS_AT_ONCE, block=0):
+            pipeline = link.pipeline(transaction=False).rpush("results", *(b"done" for _ in entries))
+            pipeline.xack("jobs", "workers", *(entry for entry, _ in entries)).execute()
 
 
 def redis_put_jobs() -> None:
     link, stopwatch = _redis(), Stopwatch()
+    pipeline = link.pipeline(transaction=False)
     for _ in range(JOBS):
-        link.rpush("jobs", DATA)
-    for _ in range(JOBS):
-        link.blpop("results")
+        pipeline.xadd("jobs", {"job": DATA})
+        if len(pipeline) == _PIPELINE:
+            pipeline.execute()
+    pipeline.execute()
+    left = JOBS
+    while left:
+        left -= len(link.blmpop(0, 1, "results", direction="LEFT", count=_MAX_FETCHED)[1])
     stopwatch.finish(JOBS)
 
 
 def decode_locally() -> None:
-    """The least that a local copy of JSON values can cost."""
-    copy = {"key": json.dumps(READING)}
-    repeat(lambda: json.loads(copy["key"]))
+    """What it costs to read a local copy of JSON values."""
+    copy = {"key": encode(READING)}
+    repeat(lambda: decode(copy["key"]))

@@ -15,6 +15,7 @@ from bench.everyday.measuring import (
     KEYS,
     MESSAGES,
     READING,
+    TOPIC,
     VALUES,
     Reading,
     Stopwatch,
@@ -143,14 +144,14 @@ async def shout_in_task() -> None:
 
 
 def subscribe() -> None:
-    _server().subscribe("climate/*", Reading)(counter(VALUES))
+    _server().subscribe(TOPIC, Reading)(counter(VALUES))
     ready()
 
 
 def publish() -> None:
     node = _client()
     for number in range(VALUES):
-        node.publish("climate/kitchen", Reading("kitchen", number, 21.5, True))
+        node.publish(TOPIC, Reading("kitchen", number, 21.5, True))
 
 
 # -- shared data and jobs ----------------------------------------------------------------------------------------------

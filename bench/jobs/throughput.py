@@ -4,10 +4,10 @@
 
 Needs the program redis-server and the package redis. The server runs on a free port of loopback. It appends to a file
 that is synced every second, and the issuer of zyre has a store, so both lose at most a second after a power failure.
-Workers answer each job with its text. Those of Redis read ten entries at once, and send each result together with its
-acknowledgement.
+Workers answer each job with its text. Both kinds fetch up to 256 jobs at once. Those of Redis send their results with the
+acknowledgements. zyre's ``put`` waits for no other process, so Redis gets the jobs in pipelines of 100.
 
-*jobs/s*: one program puts jobs of 100 bytes one by one; from the first one until it has all results. *put/s*: the part
+*jobs/s*: one program puts jobs of 100 bytes; from the first one until it has all results. *put/s*: the part
 of this until all are put. *alone/s*: each job is put when the result of the one before is there.
 """
 
@@ -27,7 +27,8 @@ from bench.harness.redis_server import redis_server
 GROUP = "RENDER"
 ALONE = 500
 TEXT = "x" * 92
-AT_ONCE = 10
+AT_ONCE = 256
+PIPELINE = 100
 
 
 def zyre_issue(connection: Connection, port: int, jobs: int, workers: int) -> None:
@@ -68,8 +69,11 @@ def redis_issue(connection: Connection, port: int, jobs: int, workers: int) -> N
     connection.send(None)
     pause(connection)
     began = perf_counter()
-    for number in range(jobs):
-        client.xadd(GROUP, {"job": f"{number:08}{TEXT}"})
+    for start in range(0, jobs, PIPELINE):
+        pipeline = client.pipeline(transaction=False)
+        for number in range(start, min(start + PIPELINE, jobs)):
+            pipeline.xadd(GROUP, {"job": f"{number:08}{TEXT}"})
+        pipeline.execute()
     put = perf_counter()
     left = jobs
     while left:
@@ -87,10 +91,8 @@ def redis_work(connection: Connection, port: int) -> None:
     client = import_module("redis").Redis(port=port)
     while True:
         for _, entries in client.xreadgroup("workers", str(id(client)), {GROUP: ">"}, count=AT_ONCE, block=0):
-            for entry, fields in entries:
-                client.pipeline(transaction=False).rpush("results", fields[b"job"]).xack(
-                    GROUP, "workers", entry
-                ).execute()
+            pipeline = client.pipeline(transaction=False).rpush("results", *(fields[b"job"] for _, fields in entries))
+            pipeline.xack(GROUP, "workers", *(entry for entry, _ in entries)).execute()
 
 
 def measure(issue: Callable[..., None], work: Callable[..., None], port: int, jobs: int, workers: int) -> Figures:

@@ -126,7 +126,7 @@ def main() -> None:
     parser.add_argument("--kinds", nargs="+", choices=KINDS, default=KINDS)
     parser.add_argument("--steps", nargs="*", choices=("costs", "faults"), default=("costs", "faults"))
     parser.add_argument("--mesh", type=int, default=zyre.Limits().mesh)
-    parser.add_argument("--beside", metavar="SRC", help="first measure the zyre in this folder, such as that of 1.0")
+    parser.add_argument("--beside", metavar="SRC", help="first measure the version of zyre in this folder")
     options = parser.parse_args()
     if options.beside:
         if not os.path.isdir(os.path.join(options.beside, "zyre")):
