@@ -4,8 +4,8 @@
 
 Needs the program redis-server and the package redis. The server runs on a free port of loopback. It appends to a file
 that is synced every second, and the issuer of zyre has a store, so both lose at most a second after a power failure.
-Workers answer each job with its text. Both kinds fetch up to 256 jobs at once. Those of Redis send their results with the
-acknowledgements. zyre's ``put`` waits for no other process, so Redis gets the jobs in pipelines of 100.
+Workers answer each job with its text. Both kinds fetch up to 256 jobs at once. Those of Redis send their results
+with the acknowledgements. zyre's ``put`` waits for no other process, so Redis gets the jobs in pipelines of 100.
 
 *jobs/s*: one program puts jobs of 100 bytes; from the first one until it has all results. *put/s*: the part
 of this until all are put. *alone/s*: each job is put when the result of the one before is there.

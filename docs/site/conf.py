@@ -29,7 +29,6 @@ extensions = [
     "sphinx.ext.viewcode",
 ]
 root_doc = "README"
-exclude_patterns = ["docs/own-pages.md"]  # only a signpost for a message of earlier versions
 html_theme = "furo"
 html_static_path = ["static"]
 html_css_files = ["reference.css"]

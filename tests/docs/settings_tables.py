@@ -7,7 +7,6 @@ from itertools import pairwise
 from pathlib import Path
 
 import zyre
-from tests.house.manual import is_paragraph
 
 PAGE = Path(__file__).parents[2] / "docs/reference/settings.md"
 #: Fields that few programs change. The page lists their names and defaults, and leaves their meaning to the docstrings.
@@ -26,6 +25,12 @@ def shown(name, value):
             f"{value >> bits} {unit}" for bits, unit in ((30, "GiB"), (20, "MiB"), (10, "KiB")) if value >> bits
         )
     return f"{value:,g}" if type(value) in (int, float) else f"`{value!r}`"
+
+
+def is_paragraph(text):
+    """Whether a text is too long for a narrow column. A span of code counts as one word."""
+    prose = re.sub(r"`[^`]*`", "code", text).replace("...", "")
+    return sum(any(map(str.isalnum, word)) for word in prose.split()) > 30 or len(re.split(r"[.?!] +", prose)) > 2
 
 
 def beginning(text):

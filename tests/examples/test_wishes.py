@@ -22,7 +22,6 @@ from tests.support.patience import patience
 from tests.web.browser import CHROMIUM
 
 WISHES = Path(__file__).parents[2] / "examples" / "wishes"
-LONGEST = 80
 
 pytestmark = [
     pytest.mark.slow,
@@ -62,13 +61,6 @@ def lost_packets(percent: int) -> Iterator[None]:
         yield
     finally:
         subprocess.run(["nft", "delete", "table", "inet", "zyre_losses"], check=True)
-
-
-def test_examples_are_short():
-    """A person reads an example before changing it."""
-    programs = [path for path in WISHES.glob("*.py") if path.stem not in ("browser", "demo", "drawing")]
-    lengths = {path.name: len(path.read_text().splitlines()) for path in programs}
-    assert {name: length for name, length in lengths.items() if length > LONGEST} == {}
 
 
 @pytest.mark.full

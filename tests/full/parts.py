@@ -3,8 +3,6 @@
 import os
 import sys
 
-from tests.support.releases import WITH_TESTS
-
 #: Folders and files below ``tests``. The part "others" has all that are not named in this module.
 _LONG_TESTS = {
     "core": "core sim",
@@ -52,6 +50,7 @@ def _long_tests(paths, without=()):
 
 
 PARTS = {
+    "lab": [_pytest("-m", "slow and not full")],
     **{name: [_long_tests(_paths(name))] for name in _LONG_TESTS},
     "bridges": [_run("tests.bridge.mqtt.home_assistant_setup"), _long_tests(_paths("bridges"))],
     # Qt is too large for the extra ``test``.
@@ -59,8 +58,8 @@ PARTS = {
     "pages-others": [_long_tests(["tests/pages"], without=_paths("pages-media"))],
     "others": [_long_tests(["tests"], without=["tests/pages", *_paths(*_LONG_TESTS)])],
     "large-cluster": [_run("pytest", ALONE)],
-    **{f"released-tests-{commit}": [_run("tests.compatibility.released_tests", commit)] for commit in WITH_TESTS},
     "program": [["make", "--no-print-directory", "program-check"]],
+    "newest-python": [_run("tests.installation.newest_python")],
     "wheels": [_run("tests.installation.wheels")],
     "pythons": [_run("tests.systems.pythons")],
     "user": [

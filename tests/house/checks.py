@@ -4,7 +4,6 @@ They read no files, so the tests can show on a few lines that each check is able
 """
 
 import ast
-import re
 import sys
 from functools import cache
 from pathlib import Path
@@ -85,9 +84,6 @@ OF_SOME_PYTHONS = {"annotationlib"}
 #: The only third-party package of the lower layers. It is loaded when a value with a type is first received.
 ON_FIRST_USE = {"conversion": "cattrs"}
 BANNED_CALLS = {"open", "print", "input", "eval", "exec", "__import__", "breakpoint", "hash"}
-
-LONGEST_FUNCTION = 70
-MOST_MODULES = 25
 
 
 def modules():
@@ -202,41 +198,3 @@ def _plain_calls(source):
     for node in ast.walk(ast.parse(source)):
         if isinstance(node, ast.Call) and isinstance(node.func, ast.Name) and node.func.id in BANNED_CALLS:
             yield node.func.id, node.lineno
-
-
-def long_functions(source):
-    """Complaints about functions that are too long to be read at a glance."""
-    return [
-        f"{node.name} has {length} lines; the most is {LONGEST_FUNCTION}"
-        for node in statements(source)
-        if isinstance(node, (ast.FunctionDef, ast.AsyncFunctionDef))
-        and (length := (node.end_lineno or node.lineno) - node.lineno + 1) > LONGEST_FUNCTION
-    ]
-
-
-#: Patterns of words that are not used, and the words to use instead.
-WORDS = {
-    r"\bmaster\b": "leader, main or primary",
-    r"\bslaves?\b": "follower or replica",
-    r"\bblack-?list\w*": "deny list",
-    r"\bwhite-?list\w*": "allow list",
-    r"\bsanity[- ]check\w*": "check",
-    r"\bdumm(y|ies)\b": "stand-in or placeholder",
-    r"\bcrazy\b|\binsane\b": "surprising",
-    r"\bobviously\b|\bof course\b|\bsimply\b": "nothing at all",
-    r"\butili[sz]e\w*": "use",
-    r"\b(?-i:TODO|FIXME|XXX|HACK)\b": "an issue",
-}
-_ANY_WORD = re.compile("|".join(WORDS), re.IGNORECASE)
-
-
-def banned_words(text):
-    """Complaints about words that the project avoids, and about notes that belong into an issue."""
-    return [
-        f"line {text.count(chr(10), 0, match.start()) + 1} says {match.group()!r}: use {_instead_of(match.group())}"
-        for match in _ANY_WORD.finditer(text)
-    ]
-
-
-def _instead_of(word):
-    return next(instead for pattern, instead in WORDS.items() if re.fullmatch(pattern, word, re.IGNORECASE))

@@ -8,6 +8,8 @@ from pathlib import Path
 
 import pytest
 
+from tests.house.checks import SRC
+
 PROGRAM = """
 import zyre
 def send(node: zyre.Node, event: zyre.Whisper) -> None:
@@ -18,6 +20,10 @@ caught = (zyre.JobFailed, zyre.Timeout, zyre.JobFaled)
 state: zyre.State
 served = (zyre.web.serve, zyre.web.serv)
 """
+
+
+def test_the_package_is_marked_as_typed():
+    assert (SRC / "py.typed").exists()
 
 
 @pytest.mark.full

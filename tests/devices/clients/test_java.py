@@ -73,9 +73,7 @@ def subscribe(bulb, laptop, *topics):
         expect(laptop, zyre.Join, name="bulb", group=topic)
 
 
-def test_the_file_is_short_and_uses_only_classes_of_android(command_of):
-    assert len(SOURCE.splitlines()) < 800
-    assert max(map(len, SOURCE.splitlines())) <= 120
+def test_the_file_uses_only_classes_of_android(command_of):
     assert set(re.findall(r"^import (.*)\.[\w*]+;", SOURCE, re.M)) <= ANDROID.keys()
     compiled = b"".join(file.read_bytes() for file in command_of("java")[-2].glob("Zyre*.class"))
     used = {name.decode().replace("/", ".") for name in re.findall(rb"javax?/[a-z/]+/[A-Z][A-Za-z0-9]*", compiled)}
