@@ -26,7 +26,6 @@ from zyre.errors import StoreError
 from zyre.support.disk.busy_files import remove_file, replace_file
 from zyre.support.disk.damage import damage_error, keep_copy, report_damage, set_aside
 from zyre.support.disk.syncing import create_private, set_owner, sync_folder
-from zyre.support.system.sandbox import is_fatal
 
 __all__ = ["SqliteFile"]
 
@@ -57,7 +56,6 @@ class SqliteFile(SealedTables):
         self._about = {} if owner is None else {"owner": owner}
         self.connection = sqlite3.connect(":memory:")  # a placeholder, so that there is always a connection to close
         try:
-            self._require_chown_for_root()
             self._install_repaired()
             self.is_new = self._create()
             try:
@@ -226,18 +224,6 @@ class SqliteFile(SealedTables):
             f"the store {self._name} cannot be read: it is another kind of file, or nothing of it is left; "
             "rename it, or give this node another store="
         )
-
-    def _require_chown_for_root(self) -> None:
-        """Raise StoreError if opening the file would get this process killed.
-
-        When SQLite runs as root, it calls fchown on each journal file that it opens, and that can't be turned off. Some
-        sandboxes kill a process for this system call.
-        """
-        if hasattr(os, "geteuid") and os.geteuid() == 0 and is_fatal("fchown"):
-            raise StoreError(
-                f"the store {self._name} cannot be opened: as root, SQLite calls fchown, for which the sandbox would "
-                "kill this process. In a systemd unit, add 'SystemCallErrorNumber=EPERM', or set 'User='"
-            )
 
     def _obstacle(self, error: Exception) -> StoreError:
         if "locked" in str(error):
