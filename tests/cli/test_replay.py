@@ -11,6 +11,7 @@ from tests.sim.recorded import record
 from zyre.cli import cli
 from zyre.core.membership.membership import Membership
 from zyre.sim import World
+from zyre.version import VERSION
 
 
 @pytest.fixture(scope="module")
@@ -63,6 +64,38 @@ def test_events_can_be_filtered_by_peer_and_time(journal):
     assert early.stdout.splitlines() + late.stdout.splitlines() == everything
     assert early.stdout
     assert late.stdout
+
+
+def test_inputs_are_listed_on_request(journal):
+    result = zyre_replay(journal, "--inputs")
+    assert result.exit_code == 0
+    lines = result.stdout.splitlines()
+    assert [lines[0].split()[1], lines[-1].split()[1]] == ["start", "stop"]
+    assert "good morning" in result.stdout
+    assert "\x1b" not in result.stdout
+    assert result.stderr == f"alice: {len(lines)} inputs, recorded by zyre {VERSION}\n"
+
+
+def test_inputs_can_be_filtered_by_peer_and_time(journal):
+    def listed(*options):
+        return [json.loads(line) for line in zyre_replay(journal, "--inputs", "--json", *options).stdout.splitlines()]
+
+    *inputs, summary = listed()
+    assert (summary["type"], summary["inputs"], summary["version"]) == ("listed", len(inputs), VERSION)
+    assert listed("--to", 2.5)[:-1] + listed("--from", 2.5)[:-1] == inputs
+    received = [each for each in inputs if each["input"] == "receive_frames"]
+    sender = received[0]["arguments"][0]
+    assert listed("--peer", sender[:8].lower())[:-1] == [each for each in received if each["arguments"][0] == sender]
+
+
+def test_another_version_lists_the_inputs_and_exits_with_code_3(journal, tmp_path, monkeypatch):
+    inputs = zyre_replay(journal, "--inputs").stdout
+    monkeypatch.setattr("zyre.sim.replay.VERSION", "99.0.0")
+    result = zyre_replay(journal)
+    assert (result.exit_code, result.stdout) == (3, inputs)
+    assert f"recorded by zyre {VERSION}, and only that version" in result.stderr
+    (tmp_path / "cut").write_bytes(journal.read_bytes()[:-7])
+    assert f"recorded by zyre {VERSION}" in zyre_replay(tmp_path / "cut").stderr
 
 
 def test_differing_events_exit_with_code_1(journal, monkeypatch):

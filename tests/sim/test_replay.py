@@ -149,7 +149,7 @@ def test_the_first_difference_is_reported(journal, monkeypatch):
     moments = list(Replay(journal))
     monkeypatch.setattr(FailureDetector, "record_heartbeat", lambda self, record, now: None)
     replay = Replay(journal)
-    with pytest.raises(ReplayDiffers, match="recorded by zyre") as caught:
+    with pytest.raises(ReplayDiffers, match="differ from") as caught:
         list(replay)
     assert 0 < caught.value.at <= moments[-1].at
 

@@ -7,6 +7,9 @@ timers, and calls of its program.
 The recorded inputs are fed to the same protocol code, with their recorded times. Sends that failed in the real run fail
 again in the replay, so the node makes the same decisions. The resulting events are compared with the recorded ones, and
 the first difference raises ReplayDiffers.
+
+Only the version of zyre that wrote a journal can replay it, because another version may react differently to the same
+inputs. ``Journal`` lists the inputs of a journal of any version.
 """
 
 from __future__ import annotations
@@ -21,18 +24,27 @@ from typing import IO, Any, Final, NamedTuple
 from zyre.core.driver import Driver
 from zyre.core.effects import DirectClosed, DirectReturned
 from zyre.core.journal.checkpoint import thaw
-from zyre.core.journal.journal import BLOCK, VERSION_LINE, EventDigest, Kind, Record, decode_profile, decode_records
+from zyre.core.journal.inputs import decode_payload, plain_payload
+from zyre.core.journal.journal import (
+    BLOCK,
+    VERSION_LINE,
+    Decoder,
+    EventDigest,
+    Kind,
+    Record,
+    decode_profile,
+    decode_records,
+)
 from zyre.core.node import NodeMachine
 from zyre.core.own_addresses import Locality
-from zyre.core.profile import RULES_OF_1_1
 from zyre.errors import DecodeError, ZyreError
 from zyre.events import Event
 from zyre.fates import Fate
-from zyre.peer_versions import reported_version
 from zyre.support.disk.damage import damage_text, report_damage
 from zyre.support.disk.textfiles import user_path
+from zyre.version import VERSION
 
-__all__ = ["Moment", "Replay", "ReplayDiffers"]
+__all__ = ["Input", "Journal", "Moment", "Replay", "ReplayDiffers"]
 
 
 class ReplayDiffers(ZyreError):
@@ -42,18 +54,16 @@ class ReplayDiffers(ZyreError):
     has produced ``count`` events, and the recorded node ``expected``.
     """
 
-    def __init__(self, at: float, count: int, expected: int, recorded_by: str) -> None:
-        super().__init__(at, count, expected, recorded_by)
+    def __init__(self, at: float, count: int, expected: int) -> None:
+        super().__init__(at, count, expected)
         self.at = at
         self.count = count
         self.expected = expected
-        self.recorded_by = recorded_by
 
     def __str__(self) -> str:
         made = "the same number, and not the same ones" if self.count == self.expected else f"{self.count} now"
         return (
-            f"the events differ from {self.at:.6f} s on: {self.expected} were recorded until then, and there are "
-            f"{made}; it was recorded by zyre {reported_version(self.recorded_by)}"
+            f"the events differ from {self.at:.6f} s on: {self.expected} were recorded until then, and there are {made}"
         )
 
 
@@ -67,17 +77,81 @@ class Moment(NamedTuple):
     events: tuple[Event, ...]
 
 
-class Replay:
-    """Replays a journal, step by step, while a program iterates over this object. This is possible only once.
+class Input(NamedTuple):
+    """One recorded input. ``kind`` is the name of the call, such as "join", and ``at`` and ``time`` are as in Moment.
+    The ``arguments`` consist of JSON values, bytes and tuples.
+    """
+
+    at: float
+    time: datetime
+    kind: str
+    arguments: tuple[Any, ...]
+
+
+class Journal:
+    """The files of a journal that any version of zyre has written.
 
     A long journal is rotated into two files; the older one is read first if the same process wrote it. Raises OSError
-    if the file cannot be read, and DecodeError if it is not a journal or is damaged. Everything before the damage is
-    still replayed.
+    if the file cannot be read, and DecodeError if it is not a journal or is damaged.
     """
 
     def __init__(self, path: str | os.PathLike[str]) -> None:
         self.files = tuple(_files(Path(user_path(path))))
         self.about: dict[str, Any] = _read_about(self.files[0])
+        try:
+            self.name, stored_version = str(self.about["name"]), str(self.about["zyre"])
+            self._recorded_at = datetime.fromisoformat(self.about["recorded_at"]).astimezone(UTC)
+        except (KeyError, OverflowError, TypeError, ValueError) as error:
+            raise DecodeError(f"{self.files[0]} begins with a profile that makes no sense") from error
+        # The stored journals of all four releases before 1.0 say "0.1.0".
+        self.version = "0.1 to 0.4" if stored_version == "0.1.0" else stored_version
+        """The version of zyre that wrote the journal."""
+        self._began: float | None = None
+
+    @property
+    def can_replay(self) -> bool:
+        return self.version == VERSION
+
+    def list_inputs(self) -> Iterator[Input]:
+        """Yield the inputs, without replaying them. Raises DecodeError when it reaches damage."""
+        for record in self._read_files(plain_payload):
+            if record.kind >= Kind.SET_HEADER:
+                yield Input(*self._times(record.now), record.kind.name.lower(), record.arguments)
+
+    def _read_files(self, decode: Decoder) -> Iterator[Record]:
+        """Yield the records of all files, except the profiles and the checkpoint of the second file."""
+        for number, file in enumerate(self.files):
+            if number and _read_about(file)["segment"] != self.about["segment"] + number:
+                raise DecodeError(f"{file} was replaced meanwhile, because the node still runs: replay it again")
+            for record in _read(file, decode):
+                if self._began is None:
+                    self._began = record.now
+                if record.kind is not Kind.PROFILE and not (record.kind is Kind.CHECKPOINT and number):
+                    yield record
+
+    def _times(self, now: float) -> tuple[float, datetime]:
+        """Convert a time of the node's clock to seconds since the start of the journal, and to a date and time."""
+        seconds = now - (self._began or 0.0)
+        try:
+            return seconds, self._recorded_at + timedelta(seconds=seconds)
+        except OverflowError as error:
+            raise DecodeError(f"{self.files[0]} has a date that makes no sense") from error
+
+
+class Replay(Journal):
+    """Replays a journal, step by step, while a program iterates over this object. This is possible only once.
+
+    Raises like Journal, and also DecodeError if another version of zyre wrote the journal. If the journal is damaged,
+    everything before the damage is still replayed.
+    """
+
+    def __init__(self, path: str | os.PathLike[str]) -> None:
+        super().__init__(path)
+        if not self.can_replay:
+            raise DecodeError(
+                f"{self.files[-1]} was recorded by zyre {self.version}, and only that version can replay it. This is "
+                f"zyre {VERSION}, which can only list the inputs"
+            )
         self.profile = decode_profile(self.about)
         self.inputs = 0
         self.seconds = 0.0
@@ -88,19 +162,14 @@ class Replay:
         try:
             self.digest = EventDigest(bool(self.about["contents"]), *map(int, self.about["events"]))
             self._host.calls = int(self.about["calls"])
-            self._recorded_at = datetime.fromisoformat(self.about["recorded_at"]).astimezone(UTC)
         except (KeyError, TypeError, ValueError) as error:
             raise DecodeError(f"{self.files[0]} begins with a profile that makes no sense") from error
         self._expected = (self.digest.count, self.digest.value)
         self._driver = self._new_driver(NodeMachine(self.profile))
-        self._began: float | None = None
         self._damage: DecodeError | None = None
 
     def _new_driver(self, machine: NodeMachine) -> Driver:
         host, direct = self._host, self._direct_links
-        machine.gaps.counts_across_exits = "gaps_across_exits" in self.about
-        if self.profile.rules < RULES_OF_1_1:
-            machine.ignore_patterns()
         return Driver(
             machine, links=host, transport=host, clock=host, alarm=host, deliver=host.deliver, direct_links=direct
         )
@@ -129,16 +198,11 @@ class Replay:
             self._damage = error
 
     def _records(self) -> Iterator[Record]:
-        for number, file in enumerate(self.files):
-            if number and _read_about(file)["segment"] != self.about["segment"] + number:
-                raise DecodeError(f"{file} was replaced meanwhile, because the node still runs: replay it again")
-            for record in _read(file):
-                if self._began is None:
-                    self._began = record.now
-                if record.kind is Kind.CHECKPOINT and number == 0:
-                    self._driver = self._new_driver(thaw(record.arguments[0]))
-                elif record.kind not in (Kind.PROFILE, Kind.CHECKPOINT):
-                    yield record
+        for record in self._read_files(decode_payload):
+            if record.kind is Kind.CHECKPOINT:
+                self._driver = self._new_driver(thaw(record.arguments[0]))
+            else:
+                yield record
 
     # -- inputs ------------------------------------------------------------------------------------------------------
 
@@ -148,10 +212,6 @@ class Replay:
         """
         inputs = [record for record in group if record.kind >= Kind.SET_HEADER]
         host = self._host
-        # Failed sends are recorded by the number of the call. An earlier version of zyre may have made more calls for
-        # an input than we do, such as retransmissions of chunks. Discard the failures that we haven't used, or they
-        # would be applied to the sends of a later input.
-        host.refused.clear()
         for record in group:
             if record.kind is Kind.REFUSED:
                 host.refused[record.arguments[0]] = record.now
@@ -165,7 +225,7 @@ class Replay:
             return
         host.time = inputs[0].now
         self.inputs += len(inputs)
-        self.seconds = host.time - (self._began or 0.0)
+        self.seconds, time = self._times(host.time)
         try:
             _PLAYERS[inputs[0].kind](self._driver, inputs)
         except (ArithmeticError, AssertionError, AttributeError, LookupError, TypeError, ValueError) as error:
@@ -173,10 +233,10 @@ class Replay:
         events, host.events = tuple(host.events), []
         self.digest.add(events)
         if events:
-            yield Moment(self.seconds, self._recorded_at + timedelta(seconds=self.seconds), events)
+            yield Moment(self.seconds, time, events)
         cut_short = is_last and not self.stopped and not any(record.kind is Kind.EVENTS for record in group)
         if not cut_short and self._expected != (self.digest.count, self.digest.value):
-            raise ReplayDiffers(self.seconds, self.digest.count, self._expected[0], str(self.about.get("zyre")))
+            raise ReplayDiffers(self.seconds, self.digest.count, self._expected[0])
 
 
 class _PaperHost:
@@ -322,7 +382,6 @@ _CHANGES: Final[dict[str, Callable[..., object]]] = {
     "make_live": Driver.make_live,
     "refuse": Driver.refuse,
     "take_service_messages": Driver.take_service_messages,
-    "put_guest": Driver.put_guest,  # in journals of earlier versions
     "put_guests": Driver.put_guests,
     "remove_guest": Driver.remove_guest,
     "number_message": Driver.number_message,
@@ -420,7 +479,7 @@ def _files(path: Path) -> Iterator[Path]:
 
 
 def _read_about(path: Path) -> dict[str, Any]:
-    for record in _read(path):
+    for record in _read(path, plain_payload):
         about = record.arguments[0] if record.kind is Kind.PROFILE else None
         if isinstance(about, dict) and isinstance(about.get("segment"), int) and isinstance(about.get("identity"), str):
             return about
@@ -428,7 +487,7 @@ def _read_about(path: Path) -> dict[str, Any]:
     raise DecodeError(f"{path} does not begin with the profile of a node")
 
 
-def _read(path: Path) -> Iterator[Record]:
+def _read(path: Path, decode: Decoder) -> Iterator[Record]:
     """The records of a journal file. Only one block at a time is in memory. Data that a running node appends after the
     start of the reading is ignored.
     """
@@ -439,7 +498,7 @@ def _read(path: Path) -> Iterator[Record]:
             block, checksum = _read_block(file, left, path)
             left -= BLOCK.size + len(block)
             try:
-                yield from decode_records(block, checksum)
+                yield from decode_records(block, checksum, decode)
             except DecodeError as error:
                 loss, remedy = "the replay ends here", "For the rest, use a copy of the journal"
                 raise DecodeError(damage_text(path, error.why, loss=loss, remedy=remedy)) from error

@@ -20,7 +20,7 @@ from zyre.core.journal.journal import (
     encode_profile,
     encode_record,
 )
-from zyre.core.profile import CURRENT_RULES, RULES_OF_0_1, RULES_OF_1_0, NodeProfile
+from zyre.core.profile import NodeProfile
 from zyre.errors import DecodeError
 from zyre.events import Enter, Exit, Shout, Whisper
 
@@ -118,17 +118,3 @@ def test_a_record_must_end_within_its_block():
     block = encode_block(encode_record(Kind.JOIN, 12.5, b"group")[:-1])
     with pytest.raises(DecodeError, match="longer than its block"):
         list(decode_records(block[BLOCK.size :], BLOCK.unpack_from(block)[1]))
-
-
-@pytest.mark.parametrize(("extensions", "rules"), [(["bundle"], RULES_OF_0_1), (["bundle", "live"], RULES_OF_1_0)])
-def test_only_a_journal_without_a_number_gets_its_rules_from_the_extensions(extensions, rules):
-    about = json.loads(encode_profile(NodeProfile.make(OWN, extensions=()))) | {"extensions": extensions}
-    assert decode_profile(about).rules == CURRENT_RULES
-    del about["rules"]
-    assert decode_profile(about).rules == rules
-
-
-def test_a_journal_with_later_rules_is_refused():
-    about = json.loads(encode_profile(NodeProfile.make(OWN))) | {"rules": CURRENT_RULES + 1}
-    with pytest.raises(DecodeError, match="later version"):
-        decode_profile(about)

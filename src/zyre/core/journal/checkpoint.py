@@ -38,7 +38,6 @@ from zyre.core.journal.stored_names import CLASSES, attribute_name, stored_class
 from zyre.core.messaging.link_speed import LinkSpeed
 from zyre.core.messaging.reliable_stream import OpenProbes
 from zyre.core.node import NodeMachine
-from zyre.core.profile import rules_before_numbering
 from zyre.errors import DecodeError
 from zyre.identity import GuestId, PeerId
 from zyre.roster import SHARED_MEMORY
@@ -88,7 +87,6 @@ ADDED: Final[dict[str, Callable[[Any], object]]] = {
     "zyre.core.peers.outqueue.OutQueue.passed": lambda stored: 0,
     "zyre.core.peers.outqueue.OutQueue.urgent": lambda stored: 0,
     "zyre.core.peers.peer.PeerRecord.version": lambda stored: "",
-    "zyre.core.profile.NodeProfile.rules": lambda stored: rules_before_numbering(stored.extensions),
 }
 
 Frozen: TypeAlias = Any

@@ -1,6 +1,9 @@
 """Encoding of a node's inputs for the journal. Each kind of input has a number and a format for its arguments.
 
 Frequent inputs have binary formats, so that recording one takes about a microsecond. Rare ones are stored as JSON.
+
+The numbers and the binary formats never change, so that ``plain_payload`` can read the journals of every version. The
+JSON values may change with the core's classes, because only the version that wrote them turns them into objects again.
 """
 
 from __future__ import annotations
@@ -63,7 +66,7 @@ from zyre.wire.fields import pack_frames
 from zyre.wire.services import MARK
 from zyre.wire.zre import HEADER_SIZE
 
-__all__ = ["Kind", "decode_payload", "encode_answer", "input_encoders"]
+__all__ = ["Kind", "decode_payload", "encode_answer", "input_encoders", "plain_payload"]
 
 _U16: Final = struct.Struct(">H")
 _U32: Final = struct.Struct(">I")
@@ -81,6 +84,7 @@ _COMBINED: Final = tuple(bytes((message_id,)) for message_id in (BATCH, BUNDLE, 
 #: Number of frames of a received message that are always recorded: the sender's identity and the header. The behaviour
 #: of the node depends on them.
 _RECORDED_FRAMES: Final = 2
+_IDENTITY_BYTES: Final = 17
 
 
 class Kind(IntEnum):
@@ -228,13 +232,18 @@ def _pack_locality(locality: Locality) -> object:
 
 
 def _unpack_locality(value: Any) -> Locality:
-    bound, faces, advertise, restricted, *later = value
+    bound, faces, advertise, restricted, unplugged, scope, far_hosts, wired = value
     interfaces = tuple(Interface(*face) for face in faces)
-    unplugged = frozenset(later[0] if later else ())
-    scope = str(later[1]) if len(later) > 1 else "any"
-    far_hosts = frozenset(later[2] if len(later) > 2 else ())
-    wired = frozenset(later[3] if len(later) > 3 else ())
-    return Locality(Endpoint.parse(bound), interfaces, advertise, restricted, unplugged, scope, far_hosts, wired)
+    return Locality(
+        Endpoint.parse(bound),
+        interfaces,
+        advertise,
+        restricted,
+        frozenset(unplugged),
+        str(scope),
+        frozenset(far_hosts),
+        frozenset(wired),
+    )
 
 
 def _pack_report(report: Report) -> bytes:
@@ -293,9 +302,9 @@ def _without_contents(report: Report) -> Report:
 
 
 def _unpack_letter(value: Any) -> StoredMessage:
-    peer, number, group, frames, left, *stream = value  # journals of earlier versions lack the stream
+    peer, number, group, frames, left, stream = value
     content = tuple(base64.b64decode(frame, validate=True) for frame in frames)
-    return StoredMessage(PeerId.parse(peer), int(number), str(group), content, float(left), *map(int, stream))
+    return StoredMessage(PeerId.parse(peer), int(number), str(group), content, float(left), int(stream))
 
 
 def _unpack_places(value: Any) -> tuple[tuple[PeerId, int, int], ...]:
@@ -306,9 +315,7 @@ def _unpack_restored(letters: Any, streams: Any, taken: Any) -> Restored:
     return Restored(tuple(map(_unpack_letter, letters)), _unpack_places(streams), _unpack_places(taken))
 
 
-def _unpack_hello_from(
-    identity: str, address: str, groups: Any = None, refused: Any = None, rekeyed: bool = False
-) -> HelloFrom:
+def _unpack_hello_from(identity: str, address: str, groups: Any, refused: Any, rekeyed: bool) -> HelloFrom:
     return HelloFrom(bytes.fromhex(identity), address, None if groups is None else tuple(groups), refused, rekeyed)
 
 
@@ -503,11 +510,39 @@ _DECODERS: Final[dict[Kind, Callable[[bytes], tuple[Any, ...]]]] = {
 }
 
 
+def _plain_arrived(data: bytes) -> tuple[Any, ...]:
+    """Decode a received message as its sender and its frames. The first frame is a marker byte and the sender's UUID,
+    unless a stranger has sent it."""
+    frames = _unpack_frames(data)
+    return (PeerId.parse(frames[0][1:]), frames[1:]) if frames and len(frames[0]) == _IDENTITY_BYTES else (frames,)
+
+
+_PLAIN_DECODERS: Final[dict[Kind, Callable[[bytes], tuple[Any, ...]]]] = _DECODERS | {
+    Kind.CHECKPOINT: lambda data: (),
+    Kind.START: lambda data: tuple(json.loads(data)),
+    Kind.RECEIVE_FRAMES: _plain_arrived,
+    Kind.RECEIVE_REPORT: lambda data: tuple(json.loads(data)),
+    Kind.CONNECT: lambda data: tuple(json.loads(data)),
+}
+
+
 def decode_payload(kind: int, payload: bytes) -> tuple[Kind, tuple[Any, ...]]:
     """Decode a journal record: the type of the recorded input, and its arguments. Raises DecodeError."""
+    return _decode(_DECODERS, kind, payload)
+
+
+def plain_payload(kind: int, payload: bytes) -> tuple[Kind, tuple[Any, ...]]:
+    """Like ``decode_payload``, for the journal of any version: the arguments are JSON values, bytes and tuples, and a
+    checkpoint is skipped."""
+    return _decode(_PLAIN_DECODERS, kind, payload)
+
+
+def _decode(
+    decoders: Mapping[Kind, Callable[[bytes], tuple[Any, ...]]], kind: int, payload: bytes
+) -> tuple[Kind, tuple[Any, ...]]:
     try:
         known = Kind(kind)
-        return known, _DECODERS[known](payload)
+        return known, decoders[known](payload)
     except (AttributeError, IndexError, KeyError, RecursionError, TypeError, ValueError, struct.error) as error:
         if isinstance(error, DecodeError):
             raise

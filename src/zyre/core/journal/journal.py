@@ -4,9 +4,9 @@
     block   >II  size in bytes, CRC-32 of the records  written at once, so only the last one can be incomplete
       record  >IBd  size of the payload, Kind, time    then the payload
 
-Each file begins with a PROFILE record: the node's identity, its settings, and the number of the protocol rules that it
-followed (see ``zyre.core.profile``). If the file continues an earlier one, a CHECKPOINT record with the node's state
-follows, so that every file can be replayed alone. Then come the inputs in order.
+Each file begins with a PROFILE record: the node's identity, its settings, and the version of zyre. If the file
+continues an earlier one, a CHECKPOINT record with the node's state follows, so that every file can be replayed alone.
+Then come the inputs in order. Only the version that wrote a journal replays it, but later versions list its inputs.
 
 Three other records appear between the inputs. EVENTS has a checksum of all events so far. REFUSED marks a message that
 the transport did not accept. ANSWER has the result of a call for a direct connection: whether an offer was possible,
@@ -20,13 +20,13 @@ from __future__ import annotations
 import json
 import struct
 import zlib
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import asdict
 from typing import Any, Final, NamedTuple
 
 from zyre.config import ClusterConfig, Limits, NodeConfig, Timing
 from zyre.core.journal.inputs import Kind, decode_payload, encode_answer, input_encoders
-from zyre.core.profile import CURRENT_RULES, NodeProfile, rules_before_numbering
+from zyre.core.profile import NodeProfile
 from zyre.errors import DecodeError, UsageError
 from zyre.events import Enter, Event, Shout, Updated, Whisper
 from zyre.identity import PeerId
@@ -35,6 +35,7 @@ from zyre.large_content import frames_of
 __all__ = [
     "BLOCK",
     "VERSION_LINE",
+    "Decoder",
     "EventDigest",
     "Kind",
     "Record",
@@ -56,6 +57,9 @@ _RECORD: Final = struct.Struct(">IBd")
 _MAX_TIMESTAMP: Final = float(1 << 31)
 _U32: Final = struct.Struct(">I")
 _U64: Final = struct.Struct(">Q")
+
+Decoder = Callable[[int, bytes], tuple[Kind, tuple[Any, ...]]]
+"""Takes the type and the payload of a record, and returns its type and its arguments."""
 
 
 class Record(NamedTuple):
@@ -79,17 +83,17 @@ def encode_block(records: bytes | bytearray) -> bytes:
     return BLOCK.pack(len(records), zlib.crc32(records)) + records
 
 
-def decode_records(records: bytes, checksum: int) -> Iterator[Record]:
+def decode_records(records: bytes, checksum: int, decode: Decoder = decode_payload) -> Iterator[Record]:
     """Decode the records in a block of the journal. Raises DecodeError."""
     if zlib.crc32(records) != checksum:
         raise DecodeError("a block is not as it was written")
     position = 0
     while position < len(records):
-        yield _decode_record(records, position)
+        yield _decode_record(records, position, decode)
         position += _RECORD.size + _U32.unpack_from(records, position)[0]
 
 
-def _decode_record(records: bytes, position: int) -> Record:
+def _decode_record(records: bytes, position: int, decode: Decoder) -> Record:
     if position + _RECORD.size > len(records):
         raise DecodeError("a record is longer than its block")
     size, kind, now = _RECORD.unpack_from(records, position)
@@ -98,7 +102,7 @@ def _decode_record(records: bytes, position: int) -> Record:
     begin = position + _RECORD.size
     if begin + size > len(records):
         raise DecodeError("a record is longer than its block")
-    return Record(now, *decode_payload(kind, records[begin : begin + size]))
+    return Record(now, *decode(kind, records[begin : begin + size]))
 
 
 # -- identity and settings of the recorded node ------------------------------------------------------------------------
@@ -121,8 +125,6 @@ def encode_profile(profile: NodeProfile, **about: object) -> bytes:
         "proven": profile.proven,
         "certificate": profile.certificate,
         "told_version": profile.version,
-        "gaps_across_exits": True,
-        "rules": profile.rules,
     }
     return json.dumps(about, ensure_ascii=False).encode()
 
@@ -130,9 +132,6 @@ def encode_profile(profile: NodeProfile, **about: object) -> bytes:
 def decode_profile(about: Mapping[str, Any]) -> NodeProfile:
     """Decode the node's identity and settings from a PROFILE record. Raises DecodeError."""
     try:
-        rules = int(about.get("rules") or rules_before_numbering(about["extensions"]))
-        if rules > CURRENT_RULES:
-            raise ValueError("it was recorded by a later version of zyre; upgrade to replay it")
         config = dict(about["config"])
         timing, limits = Timing(**config.pop("timing")), Limits(**config.pop("limits"))
         return NodeProfile(
@@ -140,18 +139,17 @@ def decode_profile(about: Mapping[str, Any]) -> NodeProfile:
             name=str(about["name"]),
             headers=dict(about["headers"]),
             groups=tuple(about["groups"]),
-            cluster=ClusterConfig(about["port"], str(about.get("cluster", ""))),
+            cluster=ClusterConfig(about["port"], str(about["cluster"])),
             config=NodeConfig(timing=timing, limits=limits, **config),
             extensions=frozenset(about["extensions"]),
-            incarnation=int(about.get("incarnation", 0)),
-            public_key=str(about.get("public_key", "")),
-            proven=about.get("proven") is True,
-            certificate=str(about.get("certificate", "")),
-            version=str(about.get("told_version", "")),
-            rules=rules,
+            incarnation=int(about["incarnation"]),
+            public_key=str(about["public_key"]),
+            proven=about["proven"] is True,
+            certificate=str(about["certificate"]),
+            version=str(about["told_version"]),
         )
     except (AttributeError, KeyError, TypeError, ValueError, UsageError) as error:
-        raise DecodeError(f"the profile cannot be read by this version ({error!r})") from error
+        raise DecodeError(f"the profile of the node makes no sense ({error!r})") from error
 
 
 # -- checksum of events ------------------------------------------------------------------------------------------------
