@@ -413,12 +413,15 @@ class PeerGone(CallError):
 
 
 class NoSuchService(CallError):
-    """``peer`` offers no service of this name."""
+    """``peer`` offers no service of this name. If its version is the cause, ``advice`` says where to upgrade zyre."""
 
-    def __init__(self, service: str, peer: object) -> None:
+    def __init__(self, service: str, peer: object, advice: str = "") -> None:
         super().__init__(service, peer)
+        self.advice = advice
 
     def __str__(self) -> str:
+        if self.advice:
+            return f"{self.peer} cannot answer {self.service!r}{self.advice}"
         return (
             f"{self.peer} offers no service {self.service!r}: check the name, or add it to that program "
             f"(in Python, with @node.service({self.service!r}))"
@@ -484,22 +487,23 @@ class InvalidArguments(ServiceError, TypeError):
 
 class NoQuorum(CallError):
     """A request to ``group`` got too few replies: ``quorum`` is the number that was required, and ``replies`` the
-    number that arrived.
+    number that arrived. ``advice`` names the members on which zyre must be upgraded.
     """
 
-    def __init__(self, service: str, group: str, quorum: int, replies: int) -> None:
+    def __init__(self, service: str, group: str, quorum: int, replies: int, advice: str = "") -> None:
         super().__init__(service)
         self.args = (service, group, quorum, replies)
         self.group = group
         self.quorum = quorum
         self.replies = replies
+        self.advice = advice
 
     def __str__(self) -> str:
         if self.replies == 0 and self.quorum == 1:
-            return f"no other member of the group {self.group!r} has answered {self.service!r}"
+            return f"no other member of the group {self.group!r} has answered {self.service!r}{self.advice}"
         return (
             f"{self.replies} of the {self.quorum} required answers to {self.service!r} came from the group "
-            f"{self.group!r}"
+            f"{self.group!r}{self.advice}"
         )
 
 
@@ -519,64 +523,70 @@ class PeerTimeout(Timeout, TimeoutError):
 
 class GroupTimeout(Timeout, TimeoutError):
     """``group`` did not reach ``wanted`` members before the timeout; it had only ``members``. ``missing`` has the names
-    and addresses of the members that were not reached, if they are known.
+    and addresses of the members that were not reached, if they are known. ``advice`` names the members on which zyre
+    must be upgraded.
     """
 
-    def __init__(self, group: str, wanted: int, members: int, missing: tuple[str, ...] = ()) -> None:
+    def __init__(self, group: str, wanted: int, members: int, missing: tuple[str, ...] = (), advice: str = "") -> None:
         super().__init__(group, wanted, members)
         self.group = group
         self.wanted = wanted
         self.members = members
         self.missing = missing
+        self.advice = advice
 
     def __str__(self) -> str:
         names = f"; not reached: {', '.join(self.missing)}" if self.missing else ""
-        return f"timeout: the group {self.group!r} has {self.members} of {self.wanted} members{names}"
+        return f"timeout: the group {self.group!r} has {self.members} of {self.wanted} members{names}{self.advice}"
 
 
 class BarrierBroken(Timeout, TimeoutError):
     """Nodes of ``group`` waited for each other at the barrier ``barrier``, but only ``arrived`` of ``size`` came in
-    time. ``missing`` has the names of the other members.
+    time. ``missing`` has the names of the other members, and ``advice`` names those on which zyre must be upgraded.
     """
 
-    def __init__(self, group: str, barrier: str, arrived: int, size: int, missing: tuple[str, ...]) -> None:
+    def __init__(
+        self, group: str, barrier: str, arrived: int, size: int, missing: tuple[str, ...], advice: str = ""
+    ) -> None:
         super().__init__(group, barrier, arrived, size, missing)
         self.group = group
         self.barrier = barrier
         self.arrived = arrived
         self.size = size
         self.missing = missing
+        self.advice = advice
 
     def __str__(self) -> str:
         where = f"{self.barrier!r} of {self.group!r}"
         if self.arrived >= self.size:
             return f"the nodes arrived at {where} too late for a common start within the timeout"
         names = ", ".join(self.missing) or "no other member of the group is here"
-        return f"{self.arrived} of {self.size} nodes arrived at {where}; missing: {names}"
+        return f"{self.arrived} of {self.size} nodes arrived at {where}; missing: {names}{self.advice}"
 
 
 class LockTimeout(Timeout, TimeoutError):
     """The lock ``lock`` of ``group`` was not available within ``timeout`` seconds. An empty ``lock`` means that the
     caller waited for the group to have a leader. If waiting longer cannot help, the exception is raised at once, and
-    ``why`` is the reason.
+    ``why`` is the reason. ``advice`` names the members on which zyre must be upgraded.
     """
 
-    def __init__(self, group: str, lock: str, timeout: float, why: str = "") -> None:
+    def __init__(self, group: str, lock: str, timeout: float, why: str = "", advice: str = "") -> None:
         super().__init__(group, lock, timeout, why)
         self.group = group
         self.lock = lock
         self.timeout = timeout
         self.why = why
+        self.advice = advice
 
     def __str__(self) -> str:
         if self.why:
-            return f"the lock {self.lock!r} is not available in the group {self.group!r}: {self.why}"
+            return f"the lock {self.lock!r} is not available in the group {self.group!r}: {self.why}{self.advice}"
         if self.lock:
             what = f"the lock {self.lock!r} was not available"
             why = "another member has it, or a majority did not vote yet; nodes vote after they have run for one lease"
         else:
             what, why = "no leader was elected", "candidates call contest(), and with size= a majority must be here"
-        return f"{what} in the group {self.group!r} within {self.timeout:g} s: {why}"
+        return f"{what} in the group {self.group!r} within {self.timeout:g} s: {why}{self.advice}"
 
 
 class NetworkError(ResourceError):
