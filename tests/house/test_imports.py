@@ -52,7 +52,7 @@ print(*sorted(name for name in sys.modules if name.startswith("zyre.")))
 
 #: Packages and modules that are loaded on first use.
 LATER = [
-    "aio", "requests.dispatcher", "requests.async_services", "requests.async_requests", "requests.requests",
+    "aio", "requests.dispatcher", "requests.async_services", "requests.async_requests", "requests.outgoing_requests",
     "requests.values", "cli",
     "conformance", "core.journal.checkpoint", "core.gossip", "core.journal.journal", "diagnosis",
     "engine.security.curve_protection", "engine.security.factory", "engine.security.member_certificates",

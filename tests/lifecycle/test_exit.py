@@ -145,14 +145,14 @@ threading.Event().wait(1000)
 """,
     # Load the modules for requests in advance: Python's importer reports a Ctrl-C during an import.
     "request": """
-import zyre.requests.requests
+import zyre.requests.outgoing_requests
 with node() as n:
     peer = n.recv().peer
     say('ready')
     n.request(peer, 'slow', timeout=1000)
 """,
     "ask": """
-import zyre.requests.requests
+import zyre.requests.outgoing_requests
 with node(groups=['G']) as n:
     while not n.peers_in('G'): n.recv()
     say('ready')
@@ -204,7 +204,7 @@ trio.run(main)
 @pytest.mark.parametrize("code", INTERRUPTED.values(), ids=INTERRUPTED)
 def test_control_c(code):
     # Load the modules for requests in advance: Python reports an interrupted import.
-    with Program(f"import zyre.requests.async_requests, zyre.requests.requests\n{code}") as program:
+    with Program(f"import zyre.requests.async_requests, zyre.requests.outgoing_requests\n{code}") as program:
         program.node.join("G")
         assert program.line() == "ready"
         program.met()  # or there would be no Exit

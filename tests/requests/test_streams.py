@@ -13,10 +13,11 @@ from tests.support.loops import LOOPS
 from tests.support.nodes import meeting, until
 from tests.support.patience import PATIENCE
 from zyre.requests import wire
+from zyre.requests.outgoing_requests import ask_peer
 from zyre.requests.outgoing_streams import send_items, send_items_in_task
-from zyre.requests.requests import ask_peer, in_thread, run
 from zyre.requests.stream_items import AsyncItems, Items
 from zyre.requests.values import StreamReply
+from zyre.waiting.parkers import in_thread, run
 from zyre.waiting.waits import new_async_parker
 
 

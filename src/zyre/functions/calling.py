@@ -1,5 +1,5 @@
 """Sends the calls of a function, and returns their results. Threads and tasks use the same coroutines; see
-``zyre.requests.requests``."""
+``zyre.waiting.parkers``."""
 
 from __future__ import annotations
 
@@ -27,12 +27,13 @@ from zyre.functions.providers import Providers, Wanted
 from zyre.functions.wire import WRONG_ARGUMENTS, pack_arguments
 from zyre.identity import GuestId, NamedPeer, PeerId
 from zyre.requests.dispatcher import Calls, next_backoff
-from zyre.requests.requests import BaseAnswers, NewParker, ask_peer, in_thread, run
+from zyre.requests.outgoing_requests import BaseAnswers, ask_peer
 from zyre.requests.values import Reply, StreamReply
 from zyre.roster import Peer
 from zyre.services.meeting.first_messages import FirstMessages
 from zyre.services.runtime import ServiceNode, runtime_of, service_of
 from zyre.support.plain_text import safe_join
+from zyre.waiting.parkers import NewParker, in_thread, run
 
 __all__ = ["Remote", "Results"]
 
@@ -231,11 +232,7 @@ class _AllAnswers(BaseAnswers):
 
     async def wait(self, new_parker: NewParker) -> None:
         """Wait until all providers have answered or failed, or the time is over."""
-        try:
-            while await self._next(new_parker) is not None:
-                pass
-        finally:
-            self.close()
+        await self._all(new_parker)
 
 
 def _specific(error: CallError) -> CallError:

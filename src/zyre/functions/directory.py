@@ -6,7 +6,7 @@ from zyre.conversion import from_plain
 from zyre.core.host import Host
 from zyre.functions.wire import DESCRIBE, HEADER, Offer
 from zyre.identity import PeerId
-from zyre.requests.requests import request
+from zyre.requests.outgoing_requests import request
 from zyre.roster import Peer, Roster
 from zyre.services.runtime import ServiceNode, runtime_of
 from zyre.wire.guests import NO_NODE_HEADER

@@ -15,10 +15,10 @@ from zyre.errors import InvalidPeer, NoSuchFunction
 from zyre.functions.directory import providers_in
 from zyre.functions.wire import HEADER
 from zyre.identity import PeerId
-from zyre.requests.requests import NewParker
 from zyre.roster import Peer, Roster
 from zyre.services.runtime import ServiceNode, runtime_of
 from zyre.support.spelling import closest
+from zyre.waiting.parkers import NewParker
 
 __all__ = ["Providers", "Wanted"]
 

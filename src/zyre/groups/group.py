@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from zyre.groups.nodes import AsyncMember, BlockingMember, Member
     from zyre.payload import Codec
     from zyre.requests.async_requests import AsyncAnswers
-    from zyre.requests.requests import Answers
+    from zyre.requests.outgoing_requests import Answers
 
 #: Minimum and maximum duration of a lease, in seconds. A vote must complete within the minimum. The maximum limits how
 #: long the other nodes wait after the holder has crashed.

@@ -7,7 +7,7 @@ from typing import Protocol
 
 from zyre.identity import PeerId
 from zyre.requests.async_requests import AsyncAnswers
-from zyre.requests.requests import Answers
+from zyre.requests.outgoing_requests import Answers
 from zyre.roster import Roster
 from zyre.services.runtime import ServiceNode
 from zyre.waiting.receipts import Receipts

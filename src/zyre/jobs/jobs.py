@@ -16,7 +16,6 @@ from zyre.errors import (
     WouldBlock,
     require_function,
 )
-from zyre.jobs.all_jobs import Answers
 from zyre.jobs.job import Job, begin_job
 from zyre.jobs.nested_jobs import doing
 from zyre.jobs.service import GroupJobs
@@ -29,7 +28,8 @@ from zyre.jobs.working import do_job, work_with_limit
 from zyre.payload import Codec, encode_content
 from zyre.services.feed import Feed
 from zyre.support.deadline import require_seconds
-from zyre.waiting.waits import checkpoint
+from zyre.waiting.parkers import NewParker, blocking, run
+from zyre.waiting.waits import checkpoint, new_async_parker
 
 __all__ = ["Jobs"]
 
@@ -119,15 +119,15 @@ class Jobs:
         """Return the jobs of all members, up to about ``limit`` from each. Members that do not answer within
         ``timeout`` seconds are left out. Raises UsageError if the process cannot open enough connections to contact all
         issuers."""
-        with self._group.asking(lambda survey: survey.list(_state(state), limit)) as answers:
-            self._group.finished.wait(lambda: not answers.missing, timeout)
-        return self._all(state, limit, answers)
+        return run(self._list_all(state, limit, timeout, blocking(self._group.service.host)))
 
     async def list_all_async(self, state: str | None = None, limit: int = 1000, timeout: float = 5.0) -> Infos:
         """Like ``list_all``, for a task of asyncio or trio."""
-        with self._group.asking(lambda survey: survey.list(_state(state), limit)) as answers:
-            await self._group.finished.wait_async(lambda: not answers.missing, timeout)
-        return self._all(state, limit, answers)
+        return await self._list_all(state, limit, timeout, new_async_parker)
+
+    async def _list_all(self, state: str | None, limit: int, timeout: float, new_parker: NewParker) -> Infos:
+        answers = await self._group.ask_members(lambda survey: survey.list(_state(state), limit), timeout, new_parker)
+        return self._group.infos(_state(state), 0, limit) + [info_of(*row) for row in answers.rows]
 
     def wait_for_members(self, timeout: float, settle: float = 0.5) -> bool:
         """Wait until another member puts or does jobs. Then wait ``settle`` seconds longer, to find more such members.
@@ -138,31 +138,23 @@ class Jobs:
         finished.wait(lambda: False, settle)
         return True
 
-    def _all(self, state: str | None, limit: int, answers: Answers) -> Infos:
-        own = self._group.infos(_state(state), 0, limit)
-        return own + [info_of(*row) for row in answers.rows]
-
     # -- cancelling --------------------------------------------------------------------------------------------------
 
     def cancel(self, id: str, timeout: float = 5.0) -> bool:
         """Cancel a job, of this node or of another member. Returns False if it has already finished, or if no member
         with this job answers within ``timeout`` seconds. Raises InvalidConfig, StoreError."""
-        require_seconds(timeout or 0)
-        queue, number = parse_id(id)
-        if queue == self._group.queue:
-            return bool(self._group.cancel([number]))
-        with self._group.asking(lambda survey: survey.cancel(queue, [number])) as answers:
-            self._group.finished.wait(lambda: bool(answers.cancelled) or not answers.missing, timeout)
-        return (queue, number) in answers.cancelled
+        return run(self._cancel(id, timeout, blocking(self._group.service.host)))
 
     async def cancel_async(self, id: str, timeout: float = 5.0) -> bool:
         """Like ``cancel``, for a task of asyncio or trio."""
+        return await self._cancel(id, timeout, new_async_parker)
+
+    async def _cancel(self, id: str, timeout: float, new_parker: NewParker) -> bool:
         require_seconds(timeout or 0)
         queue, number = parse_id(id)
         if queue == self._group.queue:
             return bool(self._group.cancel([number]))
-        with self._group.asking(lambda survey: survey.cancel(queue, [number])) as answers:
-            await self._group.finished.wait_async(lambda: bool(answers.cancelled) or not answers.missing, timeout)
+        answers = await self._group.ask_members(lambda survey: survey.cancel(queue, [number]), timeout, new_parker)
         return (queue, number) in answers.cancelled
 
     # -- the worker --------------------------------------------------------------------------------------------------

@@ -6,14 +6,14 @@ import logging
 import time
 import weakref
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from itertools import islice
 from typing import TYPE_CHECKING, Final, TypeVar
 
 from zyre.core.host import Lifecycle, why_not
 from zyre.engine.node_host import NodeHost
 from zyre.engine.transport.silent_processes import CHECK_INTERVAL, ProcessChecks
-from zyre.errors import NodeStopped, StoreError, WouldBlock
+from zyre.errors import NodeStopped, RecvTimeout, StoreError, WouldBlock
 from zyre.jobs.machine import JobsMachine, Section
 from zyre.jobs.own_node import OwnNode
 from zyre.jobs.store import MAX_MEMORY_BYTES, JobStore, State, Syncing
@@ -23,12 +23,14 @@ from zyre.jobs.unreported import Unreported
 from zyre.jobs.values import JobInfo, Result, info_of
 from zyre.jobs.waiting import wait_in_thread
 from zyre.jobs.wire import unpack_content
-from zyre.services.bell import Bell
+from zyre.services.bell import Bell, BellWait
 from zyre.services.feed import Feed
 from zyre.services.handles import Handle
 from zyre.services.meeting.absence import why_absent
 from zyre.services.runner import Runner
 from zyre.services.runtime import ServiceNode, runtime_of
+from zyre.waiting.parkers import NewParker
+from zyre.waiting.waits import take_in_task
 
 if TYPE_CHECKING:
     from zyre.identity import PeerId
@@ -436,13 +438,18 @@ class GroupJobs:
         contacts = self._section.contacts
         return bool(self._section.survey.members or contacts.workers or contacts.issuers)
 
-    @contextmanager
-    def asking(self, send_request: Callable[[Survey], tuple[int, Answers]]) -> Iterator[Answers]:
-        """Ask the other members something, and collect their answers during a ``with`` block. Raises NodeStopped."""
+    async def ask_members(
+        self, send_request: Callable[[Survey], tuple[int, Answers]], timeout: float, new_parker: NewParker
+    ) -> Answers:
+        """Ask the other members something, and collect their answers for up to ``timeout`` seconds. A request to cancel
+        a job ends as soon as one member has cancelled it. Raises NodeStopped."""
         with self._use():
             request, answers = send_request(self._section.survey)
+        wait = BellWait(self.finished, lambda: bool(answers.cancelled) or not answers.missing)
         try:
-            yield answers
+            with suppress(RecvTimeout):
+                await take_in_task(wait.check, wait, self._host.now, timeout, new_parker)
+            return answers
         finally:
             with self._use():
                 self._section.survey.end(request)

@@ -7,13 +7,12 @@ from collections.abc import Iterable
 from itertools import chain
 from typing import Any
 
-from zyre.identity import NOBODY, PeerId
-from zyre.node.bulk import BatchSend, batches, encoder_for
+from zyre.identity import NOBODY
+from zyre.node.bulk import batches, encoder_for, send_rest
 from zyre.node.sending import Sends
 from zyre.valid_names import check_group
 from zyre.waiting.receipts import Receipt, Receipts
 from zyre.waiting.waits import checkpoint, identify_in_task, new_async_parker
-from zyre.wire.bundle import Content
 
 __all__ = ["AsyncBulk"]
 
@@ -48,7 +47,7 @@ class AsyncBulk(Sends, ABC):
             settled, now_sent = self._sending.bundle_nowait(target, "", contents)
             sent += now_sent
             if settled < len(contents):
-                sent += await self._wait_and_send(target, "", contents[settled:])
+                sent += await send_rest(self._host, target, "", contents[settled:], new_async_parker)
         return sent
 
     async def shout_many(self, group: str, messages: Iterable[Any], mode: str | None = None) -> int:
@@ -72,17 +71,5 @@ class AsyncBulk(Sends, ABC):
             now_sent, behind = self._sending.shout_many_nowait(group, contents)
             sent += now_sent
             for peer, settled in behind:
-                sent += await self._wait_and_send(peer, group, contents[settled:])
+                sent += await send_rest(self._host, peer, group, contents[settled:], new_async_parker)
         return sent
-
-    async def _wait_and_send(self, peer: PeerId, group: str, contents: list[Content]) -> int:
-        sending = BatchSend(self._host, peer, group, contents)
-        while True:
-            parker = new_async_parker()
-            self._sending.on_capacity(parker.wake)
-            if sending.done():
-                return sending.sent
-            if (left := sending.seconds_left) > 0:
-                await parker.park(left)
-            else:
-                sending.give_up()

@@ -13,9 +13,10 @@ from zyre.node.sending import Sends
 from zyre.payload import encode_frames
 from zyre.requests.readable import readable
 from zyre.valid_names import check_group
+from zyre.waiting.parkers import NewParker, blocking, run
 from zyre.wire.bundle import MAX_FRAMES_PER_MESSAGE, Content
 
-__all__ = ["BatchSend", "Bulk", "batches", "encoder_for"]
+__all__ = ["Bulk", "batches", "encoder_for", "send_rest"]
 
 #: Limits of a batch that is sent as one network message: number of messages, and number of bytes.
 _MAX_BATCH_MESSAGES: Final = 512
@@ -69,35 +70,24 @@ def encoder_for(host: Host, peer: PeerId | None, group: str = "") -> Callable[[t
     return lambda frames: readable(host, frames, encode_frames(frames), peer, group)
 
 
-class BatchSend:
-    """A batch that is being sent to one peer. If the peer's queue is full, the batch is sent in parts as the queue
-    drains."""
-
-    def __init__(self, host: Host, peer: PeerId, group: str, contents: list[Content]) -> None:
-        self._host = host
-        self._peer = peer
-        self._group = group
-        self._contents = contents
-        self.sent = 0
-        self.deadline = host.now() + host.sending.send_timeout
-
-    def done(self) -> bool:
-        """Send as many messages as fit into the queue. Returns whether all are sent."""
-        settled, sent = self._host.sending.bundle_nowait(self._peer, self._group, self._contents)
-        self.sent += sent
+async def send_rest(host: Host, peer: PeerId, group: str, contents: list[Content], new_parker: NewParker) -> int:
+    """Send the rest of a batch to a peer with a full queue, in parts as the queue drains. Returns how many messages
+    were sent."""
+    sending, sent = host.sending, 0
+    deadline = host.now() + sending.send_timeout
+    while True:
+        parker = new_parker()
+        sending.on_capacity(parker.wake)
+        settled, now_sent = sending.bundle_nowait(peer, group, contents)
+        sent += now_sent
         if settled:
-            self._contents = self._contents[settled:]
-            self.deadline = self._host.now() + self._host.sending.send_timeout
-        return not self._contents
-
-    @property
-    def seconds_left(self) -> float:
-        """Seconds left until the wait for free capacity in the peer's queue times out."""
-        return max(0.0, self.deadline - self._host.now())
-
-    def give_up(self) -> None:
-        """Drop the remaining messages, because the peer reads too slowly."""
-        self._host.sending.start_dropping(self._peer)
+            contents, deadline = contents[settled:], host.now() + sending.send_timeout
+        if not contents:
+            return sent
+        if (left := deadline - host.now()) > 0:
+            await parker.park(left)
+        else:  # the peer reads too slowly, so the remaining messages are dropped
+            sending.start_dropping(peer)
 
 
 class Bulk(Sends):
@@ -123,7 +113,7 @@ class Bulk(Sends):
             settled, now_sent = self._sending.bundle_nowait(target, "", contents)
             sent += now_sent
             if settled < len(contents):
-                sent += self._wait_and_send(target, "", contents[settled:])
+                sent += run(send_rest(self._host, target, "", contents[settled:], blocking(self._host)))
         return sent
 
     def shout_many(self, group: str, messages: Iterable[Any], mode: str | None = None) -> int:
@@ -150,17 +140,5 @@ class Bulk(Sends):
             now_sent, behind = self._sending.shout_many_nowait(group, contents)
             sent += now_sent
             for peer, settled in behind:
-                sent += self._wait_and_send(peer, group, contents[settled:])
+                sent += run(send_rest(self._host, peer, group, contents[settled:], blocking(self._host)))
         return sent
-
-    def _wait_and_send(self, peer: PeerId, group: str, contents: list[Content]) -> int:
-        sending = BatchSend(self._host, peer, group, contents)
-        while True:
-            parker = self._host.new_parker()
-            self._sending.on_capacity(parker.wake)
-            if sending.done():
-                return sending.sent
-            if (left := sending.seconds_left) > 0:
-                parker.park(left)
-            else:
-                sending.give_up()

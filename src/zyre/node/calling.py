@@ -19,12 +19,13 @@ from zyre.statistics import Statistics
 from zyre.support.deadline import require_seconds
 from zyre.support.event_loop import TaskStarter, checkpoint
 from zyre.valid_names import check_group, check_service
+from zyre.waiting.parkers import in_thread, run
 
 if TYPE_CHECKING:
     from zyre.node.sending import EarlySends
     from zyre.requests.async_requests import AsyncAnswers
     from zyre.requests.async_services import Runner
-    from zyre.requests.requests import Answers
+    from zyre.requests.outgoing_requests import Answers
     from zyre.requests.values import Reply
 
 __all__ = ["AsyncCaller", "Caller", "Offering"]
@@ -246,7 +247,7 @@ class Caller(_Requesting["Reply"]):
         if self._is_early:
             self._discover_receivers(arguments[0], arguments[3])
         target, group, service, content, seconds = self._prepare(*arguments)
-        from zyre.requests.requests import ask_peer, in_thread, run
+        from zyre.requests.outgoing_requests import ask_peer
 
         new_parker = in_thread(self._host)
         if target is not None:
@@ -273,7 +274,7 @@ class Caller(_Requesting["Reply"]):
         if that takes longer than ``timeout`` seconds (default: ``Timing.request``). Also raises InvalidName,
         InvalidFrame, InvalidPayload, NodeNotStarted, NodeStopped.
         """
-        from zyre.requests.requests import Answers
+        from zyre.requests.outgoing_requests import Answers
 
         self._require_running("ask")
         content = readable(self._host, frames, encode_content(frames, codec), None, check_group(group))

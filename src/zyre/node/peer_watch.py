@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from contextlib import contextmanager
 from typing import Any, Final
 
 from zyre.core.host import PEER_POLL_INTERVAL, Host, Lifecycle, is_name, why_ended, why_not
@@ -14,7 +12,8 @@ from zyre.identity import PeerId
 from zyre.roster import Peer
 from zyre.support.deadline import deadline_of, seconds_until
 from zyre.support.haste import is_in_haste
-from zyre.waiting.waits import SILENCE, explain_wait, new_async_parker, take_in_task, take_in_thread
+from zyre.waiting.parkers import NewParker, blocking, run
+from zyre.waiting.waits import SILENCE, explain_wait, new_async_parker, take_in_task
 
 __all__ = ["wait_in_task", "wait_in_thread"]
 
@@ -83,12 +82,19 @@ def _departed(event: Enter) -> Peer:
     return Peer(event.peer, event.name, event.address, event.headers, event.groups, found_by)
 
 
-@contextmanager
-def _watching(host: Host, peer: object, timeout: float | None) -> Iterator[_PeerWatch]:
-    """Watch for a peer while the caller waits for ``timeout`` seconds. Converts RecvTimeout to PeerTimeout."""
-    watch = _PeerWatch(host, peer)
+async def _wait(host: Host, peer: object, timeout: float | None, new_parker: NewParker, *, may_linger: bool) -> Peer:
+    """Wait for a peer. With ``may_linger``, a new node then waits until it knows whether the name is unique."""
+    deadline, watch = deadline_of(host.now, timeout), _PeerWatch(host, peer)
     try:
-        yield watch
+        if timeout is None:
+            try:
+                await take_in_task(watch.get_nowait, watch, host.now, SILENCE, new_parker)
+            except RecvTimeout:
+                explain_wait(watch.timeout(SILENCE))
+        await take_in_task(watch.get_nowait, watch, host.now, timeout, new_parker)
+        while may_linger and seconds_until(host.now, deadline) != 0 and watch.may_have_namesake():
+            await new_parker().park(PEER_POLL_INTERVAL)
+        return watch.get_nowait()
     except RecvTimeout:
         raise watch.timeout(timeout) from None
     finally:
@@ -97,29 +103,9 @@ def _watching(host: Host, peer: object, timeout: float | None) -> Iterator[_Peer
 
 def wait_in_thread(host: Host, peer: object, timeout: float | None) -> Peer:
     """Implements ``Node.wait_for``."""
-    deadline = deadline_of(host.now, timeout)
-    with _watching(host, peer, timeout) as watch:
-        if timeout is None:
-            try:
-                take_in_thread(watch.get_nowait, watch, host, SILENCE)
-            except RecvTimeout:
-                explain_wait(watch.timeout(SILENCE))
-        take_in_thread(watch.get_nowait, watch, host, timeout)
-        while seconds_until(host.now, deadline) != 0 and not is_in_haste() and watch.may_have_namesake():
-            host.new_parker().park(PEER_POLL_INTERVAL)
-        return watch.get_nowait()
+    return run(_wait(host, peer, timeout, blocking(host), may_linger=not is_in_haste()))
 
 
 async def wait_in_task(host: Host, peer: object, timeout: float | None) -> Peer:
     """Implements ``AsyncNode.wait_for``."""
-    deadline = deadline_of(host.now, timeout)
-    with _watching(host, peer, timeout) as watch:
-        if timeout is None:
-            try:
-                await take_in_task(watch.get_nowait, watch, host.now, SILENCE)
-            except RecvTimeout:
-                explain_wait(watch.timeout(SILENCE))
-        await take_in_task(watch.get_nowait, watch, host.now, timeout)
-        while seconds_until(host.now, deadline) != 0 and watch.may_have_namesake():
-            await new_async_parker().park(PEER_POLL_INTERVAL)
-        return watch.get_nowait()
+    return await _wait(host, peer, timeout, new_async_parker, may_linger=True)

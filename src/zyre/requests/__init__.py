@@ -10,7 +10,7 @@ Each module uses only the modules above it:
     incoming_streams   the items that have arrived for a caller, and its credit
     open_streams       the streams of this node, and their messages
     dispatcher         handles the messages of requests and replies, and runs services in threads
-    requests           sending requests, and waiting for their replies
+    outgoing_requests  sending requests, and waiting for their replies
     async_requests     the replies of a group in asyncio and trio
     one_member         requests to any one member of a group
     async_services     running services in asyncio and trio

@@ -6,7 +6,7 @@ from collections.abc import AsyncIterator
 from functools import partial
 from typing import Final
 
-from zyre.requests.requests import BaseAnswers, ask_peer
+from zyre.requests.outgoing_requests import BaseAnswers, ask_peer
 from zyre.requests.values import Reply
 from zyre.waiting.waits import new_async_parker
 
@@ -29,12 +29,7 @@ class AsyncAnswers(BaseAnswers):
 
     async def all(self) -> tuple[Reply, ...]:
         """Wait until no more replies can come, and return all replies. Raises NoQuorum."""
-        try:
-            async for _ in self:
-                pass
-        finally:
-            self._close_unless_awaited()
-        return self.replies
+        return await self._all(new_async_parker)
 
     async def __aenter__(self) -> AsyncAnswers:
         return self

@@ -13,6 +13,7 @@ from zyre.waiting.receipts import Receipt
 if TYPE_CHECKING:
     from zyre.requests.dispatcher import Calls
     from zyre.requests.values import Reply
+    from zyre.waiting.parkers import NewParker
 
 __all__ = ["DeferredAnswers"]
 
@@ -46,11 +47,11 @@ class DeferredAnswers(AsyncAnswers):
         finally:
             self._departure.settle(Fate.UNKNOWN)
 
-    async def __anext__(self) -> Reply:
+    async def _next(self, new_parker: NewParker) -> Reply | None:
         # Count this task as a waiter, so that the cancellation of another task does not close the request.
         self._waiting.append(None)
         try:
             await self._departure
         finally:
             self._waiting.pop()
-        return await super().__anext__()
+        return await super()._next(new_parker)

@@ -17,8 +17,9 @@ from zyre.core.states import ALIVE
 from zyre.errors import CallError, NoQuorum, NoSuchService, PeerGone, ServiceBusy
 from zyre.identity import PeerId
 from zyre.requests.dispatcher import Calls, next_backoff
-from zyre.requests.requests import NewParker, ask_peer
+from zyre.requests.outgoing_requests import ask_peer
 from zyre.requests.values import Reply
+from zyre.waiting.parkers import NewParker
 
 if TYPE_CHECKING:
     from zyre.core.node import NodeMachine

@@ -17,9 +17,9 @@ from zyre.errors import UsageError, ZyreError
 from zyre.fates import Fate
 from zyre.requests.incoming_streams import RETRANSMIT_INTERVAL, broken
 from zyre.requests.nested_requests import current_call
-from zyre.requests.requests import NewParker, in_thread, run
 from zyre.requests.wire import Credit, End, Item, encode_end, encode_fault, encode_item, encode_stream
 from zyre.support.event_loop import checkpoint
+from zyre.waiting.parkers import NewParker, in_thread, run
 from zyre.waiting.waits import TURN, new_async_parker
 
 if TYPE_CHECKING:

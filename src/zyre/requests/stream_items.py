@@ -11,11 +11,11 @@ from typing import TYPE_CHECKING, Any, Final, Generic, Self, TypeVar
 from zyre.errors import UsageError
 from zyre.requests.incoming_streams import RETRANSMIT_INTERVAL
 from zyre.requests.nested_requests import current_call
-from zyre.requests.requests import NewParker, in_thread, run
 from zyre.requests.values import StreamReply
 from zyre.requests.wire import encode_cancel, encode_credit
 from zyre.support.closing import Closing
 from zyre.support.event_loop import checkpoint, running_trio
+from zyre.waiting.parkers import NewParker, in_thread, run
 from zyre.waiting.waits import TURN, new_async_parker
 
 if TYPE_CHECKING:

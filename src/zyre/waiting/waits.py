@@ -16,6 +16,7 @@ from zyre.errors import RecvTimeout, UsageError, WouldBlock
 from zyre.identity import PeerId
 from zyre.support.deadline import deadline_of
 from zyre.support.event_loop import checkpoint, running_trio
+from zyre.waiting.parkers import NewParker
 
 __all__ = [
     "SILENCE",
@@ -215,7 +216,13 @@ def take_in_thread(take: Callable[[], T], place: Place, clock: Timekeeper, timeo
                 place.unpark(parker.wake)
 
 
-async def take_in_task(take: Callable[[], T], place: Place, now: Callable[[], float], timeout: float | None) -> T:
+async def take_in_task(
+    take: Callable[[], T],
+    place: Place,
+    now: Callable[[], float],
+    timeout: float | None,
+    new_parker: NewParker = new_async_parker,
+) -> T:
     """Call ``take`` until it does not raise WouldBlock, and return its result. In between, wait in this task until
     ``place`` has an item.
 
@@ -228,7 +235,7 @@ async def take_in_task(take: Callable[[], T], place: Place, now: Callable[[], fl
         except WouldBlock:
             pass
         left = _seconds_left(deadline, now, timeout)
-        parker = new_async_parker()
+        parker = new_parker()
         if place.park(parker.wake):
             try:
                 await parker.park(left)

@@ -29,9 +29,9 @@ from zyre.conversion import to_frames
 from zyre.functions.directory import offered
 from zyre.functions.providers import Providers, Wanted
 from zyre.groups.gathering import SETTLE
-from zyre.requests.requests import in_thread, run
 from zyre.services.runtime import runtime_of
 from zyre.support.event_json import content_record
+from zyre.waiting.parkers import in_thread, run
 
 __all__ = ["call"]
 

@@ -1,16 +1,14 @@
 """Sends requests, and waits for their replies.
 
-Threads and tasks share the same coroutines, which wait on a *parker*: an object on which a thread or task sleeps until
-it is woken. A thread's parker blocks, so in a thread the coroutines never suspend, and need no event loop.
+Threads and tasks share the same coroutines; see ``zyre.waiting.parkers``.
 """
 
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable, Coroutine, Iterator
-from typing import Any, Final, Protocol, TypeAlias, TypeVar, cast
+from collections.abc import Iterator
+from typing import Final
 
-from zyre.core.host import Host, Parker, Waker
 from zyre.core.messaging.outcome import Outcome
 from zyre.errors import CallError, NoQuorum, PeerGone, RequestTimeout, ServiceBusy
 from zyre.identity import PeerId
@@ -20,54 +18,12 @@ from zyre.requests.pending import Inquiry
 from zyre.requests.values import Reply
 from zyre.support.closing import Closing
 from zyre.support.deadline import grace_after_pause, seconds_until
+from zyre.waiting.parkers import NewParker, in_thread, run
 
-__all__ = ["Answers", "BaseAnswers", "NewParker", "ask_peer", "in_thread", "request", "run"]
-
-T = TypeVar("T")
+__all__ = ["Answers", "BaseAnswers", "ask_peer", "request"]
 
 # A shortcut for speed: before Python 3.12, reading a member of an enumeration takes as long as a function call.
 _SENT: Final = Outcome.SENT
-
-
-class _Waiting(Protocol):
-    """Lets a thread or a task wait until it is woken."""
-
-    @property
-    def wake(self) -> Waker: ...
-
-    async def park(self, timeout: float | None) -> bool: ...
-
-
-#: A factory for parkers. A parker is an object on which the calling thread or task sleeps once, until it is woken.
-NewParker: TypeAlias = Callable[[], _Waiting]
-
-
-class _ThreadParker:
-    """Gives a blocking parker the interface of an async one. ``park`` blocks the thread, so the coroutine that awaits
-    it never suspends."""
-
-    def __init__(self, parker: Parker) -> None:
-        self.wake = parker.wake
-        self._parker = parker
-
-    async def park(self, timeout: float | None) -> bool:
-        return self._parker.park(timeout)
-
-
-def in_thread(host: Host) -> Callable[[], _ThreadParker]:
-    """Return a factory of parkers that block the calling thread. Pass it as ``new_parker`` to a coroutine that ``run``
-    will execute."""
-    return lambda: _ThreadParker(host.new_reading_parker())
-
-
-def run(coroutine: Coroutine[Any, Any, T]) -> T:
-    """Run a coroutine in this thread without an event loop, and return its result. The coroutine may wait only with
-    parkers from ``in_thread``."""
-    try:
-        coroutine.send(None)
-    except StopIteration as end:
-        return cast("T", end.value)
-    raise AssertionError("the coroutine waits for an event loop")
 
 
 def request(
@@ -238,11 +194,6 @@ class BaseAnswers:
         self._ended = True
         self._calls.close(self._inquiry, cancel=self._calls.host.now() < self._deadline)
 
-    def _close_unless_awaited(self) -> None:
-        """Close the request after an interrupted wait, unless other threads or tasks still wait for its replies."""
-        if not self._waiting:
-            self.close()
-
     async def _next(self, new_parker: NewParker) -> Reply | None:
         """Wait for the next reply. Returns None at the end of the iteration."""
         if self._ended:
@@ -261,6 +212,16 @@ class BaseAnswers:
         if reply is None:
             self._finish()
         return reply
+
+    async def _all(self, new_parker: NewParker) -> tuple[Reply, ...]:
+        """Wait until no more replies can come, and return all replies."""
+        try:
+            while await self._next(new_parker) is not None:
+                pass
+        finally:
+            if not self._waiting:  # after an interruption, other threads or tasks may still wait for the replies
+                self.close()
+        return self.replies
 
     def _take(self) -> Reply | None:
         """The next reply that the iteration has not returned yet; None if there is none."""
@@ -314,9 +275,4 @@ class Answers(BaseAnswers, Closing):
 
     def all(self) -> tuple[Reply, ...]:
         """Wait until no more replies can come, and return all replies. Raises NoQuorum."""
-        try:
-            for _ in self:
-                pass
-        finally:
-            self._close_unless_awaited()
-        return self.replies
+        return run(self._all(in_thread(self._calls.host)))
