@@ -370,6 +370,11 @@ class Driver:
         self._record("change", "make_live", (group, keep_last))
         self._outgoing.live_groups.add(group, keep_last=keep_last)
 
+    def make_private(self, group: str) -> None:
+        """Send the shouts of a group to no node with another version of zyre's protocol."""
+        self._record("change", "make_private", (group,))
+        self.machine.make_private(group)
+
     def take_service_messages(self) -> None:
         """Deliver messages for services, for example the cluster clock, to subscribers from now on. Until then they are
         dropped."""

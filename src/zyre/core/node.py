@@ -517,6 +517,10 @@ class NodeMachine:
         date, so the caller may keep them."""
         return self._groups.followers.by_id, self.guests.table.followers.by_id
 
+    def make_private(self, group: str) -> None:
+        """See ``Groups.private``."""
+        self._groups.private.add(group)
+
     def followers(self, group: str) -> tuple[PeerId, ...]:
         """The present peers with a pattern that matches a group. They may also be members of it."""
         listed = self.directory.listed_followers.of(group) if self.directory.listed_receivers(group) else ()

@@ -193,7 +193,7 @@ class GuestTable(Component):
         self._by_gateway.setdefault(gateway, {})[guest] = record
         for group in record.groups:
             self.by_group.setdefault(group, {}).setdefault(gateway, {})[guest] = record
-        can_follow = record.is_far or record.json_marker == ""
+        can_follow = record.is_far or record.json_marker is not None
         self.followers.put(guest, headers.get(PATTERNS_HEADER, "") if can_follow else "", None)
         self._bridges.clear()
         self._directory.changed = True

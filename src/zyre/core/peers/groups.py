@@ -15,6 +15,7 @@ from typing import Final, NamedTuple
 from zyre.core.peers.followers import PATTERNS_HEADER, Followers, is_for_followers, permits
 from zyre.core.peers.peer import PeerRecord
 from zyre.identity import PeerId
+from zyre.version import PROTOCOL
 from zyre.wire.bundle import Content
 
 __all__ = ["Arrival", "Departure", "Groups", "NewFollower", "permits"]
@@ -26,6 +27,10 @@ _NO_MEMBERS: Final[Mapping[PeerId, PeerRecord]] = MappingProxyType({})
 
 #: Cached, so that peers in the same groups share one set. That saves memory in large clusters.
 _set_of: Final[Callable[[tuple[str, ...]], frozenset[str]]] = lru_cache(maxsize=256)(frozenset)
+
+
+def _speaks_other_protocol(record: PeerRecord) -> bool:
+    return record.protocol not in (0, PROTOCOL)
 
 
 class Arrival(NamedTuple):
@@ -53,7 +58,8 @@ class Groups:
     """The groups that this node has joined, in order, and the peers in each group."""
 
     __slots__ = (
-        "_follower_records", "_members", "changes", "followers", "live", "own", "own_patterns", "status", "watched"
+        "_follower_records", "_members", "changes", "followers", "live", "own", "own_patterns", "private", "status",
+        "watched"
     )  # fmt: skip
 
     def __init__(self) -> None:
@@ -65,6 +71,9 @@ class Groups:
         self.live: set[str] = set()
         """The live groups, in which this node sends each member only its newest shout. This set is never replaced, so
         other objects may keep a reference."""
+        self.private: set[str] = set()
+        """The groups of private pages. Their shouts go to no node with another version of zyre's protocol, because
+        such a node could show them to the guests of its own pages."""
         self._members: dict[str, dict[PeerId, PeerRecord]] = {}
         self.watched: Collection[str] = ()
         """The groups with elections, for which ``changes`` matters; set by Elections."""
@@ -107,16 +116,17 @@ class Groups:
 
     def receivers(self, group: str, contents: Sequence[Content] = ()) -> Mapping[PeerId, PeerRecord]:
         """The connected peers that get shouts with these contents: the members of the group, and its followers."""
-        members = self._members.get(group, _NO_MEMBERS)
-        if not self._follower_records or not (followers := self.followers.of(group)) or not is_for_followers(contents):
-            return members
-        receivers = dict(members)
-        for peer in followers:
-            receivers[peer] = self._follower_records[peer]
+        receivers = self._members.get(group, _NO_MEMBERS)
+        if self._follower_records and (followers := self.followers.of(group)) and is_for_followers(contents):
+            receivers = {**receivers, **{peer: self._follower_records[peer] for peer in followers}}
+        if group in self.private:
+            return {peer: record for peer, record in receivers.items() if not _speaks_other_protocol(record)}
         return receivers
 
     def reaches(self, record: PeerRecord, group: str, contents: Sequence[Content] = ()) -> bool:
         """Whether a peer is one of the ``receivers``."""
+        if group in self.private and _speaks_other_protocol(record):
+            return False
         return group in record.groups or (record.peer in self.followers.of(group) and is_for_followers(contents))
 
     def is_wanted(self, group: str, contents: Sequence[Content] = ()) -> bool:
