@@ -3,6 +3,7 @@
 PYTHONPATH=CHECKOUT/src:CHECKOUT unshare -rn sh -c 'ip link set lo up; python make_browser_samples.py browser.json'
 """
 
+import base64
 import json
 import os
 import sys
@@ -10,7 +11,9 @@ import tempfile
 from pathlib import Path
 
 from tests.pages.content import ffmpeg
+from tests.pages.films.content import close
 from tests.pages.host import Host
+from tests.pages.test_films import VIDEO, plays_after
 from tests.pages.test_notes_drafts import append, open_notes
 from tests.web.browser import PROJECTOR, Browser
 from tests.web.phones import PAGE, STORED, open_phone
@@ -62,16 +65,32 @@ def make_unsent(browser, folder):
 
 
 def make_films(browser, folder):
-    """A kept film of three seconds."""
+    """A kept film of thirty seconds."""
     (folder := folder / "films").mkdir()
-    ffmpeg("-f", "lavfi", "-i", "color=red:size=64x48:rate=2:duration=3", "-pix_fmt", "yuv420p", folder / "Pippi.mp4")
+    ffmpeg("-f", "lavfi", "-i", "color=red:size=64x48:rate=1:duration=30", "-pix_fmt", "yuv420p", folder / "Pippi.mp4")
     with Host("films", folder, *LINK, port=5670) as host:
         phone = browser.open(host.url)
-        phone.says("Pippi")
-        phone.run("""Promise.all([import("./keep.js"), import("./computer.js")])
-            .then(([{ want }, { computer }]) => want([...computer.films.values()]))""")
-        phone.says("On this device")
+        phone.tap("Pippi")
+        phone.tap("Keep on this device")
+        phone.run("import('./keep.js').then((module) => void (window.keep = module))")
+        phone.until("[...keep.kept.values()].some(keep.copyOf)")
         return phone.run(DUMP)
+
+
+def make_place(browser, folder):
+    """The place in a film that was stopped after 30 of its 100 seconds, with the film's fingerprint, and the film."""
+    (folder := folder / "long films").mkdir()
+    film = folder / "Sea.mp4"
+    ffmpeg("-f", "lavfi", "-i", "color=blue:size=64x48:rate=1:duration=100", "-pix_fmt", "yuv420p", film)
+    with Host("films", folder, *LINK, port=5670) as host:
+        phone = browser.open(host.url)
+        phone.tap("Sea")
+        plays_after(phone, 0.1)
+        phone.run(f"{VIDEO}.currentTime = 30")
+        plays_after(phone, 30)
+        close(phone)
+        phone.until("document.querySelector('#begun').innerText.includes('Sea')")
+        return phone.run(DUMP) | {"film": base64.b64encode(film.read_bytes()).decode()}
 
 
 def make_draft(browser, folder):
@@ -98,7 +117,7 @@ def make_alias(browser, folder):
 def main(target):
     with tempfile.TemporaryDirectory() as home, Browser() as browser:
         os.environ["HOME"] = home
-        steps = (make_unsent, make_films, make_draft, make_alias)
+        steps = (make_unsent, make_films, make_place, make_draft, make_alias)
         made = {step.__name__.removeprefix("make_"): step(browser, Path(home)) for step in steps}
     Path(target).write_text(json.dumps(made, indent=1) + "\n")
 

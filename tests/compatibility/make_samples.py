@@ -22,7 +22,7 @@ PATIENCE = 30.0
 CENTURY = 36500
 """Days for which certificates and durable messages are good."""
 PORT = 5670
-LIMIT = 240_000
+LIMIT = 280_000
 """Size limit of a journal, chosen so that it starts a new file once."""
 WORKS = "Büro ✓"
 QUICK = zyre.NodeConfig(
@@ -273,7 +273,7 @@ def rotate(alice, bob, carol, path):
     """Record until the journal starts a new file, while a stalled peer has messages in flight."""
     filler = f"node.whisper('{alice.uuid}', 'filler' * 500)"
     for _ in range(100):
-        if path.stat().st_size > LIMIT // 2 - 20_000:
+        if path.stat().st_size > LIMIT // 2 - 40_000:
             break
         carol.do(filler)
     bob.signal(signal.SIGSTOP)

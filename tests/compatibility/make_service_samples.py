@@ -9,11 +9,15 @@ The folder must not exist. Only the public interface is used, on loopback.
 import json
 import os
 import select
+import shutil
 import signal
+import sqlite3
 import subprocess
 import sys
+import tarfile
 import threading
 import time
+from contextlib import closing
 from pathlib import Path
 
 import pycrdt
@@ -223,12 +227,64 @@ def make_known(folder):
     return {file.path: [file.kind, file.by, file.content.read_text()] for file in zyre.files.Trash(ann).files()}
 
 
+def make_modes(folder):
+    """Two copies of a shared folder with private files and empty folders, in an archive, because git keeps neither.
+
+    Bob has deleted the ignore file, so Ann keeps her diary back, and he has sent a private folder to her trash. Then
+    he was switched off, and Ann has deleted an empty folder and changed a private file.
+    """
+    ann, bob = folder / "ann", folder / "bob"
+    for name in ("ann/empty", "ann/dropped", "ann/keys", "ann/taxes/empty", "bob"):
+        (folder / name).mkdir(parents=True)
+    (ann / ".zyreignore").write_text("diary.txt\n")
+    for name in ("diary.txt", "keys/door.txt", "taxes/2020.txt", "taxes/2021.txt"):
+        (ann / name).write_text(f"{name}, first version\n")
+        (ann / name).chmod(0o600)
+    for name in ("keys", "taxes"):
+        (ann / name).chmod(0o700)
+    with node("ann") as first, first.files.share(ann, "papers"):
+        with node("bob") as second, second.files.share(bob, "papers"):
+            shared = (".zyreignore", "empty", "dropped", "keys/door.txt", "taxes/empty", "taxes/2020.txt")
+            until(lambda: all((bob / name).exists() for name in shared))
+            time.sleep(2)
+            (bob / ".zyreignore").unlink()
+            shutil.rmtree(bob / "taxes")
+            until(lambda: (ann / ".zyre-share/kept-back").exists() and not (ann / "taxes").exists())
+            time.sleep(2)
+        (ann / "dropped").rmdir()
+        (ann / "keys/door.txt").write_text("second version\n")
+        time.sleep(6)
+    with tarfile.open(folder / "folders.tar.xz", "x:xz") as archive:
+        for copy in (ann, bob):
+            archive.add(copy, copy.name, filter=lambda file: file.replace(uid=0, gid=0, uname="", gname="", deep=False))
+            shutil.rmtree(copy)
+    return {}
+
+
+def make_once(folder):
+    """The database of a program that has processed two durable messages with ``zyre.once``."""
+    (stores := folder / "stores").mkdir()
+    with (
+        node("shop", stores / "shop.db") as shop,
+        node("billing", stores / "billing.db") as billing,
+        closing(sqlite3.connect(folder / "orders.db")) as database,
+    ):
+        peer = shop.wait_for("billing", timeout=PATIENCE)
+        for text in ("first", "second"):
+            shop.whisper(peer, text, mode="durable")
+            event = next(iter(billing.stream().of(zyre.DurableWhisper).timeout(PATIENCE)))
+            with zyre.once(database, event) as is_fresh:
+                assert is_fresh
+    shutil.rmtree(stores)
+    return {"peer": event.peer, "stream": event.stream, "number": event.number}
+
+
 def main(folder):
     folder.mkdir(parents=True)
     expected = {"time": time.time()}
     for step in (
         *(make_state, make_document, make_eventlog, make_jobs),
-        *(make_bridge, make_recording, make_partial, make_share, make_known),
+        *(make_bridge, make_recording, make_partial, make_share, make_known, make_modes, make_once),
     ):
         name = step.__name__.removeprefix("make_")
         (folder / name).mkdir()

@@ -1,5 +1,6 @@
 """Pages take over the data that pages of a release have kept in the browser. See samples/README.md."""
 
+import base64
 import json
 
 import pytest
@@ -65,6 +66,18 @@ def test_a_kept_film_plays_that_the_computer_lacks(kept, web, browser, tmp_path)
     phone = browser.open(host.url, beside=restore(browser, host, kept["films"]))
     phone.tap("Pippi")
     plays_after(phone, 0.5)
+
+
+@pytest.mark.parametrize("kept", samples_of("browser.json", since="b217c3594"), indirect=True)
+def test_a_renamed_film_goes_on_at_its_place(kept, web, browser, tmp_path):
+    """Only the stored fingerprint tells the film from the other one, which has the same size."""
+    content = base64.b64decode(kept["place"].pop("film"))
+    (tmp_path / "Ocean.mp4").write_bytes(content)
+    (tmp_path / "Other.mp4").write_bytes(content[:-1] + b"?")
+    host = web("films", tmp_path, *LINK)
+    phone = browser.open(host.url, beside=restore(browser, host, kept["place"]))
+    phone.until("/Ocean/.test(document.querySelector('#begun').innerText)")
+    phone.says("Go on at 0:3")
 
 
 @pytest.mark.parametrize("kept", samples_of("browser.json", since="480f5721"), indirect=True)

@@ -8,17 +8,19 @@ import tarfile
 import pytest
 from tests.compatibility.make_format_samples import facts
 from tests.compatibility.test_samples import SAMPLES, samples_of, set_clock
-from tests.compatibility.upgrades.test_verdicts import COMMITS
 from tests.damage.test_all_formats import FORMATS
-from tests.support.releases import LAST, ROOT, released
+from tests.support.releases import LAST, RELEASES, ROOT, released
 
 pytestmark = [pytest.mark.slow, pytest.mark.only_on_linux("has other modes and mount points than the samples")]
 
-
+#: The commit of each version, from the table of versions.
+COMMITS = dict(
+    re.findall(r"(?m)^\| ([\d.]+) \| `(\w+)` \|", (ROOT / "docs/reference/compatibility.md").read_text("utf-8"))
+)
 #: The samples of the formats that the archive lacks.
 ELSEWHERE = {
     "partial files": lambda: SAMPLES.glob(f"{LAST}/services/partial/inbox/.zyre-*.json"),  # test_service_samples.py
-    "scenario": lambda: released(LAST).glob("examples/scenarios/*.toml"),  # released/test_released_examples.py
+    "scenario": lambda: released(LAST).glob("examples/scenarios/*.toml"),  # test_released_manual.py
 }
 
 
@@ -32,6 +34,15 @@ def released_rows(page, heading):
     return [row for row in rows if re.match(r"[\d.]+", row[-1])[0] in versions]
 
 
+def first_lines(path):
+    with tarfile.open(path) as archive:
+        return {archive.extractfile(file).readline().strip() for file in archive if file.isfile()}
+
+
+def test_each_release_has_a_version():
+    assert tuple(COMMITS.values()) == RELEASES
+
+
 def test_each_format_of_the_manual_has_a_sample_of_the_last_release():
     rows = {name for name, _, _ in released_rows("compatibility.md", "Stored formats")}
     with tarfile.open(SAMPLES / LAST / "formats.tar.xz") as archive:
@@ -41,10 +52,9 @@ def test_each_format_of_the_manual_has_a_sample_of_the_last_release():
 
 def test_each_file_of_a_site_has_a_sample_of_the_last_release():
     titles = {title.strip("`") for _, title, _ in released_rows("protocol/file-layouts.md", "Sites")}
-    with tarfile.open(SAMPLES / LAST / "formats.tar.xz") as archive:
-        first_lines = {archive.extractfile(file).readline().strip() for file in archive if file.isfile()}
+    sampled = set().union(*map(first_lines, (SAMPLES / LAST).rglob("*.tar.xz")))
     assert "zyre lineage 1" in titles
-    assert {title for title in titles if title.encode() not in first_lines} == set()
+    assert {title for title in titles if title.encode() not in sampled} == set()
 
 
 def samples():
@@ -66,6 +76,8 @@ def test_a_sample_has_all_its_records(path, name, expected, tmp_path, monkeypatc
     set_clock(monkeypatch, expected["time"] + 60)
     # The end of a guest's access is a time of the uptime clock, which the sample states for the boot that wrote it.
     monkeypatch.setattr("zyre.web.pages.door.guests.downtime", lambda then, now: now.uptime - then.uptime)
+    if name == "data_of_a_site_private":  # without a store, a private page keeps its tag only under one host name
+        monkeypatch.setattr("zyre.web.site.private_group.lasting_host_id", lambda: "sample")
     # The samples name each value by its field in the source of that release. The field "mark" is now "fingerprint".
     wanted = {fact.replace("/present/mark = ", "/present/fingerprint = ") for fact in expected["facts"]}
     assert wanted - set(facts(stored.read(tmp_path / name))) == set()

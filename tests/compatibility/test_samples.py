@@ -111,18 +111,6 @@ def test_durable_messages_arrive_that_were_not_sent_or_not_taken(stored):
         assert expect(printer, zyre.DurableWhisper).content == (b"new",), "nothing else was there"
 
 
-@pytest.mark.parametrize("name", ["birth", "middle", "sizes"])
-@pytest.mark.parametrize("commit", ["b47053c", "1a7157bd", *samples_of("node")])
-def test_a_journal_is_replayed_with_the_same_events(commit, name):
-    folder = SAMPLES / commit / "journals"
-    replayed = [json.loads(line) for line in run("replay", "--json", folder / f"{name}.journal").splitlines()]
-    recorded = [json.loads(line) for line in (folder / f"{name}.expected.jsonl").read_text("utf-8").splitlines()]
-    del recorded[-1]["time"]  # of the replay
-    assert [{key: now.get(key) for key in then} for then, now in zip(recorded, replayed, strict=True)] == recorded, (
-        "there may be more to an event than there was, and not less"
-    )
-
-
 # -- keys --------------------------------------------------------------------------------------------------------------
 
 

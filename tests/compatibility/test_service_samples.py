@@ -3,6 +3,8 @@
 import json
 import os
 import shutil
+import sqlite3
+import tarfile
 import threading
 from contextlib import closing
 
@@ -172,6 +174,65 @@ def test_a_folder_admits_the_computer_that_it_knows_and_no_other(stored, port):
         with zyre.Node("bob", port=port, interface="lo") as known, known.files.share(bob, "photos"):
             until(lambda: files_of(bob) == {"new.txt": b"new", "plan.txt": b"second version\n"}, "the new file")
     assert files_of(carl) == {}
+
+
+def modes_of(folder, *names):
+    return [(folder / name).stat().st_mode & 0o777 for name in names]
+
+
+@pytest.fixture
+def papers(stored):
+    """The folders of Ann and Bob, with their modes and empty subfolders. `make_modes` tells their story."""
+    with tarfile.open(stored / "modes" / "folders.tar.xz") as archive:
+        archive.extraction_filter = getattr(tarfile, "tar_filter", None)  # Debian 12's Python has no filters
+        archive.extractall(stored / "modes")
+    return stored / "modes" / "ann", stored / "modes" / "bob"
+
+
+@pytest.mark.slow
+@pytest.mark.only_on_linux("has other modes than the samples")
+@pytest.mark.parametrize("stored", samples_of("services", since="b217c3594"), indirect=True)
+def test_shared_folders_remember_private_files_and_empty_folders(papers, port):
+    ann, bob = papers
+    (ann / "new.txt").write_text("new")
+    assert (bob / "dropped").is_dir()
+    with (
+        zyre.Node("ann", port=port, interface="lo") as first,
+        zyre.Node("bob", port=port, interface="lo") as second,
+        first.files.share(ann, "papers"),
+        second.files.share(bob, "papers"),
+    ):
+        wanted = {"new.txt": b"new", "keys/door.txt": b"second version\n"}
+        until(lambda: wanted.items() <= files_of(bob).items(), "the new file and the changed one")
+        until(lambda: not (bob / "dropped").exists(), "the deletion of an empty folder")
+    assert not (bob / "diary.txt").exists(), "it is kept back"
+    assert modes_of(bob, "keys", "keys/door.txt") == [0o700, 0o600]
+    for folder in papers:
+        assert {path.name for path in folder.iterdir() if path.is_dir()} == {".zyre-share", "empty", "keys"}
+
+
+@pytest.mark.only_on_linux("has other modes than the samples")
+@pytest.mark.parametrize("stored", samples_of("services", since="b217c3594"), indirect=True)
+def test_a_trash_restores_modes_and_empty_folders(papers):
+    trash = zyre.files.Trash(ann := papers[0])
+    assert {file.path: file.by for file in trash.files("taxes")} == {"taxes/2020.txt": "bob", "taxes/2021.txt": "bob"}
+    assert not trash.restore("taxes").problems
+    assert (ann / "taxes/2020.txt").read_text("utf-8") == "taxes/2020.txt, first version\n"
+    assert modes_of(ann, "taxes", "taxes/2020.txt") == [0o700, 0o600]
+    assert (ann / "taxes/empty").is_dir()
+
+
+@pytest.mark.parametrize("stored", samples_of("services", since="b217c3594"), indirect=True)
+def test_a_processed_message_is_not_processed_again(stored):
+    last = written(stored)["once"]
+
+    def is_fresh(number):
+        event = zyre.DurableWhisper(zyre.PeerId(last["peer"]), "shop", (b"",), stream=last["stream"], number=number)
+        with zyre.once(database, event) as fresh:
+            return fresh
+
+    with closing(sqlite3.connect(stored / "once" / "orders.db")) as database:
+        assert [is_fresh(last["number"] + step) for step in (-1, 0, 1)] == [False, False, True]
 
 
 def test_a_subscription_still_knows_the_files_of_its_server(tmp_path):
