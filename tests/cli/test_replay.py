@@ -70,7 +70,7 @@ def test_inputs_are_listed_on_request(journal):
     result = zyre_replay(journal, "--inputs")
     assert result.exit_code == 0
     lines = result.stdout.splitlines()
-    assert [lines[0].split()[1], lines[-1].split()[1]] == ["start", "stop"]
+    assert [lines[0].split()[1], lines[-1].split()[1]] == ["start", "farewell"]
     assert "good morning" in result.stdout
     assert "\x1b" not in result.stdout
     assert result.stderr == f"alice: {len(lines)} inputs, recorded by zyre {VERSION}\n"

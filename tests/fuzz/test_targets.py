@@ -60,13 +60,11 @@ def test_an_unexpected_exception_ends_a_target(monkeypatch):
 
 
 def test_the_journal_target_reads_checkpoints(monkeypatch):
-    import json
-
     from tests.core.rig import Rig
 
     seen = []
     monkeypatch.setattr(fuzz_journal, "thaw", seen.append)
-    fuzz_journal.one_input(encode_record(Kind.CHECKPOINT, 1.0, json.dumps(freeze(Rig().machine)).encode()))
+    fuzz_journal.one_input(encode_record(Kind.CHECKPOINT, 1.0, freeze(Rig().machine)))
     assert len(seen) == 1
 
 

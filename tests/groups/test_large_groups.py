@@ -1,7 +1,6 @@
 """Leaders and locks in groups with more members than ``Limits.mesh``."""
 
 import errno
-import json
 from unittest.mock import Mock, patch
 
 import pytest
@@ -189,7 +188,7 @@ def test_a_checkpoint_keeps_the_polls(lan):
         node.contest("OTHER")
     elect(lan, nodes, 9)
     for sim in lan.sims(nodes):
-        copy = thaw(json.loads(json.dumps(freeze(sim.machine))))
+        copy = thaw(freeze(sim.machine))
         for machine in (copy, sim.machine):
             machine.handle_timeout(sim.box.clock.now() + 2)
         assert copy.take_effects() == sim.machine.take_effects()

@@ -1,7 +1,6 @@
 """Groups that their sender calls live."""
 
 import asyncio
-import json
 
 import pytest
 
@@ -155,7 +154,7 @@ def test_a_checkpoint_without_contents_has_the_live_group_but_not_its_shout(lan)
     camera, _ = pair(lan, ())
     camera.group("camera", keep_last=True)
     film(camera, 3)
-    outgoing = thaw(json.loads(json.dumps(freeze(camera._host.machine, contents=False)))).outgoing
+    outgoing = thaw(freeze(camera._host.machine, contents=False)).outgoing
     assert (outgoing.live, outgoing.live_groups._last["camera"].content) == ({"camera"}, (bytes(8),))
 
 

@@ -1,6 +1,5 @@
 """Readers that want only the newest message, in virtual time."""
 
-import json
 import random
 
 import pytest
@@ -243,7 +242,7 @@ def test_in_a_large_cluster_each_reader_gets_the_last_frame(lan):
 def test_a_checkpoint_has_the_held_frame(lan, has_contents, held):
     nodes = pair(lan)
     film(nodes[0], 3)
-    camera, reader = (thaw(json.loads(json.dumps(freeze(n._host.machine, contents=has_contents)))) for n in nodes)
+    camera, reader = (thaw(freeze(n._host.machine, contents=has_contents)) for n in nodes)
     assert camera.outgoing.conflated["camera"][reader.identity].held == (held,)
 
 

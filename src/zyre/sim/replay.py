@@ -200,7 +200,10 @@ class Replay(Journal):
     def _records(self) -> Iterator[Record]:
         for record in self._read_files(decode_payload):
             if record.kind is Kind.CHECKPOINT:
-                self._driver = self._new_driver(thaw(record.arguments[0]))
+                try:
+                    self._driver = self._new_driver(thaw(record.arguments[0]))
+                except (AttributeError, TypeError) as error:
+                    raise DecodeError(f"the checkpoint is of no complete node ({error})") from error
             else:
                 yield record
 

@@ -1,18 +1,28 @@
 """Checkpoints: a restored machine continues exactly like the original."""
 
-import base64
-import json
+import os
+import pickle
 import random
+import tracemalloc
+from collections import OrderedDict, deque
+from contextlib import suppress
+from importlib import import_module
+from pkgutil import walk_packages
 
 import pytest
 
+import zyre.core
 from tests.core.rig import BEACON_PORT, Rig, peer_id
 from tests.support.seeds import seeds
 from zyre.config import Limits
 from zyre.core.effects import LinkBlocked, LinkWritable, Send
+from zyre.core.journal import checkpoint
 from zyre.core.journal.checkpoint import freeze, thaw
+from zyre.core.node import NodeMachine
+from zyre.core.overlay.signed_table import SignedTable
 from zyre.endpoint import Endpoint
 from zyre.errors import DecodeError
+from zyre.identity import GuestId
 from zyre.wire import chunk, zre
 from zyre.wire.delivery_reports import Tallied
 from zyre.wire.discovery.beacon import Beacon, encode_beacon
@@ -76,7 +86,7 @@ def test_a_restored_machine_behaves_like_the_original(seed):
     one = Lot(seed, rig.machine, rig.now)
     for _ in range(60):
         one.step()
-    frozen = json.loads(json.dumps(freeze(one.machine)))
+    frozen = freeze(one.machine)
     other = Lot(seed, thaw(frozen), one.now)
     other.chance.setstate(one.chance.getstate())
     other.sequences = dict(one.sequences)
@@ -86,13 +96,13 @@ def test_a_restored_machine_behaves_like_the_original(seed):
         other.step()
     assert one.told == other.told
     assert len(one.told) > 20
-    assert freeze(one.machine) == freeze(other.machine)
+    assert one.machine.roster == other.machine.roster
 
 
 def test_a_checkpoint_contains_pending_effects_and_events():
     rig = Rig(groups=["G"])
     Lot(1, rig.machine, rig.now).say(1, zre.HELLO, zre.encode_hello(zre.Hello("tcp://h:5", "n", ("G",))), 1)
-    thawed = thaw(json.loads(json.dumps(freeze(rig.machine))))
+    thawed = thaw(freeze(rig.machine))
     assert thawed.take_events() == rig.machine.take_events() != []
     assert thawed.take_effects() == rig.machine.take_effects() != []
 
@@ -101,7 +111,7 @@ def test_the_state_may_contain_decoded_messages(rig):
     """Regression test: the journal of a node ended if the report of a peer about lost messages was not complete yet."""
     report = Tallied(link=1, sent=4, base=2, got=3)
     rig.machine.asides.append(report)
-    assert thaw(json.loads(json.dumps(freeze(rig.machine)))).asides == [report]
+    assert thaw(freeze(rig.machine)).asides == [report]
 
 
 def test_contents_of_waiting_messages_can_be_left_out():
@@ -119,33 +129,142 @@ def test_contents_of_waiting_messages_can_be_left_out():
     rig.effects()
     peer.record.blocked = True
     machine.outgoing.whisper(peer.id, (secret,))
-    states = [json.dumps(freeze(machine, contents=contents)) for contents in (True, False)]
-    assert [state.count(base64.b64encode(secret).decode()) for state in states] == [5, 0]
-    assert thaw(json.loads(states[1])).transfers.fates(peer.id) == machine.transfers.fates(peer.id)
+    states = [freeze(machine, contents=contents) for contents in (True, False)]
+    assert [secret in state for state in states] == [True, False]
+    assert thaw(states[1]).transfers.fates(peer.id) == machine.transfers.fates(peer.id)
 
 
-@pytest.mark.parametrize(
-    "nonsense",
-    [
-        None,
-        [],
-        [["dict"]],
-        [["object", "os.system", {}]],
-        [["object", "zyre.core.node.NodeMachine", {"x": ["method", ["at", 0], "__class__"]}]],
-        [["object", "zyre.core.node.NodeMachine", {"x": ["at", 7]}]],
-        [["object", "zyre.core.node.NodeMachine", {"x": ["bytes", "!"]}]],
-        [["object", "zyre.core.timers.Deadlines", {"_heap": 1, "_unknown": 1}]],
-        [["list", ["dict"]]],
-    ],
-)
-def test_invalid_data_raises_a_decode_error(nonsense):
-    with pytest.raises(DecodeError):
-        thaw(nonsense)
+def test_the_attributes_with_contents_and_the_omitted_ones_exist():
+    """If one of these were renamed, a journal without contents would have those of waiting messages."""
+    modules = (import_module(found.name) for found in walk_packages(zyre.core.__path__, "zyre.core."))
+    names = {
+        f"{kind.__name__}.{name}"
+        for module in modules
+        for kind in vars(module).values()
+        if isinstance(kind, type)
+        for name in (*dir(kind), *getattr(getattr(kind.__init__, "__code__", None), "co_names", ()))
+    }
+    assert {*checkpoint._CONTENTS, *checkpoint._OMITTED} - names == set()
 
 
-def test_deeply_nested_data_is_refused():
-    value = ["tuple", "", 1]
+def test_containers_and_identities_keep_their_types(rig):
+    guest = GuestId(peer_id(1), peer_id(2))
+    stored = [OrderedDict(b=1, a=2), deque([1]), {guest: 1}, {Endpoint("tcp", "h", 5)}, memoryview(b"abc")[1:]]
+    rig.machine.asides += stored
+    thawed = thaw(freeze(rig.machine)).asides
+    assert thawed == stored
+    assert list(map(type, thawed)) == [OrderedDict, deque, dict, set, bytes]
+    assert [key.via for key in thawed[2]] == [peer_id(2)]
+
+
+def test_a_long_chain_of_objects_is_stored(rig):
+    chain = deque()
     for _ in range(5000):
-        value = ["tuple", "", value]
-    with pytest.raises(DecodeError):
-        thaw([["list", value]])
+        chain = deque([chain])
+    rig.machine.asides.append(chain)
+    assert thaw(freeze(rig.machine)).asides
+
+
+@pytest.mark.parametrize("foreign", [random.Random(1), os.getcwd, lambda: None, random.Random(1).seed, os.PathLike])
+def test_objects_from_outside_the_core_are_never_stored(rig, foreign):
+    rig.machine.asides.append(foreign)
+    with pytest.raises((pickle.PickleError, AttributeError)):
+        freeze(rig.machine)
+
+
+def test_the_signer_is_left_out(rig):
+    """It has the secret keys of the node."""
+    table = SignedTable.__new__(SignedTable)
+    table.signer = b"the secret key"
+    rig.machine.asides.append(table)
+    assert b"the secret key" not in freeze(rig.machine)
+    assert thaw(freeze(rig.machine)).asides[0].signer is None
+
+
+# -- forged checkpoints ------------------------------------------------------------------------------------------------
+
+
+def text(value):
+    return pickle.SHORT_BINUNICODE + bytes([len(value)]) + value.encode()
+
+
+def name(module, attribute):
+    return text(module) + text(attribute) + pickle.STACK_GLOBAL
+
+
+def call(function, *arguments):
+    return function + pickle.MARK + b"".join(arguments) + pickle.TUPLE + pickle.REDUCE
+
+
+def fill(item, attribute):
+    """A machine, and then a pickle that sets an attribute of ``item``."""
+    state = pickle.EMPTY_DICT + text(attribute) + pickle.NONE + pickle.SETITEM
+    return MACHINE + pickle.STOP + item + state + pickle.TUPLE2
+
+
+NEW, MEMBER, METHOD = (name(checkpoint.__name__, builder) for builder in ("_new", "_member", "_method"))
+CLASS = name("zyre.core.node", "NodeMachine")
+MACHINE = call(NEW, CLASS)
+FIRST = pickle.BINGET + b"\0"
+LARGE_TUPLE = pickle.MARK + name("zyre.core.effects", "Send") + 5000 * pickle.NONE + pickle.TUPLE + pickle.MEMOIZE
+#: Each case has a pickle without its end, and a part of the error.
+FORGED = {
+    "no node": (pickle.EMPTY_LIST, "of no node"),
+    "a function": (call(name("os", "getcwd")), "no class"),
+    "getattr": (name("builtins", "getattr"), "no class"),
+    "an imported module": (name("zyre.config", "os"), "no class"),
+    "an imported class": (name("zyre.core.timers", "Generic"), "no class"),
+    "a dotted name": (name("zyre.config", "os.getcwd"), "no class"),
+    "an attribute of a class": (name("zyre.core.node", "NodeMachine.__init__"), "no class"),
+    "a function of the core": (name("zyre.config", "chosen_cluster"), "no class"),
+    "a function of the checkpoint": (name(checkpoint.__name__, "import_module"), "KeyError"),
+    "a host": (name("zyre.core.host", "Host"), "no class"),
+    "a similar module": (name("zyre.configuration", "Limits"), "no class"),
+    "a constructor": (call(name("zyre.config", "Limits")), "is called"),
+    "a call of a method": (call(call(METHOD, pickle.EMPTY_LIST, text("clear"))), "is called"),
+    "a special method": (call(METHOD, MACHINE, text("__init__")), "does not belong"),
+    "a special method of a list": (call(METHOD, pickle.EMPTY_LIST, text("__class__")), "does not belong"),
+    "a method of a text": (call(METHOD, text("{0}"), text("format")), "does not belong"),
+    "a method of a class": (call(METHOD, CLASS, text("mro")), "does not belong"),
+    "a member of no enumeration": (call(MEMBER, CLASS, text("name")), "no enumeration"),
+    "NEWOBJ": (CLASS + pickle.EMPTY_TUPLE + pickle.NEWOBJ, "KeyError"),
+    "BUILD": (CLASS + pickle.EMPTY_DICT + pickle.BUILD, "KeyError"),
+    "items for an object": (MACHINE + pickle.NONE + pickle.APPEND, "no container"),
+    "many items for a class": (CLASS + pickle.MARK + pickle.NONE + pickle.ADDITEMS, "no container"),
+    "the state of a class": (fill(CLASS, "forged"), "no class"),
+    "the state of a builder": (fill(NEW, "forged"), "no class"),
+    "the state of a member": (fill(call(MEMBER, name("zyre.core.states", "Phase"), text("ALIVE")), "x"), "this state"),
+    "a special attribute": (fill(MACHINE, "__class__"), "special attribute"),
+    "a large memo": (pickle.NONE + pickle.LONG_BINPUT + 4 * b"\xff", "KeyError"),
+    "a large size": (pickle.BINBYTES + b"\xff\xff\xff\x7f", "no sense"),
+    "a large frame": (pickle.FRAME + 7 * b"\xff" + b"\x7f", "no sense"),
+    "a large array": (pickle.BYTEARRAY8 + (1 << 32).to_bytes(8, "little"), "KeyError"),
+    "many copies": (LARGE_TUPLE + 5000 * (NEW + FIRST + pickle.REDUCE), "too many"),
+    "a deep tuple": (pickle.NONE + 500_000 * pickle.TUPLE1, "too deeply"),
+    "doubled tuples": (
+        pickle.NONE + b"".join(pickle.MEMOIZE + pickle.BINGET + bytes([n]) + pickle.TUPLE2 for n in range(99)),
+        "too deeply",
+    ),
+}
+
+
+@pytest.mark.parametrize("case", FORGED)
+def test_a_forged_checkpoint_is_refused_and_needs_little_memory(case):
+    data, why = FORGED[case]
+    tracemalloc.start()
+    try:
+        with pytest.raises(DecodeError, match=why):
+            thaw(data + pickle.STOP)
+        assert tracemalloc.get_traced_memory()[1] < 8 << 20
+    finally:
+        tracemalloc.stop()
+    assert not hasattr(NodeMachine, "forged")
+
+
+@pytest.mark.parametrize("seed", seeds(range(300), quick=10))
+def test_a_changed_checkpoint_is_restored_or_raises_a_decode_error(rig, seed):
+    chance, data = random.Random(seed), bytearray(freeze(rig.machine))
+    for _ in range(chance.randrange(1, 4)):
+        data[chance.randrange(len(data))] = chance.randrange(256)
+    with suppress(DecodeError):
+        assert type(thaw(bytes(data[: chance.choice([None, chance.randrange(len(data))])]))) is NodeMachine

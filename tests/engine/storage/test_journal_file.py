@@ -260,7 +260,7 @@ def test_a_new_file_that_cannot_be_begun_ends_the_journal_and_not_the_node(tmp_p
 
 def test_a_state_that_cannot_be_stored_ends_the_journal_and_not_the_node(tmp_path, monkeypatch, caplog):
     desk = started(tmp_path / "j", limit=1 << 16)
-    monkeypatch.delattr("zyre.core.journal.checkpoint._Freezer._node")
+    monkeypatch.delattr("zyre.core.journal.checkpoint._Freezer._state")
     desk.driver.set_header("map", "x" * 40_000)
     desk.tick(3)
     assert desk.machine.counters.failures == {"journal": 1}

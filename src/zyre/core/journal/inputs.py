@@ -480,7 +480,7 @@ def input_encoders(contents: bool) -> dict[str, tuple[Kind, Encoder]]:
 _DECODERS: Final[dict[Kind, Callable[[bytes], tuple[Any, ...]]]] = {
     Kind.ANSWER: _unpack_answer,
     Kind.PROFILE: lambda data: (json.loads(data),),
-    Kind.CHECKPOINT: lambda data: (json.loads(data),),
+    Kind.CHECKPOINT: lambda data: (data,),
     Kind.EVENTS: lambda data: (_U64.unpack_from(data)[0], _U32.unpack_from(data, 8)[0]),
     Kind.REFUSED: lambda data: _U64.unpack(data),
     Kind.END: lambda data: (),
@@ -518,7 +518,6 @@ def _plain_arrived(data: bytes) -> tuple[Any, ...]:
 
 
 _PLAIN_DECODERS: Final[dict[Kind, Callable[[bytes], tuple[Any, ...]]]] = _DECODERS | {
-    Kind.CHECKPOINT: lambda data: (),
     Kind.START: lambda data: tuple(json.loads(data)),
     Kind.RECEIVE_FRAMES: _plain_arrived,
     Kind.RECEIVE_REPORT: lambda data: tuple(json.loads(data)),
@@ -532,8 +531,7 @@ def decode_payload(kind: int, payload: bytes) -> tuple[Kind, tuple[Any, ...]]:
 
 
 def plain_payload(kind: int, payload: bytes) -> tuple[Kind, tuple[Any, ...]]:
-    """Like ``decode_payload``, for the journal of any version: the arguments are JSON values, bytes and tuples, and a
-    checkpoint is skipped."""
+    """Like ``decode_payload``, for the journal of any version: the arguments are JSON values, bytes and tuples."""
     return _decode(_PLAIN_DECODERS, kind, payload)
 
 

@@ -17,7 +17,6 @@ from __future__ import annotations
 
 import contextlib
 import errno
-import json
 import logging
 import os
 from collections.abc import Callable, Sequence
@@ -211,8 +210,7 @@ class Recorder:
         )
         self._append(Kind.PROFILE, self._now, about)
         if self._segment:
-            state = freeze(self._machine, contents=self._contents)
-            self._append(Kind.CHECKPOINT, self._now, json.dumps(state).encode())
+            self._append(Kind.CHECKPOINT, self._now, freeze(self._machine, contents=self._contents))
         self._flush()
         # The checkpoint alone can be larger than half of the size limit. Let the file grow to twice its initial size in
         # that case, or else every input would rotate the journal again.
