@@ -72,7 +72,8 @@ def test_waiting_messages_are_limited_and_leave_at_their_moments(monkeypatch):
     messages = [Timed(5, peer, "bob", "", (bytes(size),), is_ours=size == 6) for size in (6, 5, 4, 0, 0)]
     assert ([schedule.add(message) for message in messages], schedule.dropped) == ([1, 0, 1, 1, 0], 2)
     schedule.move(2, b"")
-    assert [schedule.take(time) for time in (4, 6, 7)] == [messages[2:4], [], [messages[0]._replace(moment=7)]]
+    moved = [message._replace(moment=7) for message in messages]
+    assert [schedule.take(time) for time in (4, 6, 7)] == [[], moved[2:4], moved[:1]]
 
 
 def test_guests_get_a_shout_at_its_moment(lan):

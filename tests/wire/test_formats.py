@@ -71,7 +71,7 @@ def test_nodes_of_earlier_versions_understand_each_message(name):
 @pytest.mark.parametrize(
     ("name", "message"),
     [
-        ("clock", clock.Delayed(math.nan, "WALL")),
+        ("clock", clock.Delayed(math.nan, "WALL", bytes(8), 0.0)),
         ("clock", clock.Ready(0.0, "WALL", "scene", {ME: 1e300})),
         ("clock", clock.Here(clock.Standing(bytes(8), 0.0, ME, 0, 0.0, 0, -1.0, 0.0), 0)),
         ("recording", recording.Ask(1, 1, 601.0, 0.0, 0)),

@@ -34,8 +34,6 @@ from zyre.clock.wire import (
     Delayed,
     Here,
     Standing,
-    encode_delayed,
-    sent_of,
 )
 from zyre.core.timers import NEVER
 from zyre.errors import DecodeError
@@ -285,13 +283,10 @@ class ClockMachine(ServiceMachine):
             self._on_time(peer, message, now)
 
     def _on_delayed(self, peer: PeerId, delayed: Delayed, frames: Frames, now: float) -> None:
-        moment, group = delayed
-        time, origin = self.reading.time(now), None
-        if (sent := sent_of(delayed, bytes(frames[0]))) is not None:
-            timescale, their_time = sent
-            origin = timescale, moment
-            if timescale != self._shown and abs(time - their_time) > _FAR_APART:
-                moment += time - their_time
+        moment, group, timescale, their_time = delayed
+        time, origin = self.reading.time(now), (timescale, moment)
+        if timescale != self._shown and abs(time - their_time) > _FAR_APART:
+            moment += time - their_time
         late = max(0.0, time - moment)
         message = Timed(moment, peer, self.names[peer], group, tuple(map(bytes, frames[1:])), late=late, origin=origin)
         if late:
@@ -557,7 +552,7 @@ class ClockMachine(ServiceMachine):
         accepted = 0
         for peer, name in peers:
             if peer in self.running and not waits:
-                self._send_delayed(peer, Delayed(moment, group), content)
+                self._send_delayed(peer, moment, group, content)
                 accepted += 1
             else:
                 accepted += self.schedule.add(Timed(moment, peer, name, group, content, is_ours=True, stays=waits))
@@ -576,10 +571,10 @@ class ClockMachine(ServiceMachine):
             if is_ending or (peer in self.standings and self.standings[peer].timescale == self.timescale)
         }
         for message in self.schedule.take_own(receivers):
-            self._send_delayed(message.peer, Delayed(message.moment, message.group), message.content)
+            self._send_delayed(message.peer, message.moment, message.group, message.content)
 
-    def _send_delayed(self, peer: PeerId, delayed: Delayed, content: tuple[bytes, ...]) -> None:
-        self.send(peer, encode_delayed(delayed, self._shown, self.reading.time(self._read())), *content)
+    def _send_delayed(self, peer: PeerId, moment: float, group: str, content: tuple[bytes, ...]) -> None:
+        self.send(peer, CODEC.encode(Delayed(moment, group, self._shown, self.reading.time(self._read()))), *content)
 
     # -- time ----------------------------------------------------------------------------------------------------------
 

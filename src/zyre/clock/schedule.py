@@ -37,8 +37,7 @@ class Timed(NamedTuple):
     stays: bool = False
     """Whether this node must keep its message until the moment, even if the receiver runs a clock."""
     origin: tuple[bytes, float] | None = None
-    """The sender's timescale, and the delivery time in that timescale. None for outgoing messages, and if the sender
-    has an earlier version that does not send its timescale."""
+    """The sender's timescale, and the delivery time in that timescale. None for outgoing messages."""
 
 
 class Schedule:
@@ -108,9 +107,7 @@ class Schedule:
 def _moved(message: Timed, seconds: float, timescale: bytes) -> Timed:
     if message.origin is not None and message.origin[0] == timescale:
         return message._replace(moment=message.origin[1])
-    if message.origin is not None or message.is_ours:
-        return message._replace(moment=message.moment + seconds)
-    return message
+    return message._replace(moment=message.moment + seconds)
 
 
 def _can_leave(message: Timed, receivers: Container[PeerId]) -> bool:

@@ -106,7 +106,7 @@ class TreeClock(ClockMachine):
             self._return_to_mesh(now)
             return
         self.running.update(users.all)
-        self.was_large |= bool(users.without_tree) and self._is_large()  # earlier versions find clocks by ``GROUP``
+        self.was_large |= bool(users.without_tree) and self._is_large()  # those members find clocks by ``GROUP``
         has_listened, self._has_listened = self._has_listened, True
         # Many nodes may be starting their clocks right now, and all would choose the same few known clocks as parents.
         # Wait for one more quiet period, so that more clocks are known.

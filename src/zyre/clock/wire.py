@@ -10,7 +10,7 @@
                 ... | start, 8 | group | name | number of arrivals, 2 | for each: peer, 16 | time, 8
 
     standing    timescale, 8 | born, 8 | reference, 16 | term, 4 | reign, 8 | hops, 1 | error, 8 | time, 8
-    sent        timescale, 8 | time, 8                       as the sender's program read it; earlier versions omit it
+    sent        timescale, 8 | time, 8                       as the sender's program read it
 
 A frame may be longer than this, for additions by later versions. Other versions and kinds are ignored. Groups and names
 are strings with one byte for their length.
@@ -18,7 +18,6 @@ are strings with one byte for their length.
 
 from __future__ import annotations
 
-import struct
 from typing import Annotated, Final, NamedTuple, TypeAlias
 
 from zyre.identity import PeerId
@@ -38,8 +37,6 @@ __all__ = [
     "Ready",
     "Standing",
     "Start",
-    "encode_delayed",
-    "sent_of",
 ]
 
 #: Flags of Here. With GREETING, the sender asks for a Here in return. With CLAIM, the sender tells the receiver to give
@@ -49,7 +46,6 @@ CLAIM: Final = 2
 
 #: Maximum valid time in seconds, about 30,000 years. The limit keeps calculations with a peer's times from overflowing.
 _MAX_TIME_SECONDS: Final = 1e12
-_SENT: Final = struct.Struct(">8sd")
 
 
 _Time: TypeAlias = Annotated[float, number("d", -_MAX_TIME_SECONDS, _MAX_TIME_SECONDS)]
@@ -106,6 +102,9 @@ class Delayed(NamedTuple):
 
     moment: _Time
     group: ShortStr
+    timescale: Annotated[bytes, raw(8)]
+    """The timescale to which ``moment`` and ``sent`` belong."""
+    sent: _Time
 
 
 class Arrivals(NamedTuple):
@@ -132,17 +131,3 @@ class Broken(Arrivals):
 Message: TypeAlias = Here | Ask | Answer | Delayed | Ready | Start | Broken
 
 CODEC: Final[Codec[Message]] = Codec(Here, Ask, Answer, Delayed, Ready, Start, Broken, begin=b"\1")  # version 1
-
-
-def encode_delayed(delayed: Delayed, timescale: bytes, time: float) -> bytes:
-    """Return the first frame of a message that is sent at ``time``, for a moment of ``timescale``."""
-    return CODEC.encode(delayed) + _SENT.pack(timescale, time)
-
-
-def sent_of(delayed: Delayed, frame: bytes) -> tuple[bytes, float] | None:
-    """Return the sender's timescale and time from the frame of ``delayed``, or None if it has no valid ones."""
-    rest = frame[len(CODEC.encode(delayed)) :]
-    if len(rest) < _SENT.size:
-        return None
-    timescale, time = _SENT.unpack_from(rest)
-    return (timescale, time) if abs(time) <= _MAX_TIME_SECONDS else None
