@@ -104,7 +104,7 @@ def test_a_refused_name_is_escaped_and_shortened_only_as_far_as_needed(tmp_path,
     ("size", "count", "packs"), [(1, 257, [256, 1]), (PIECE // 16, 17, [16, 1]), (SMALL_FILE_BYTES, 1, [])]
 )
 def test_a_pack_has_up_to_256_small_files_and_the_size_of_a_piece(size, count, packs):
-    """Sender and receivers of all releases must make the same packs."""
+    """Sender and receivers must make the same packs."""
     assert list(map(len, Packs(enumerate([Entry("file", size, 0)] * count)).files)) == packs
 
 
@@ -162,9 +162,9 @@ def test_a_large_file_is_synced_after_a_second_or_after_many_bytes(tmp_path, clo
         clock.now += seconds
         file.write(piece, bytes(PIECE))
         journal = json.loads(file.part.with_suffix(".json").read_text())
-        noted.append((journal["pieces"][0][1], journal["written"][0][1]))
+        noted.append((os.fsync.call_count, journal["written"][0][1]))
     file.close()
-    assert noted == [(1, 1), (1, 1), (1, 3), (4, 4), (4, 4)]
+    assert noted == [(1, 1), (1, 1), (1, 3), (2, 4), (2, 4)]
 
 
 @pytest.mark.parametrize("size", [1, PIECE])

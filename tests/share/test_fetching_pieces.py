@@ -20,11 +20,3 @@ def test_large_files_have_connections_of_their_own_and_survive_broken_ones(hall)
         for channel in list(server._channels):
             channel.interrupt()
     until(lambda: content(a) == content(b))
-
-
-def test_a_node_with_an_earlier_release_sends_its_large_files_as_messages(hall):
-    a, b = hall.share("a"), hall.share("b")
-    hall.folders[0]._files.folders.clear()
-    (a / "film").write_bytes(os.urandom(3 * MIB + 1))
-    hall.until(lambda: content(a) == content(b))
-    assert hall.folders[1]._fetcher._remote._earlier.keys() == {hall.folders[0]._members._node.uuid}

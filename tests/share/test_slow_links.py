@@ -8,7 +8,6 @@ from tests.share.hall import content, overwrite
 from zyre.errors import DecodeError
 from zyre.files.link.compression import Compressor, size_on_link
 from zyre.share import patching
-from zyre.share.keeper import Keeper
 from zyre.share.patching import Patcher, list_chunks
 from zyre.share.wire import PIECE, piece_digest
 
@@ -49,21 +48,14 @@ def test_large_and_small_files_travel_compressed(replies, hall):
 
 
 @pytest.mark.lan
-@pytest.mark.parametrize("is_earlier", [False, True])
-def test_an_insertion_costs_a_few_chunks_and_an_earlier_release_is_not_asked_for_them(
-    replies, hall, monkeypatch, is_earlier
-):
+def test_an_insertion_costs_a_few_chunks(replies, hall):
     pytest.importorskip("pyfastcdc")
-    serve, asked = Keeper.serve, set()
-    monkeypatch.setattr(Keeper, "serve", lambda keeper, question: asked.add(question.do) or serve(keeper, question))
-    if is_earlier:
-        monkeypatch.setattr("zyre.share.keeper.CHUNKS", "unknown")
     a, b = hall.share("a", {"film": OLD}), hall.share("b")
     hall.until(lambda: content(b) == {"film": OLD})
     replies.clear()
     overwrite(a / "film", NEW + OLD)
     hall.until(lambda: content(b) == {"film": NEW + OLD})
-    assert (sum(replies) < 50_000) == ("chunks" in asked) == (not is_earlier)
+    assert sum(replies) < 50_000
 
 
 def update(new):

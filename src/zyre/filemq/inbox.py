@@ -156,9 +156,7 @@ class Inbox:
         """Write the list of received files to the disk, if it has changed. Raises OSError."""
         if not self._is_saved:
             self._drive.make()
-            # Leave out ``own_name`` if it is empty, because earlier versions can't read rows with this field.
-            rows = {name: row if row.own_name else row[:-1] for name, row in self._received.items()}
-            write_records(self.folder / _RECORD, _TITLE, rows)
+            write_records(self.folder / _RECORD, _TITLE, self._received)
             (self.folder / _EARLIER_RECORD).unlink(missing_ok=True)
             self._is_saved = True
 

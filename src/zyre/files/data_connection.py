@@ -490,8 +490,8 @@ class DataConnections:
             opened = self._open(peer)
             next_try = 0.0
         except (OSError, ZyreError):
-            # A firewall blocks the port, the peer has an earlier release, or it is gone. Requests keep using ordinary
-            # messages until the next attempt.
+            # A firewall blocks the port, or the peer is gone. Requests keep using ordinary messages until the next
+            # attempt.
             pass
         with self._guard:
             # ``_next_try`` is infinity while this attempt runs. If it has another value now, a second thread has set

@@ -80,8 +80,8 @@ class Neighbors:
             return self._reported_counts.get((list_number, number), 0)
 
     def take_news(self, list_number: int, number: int, known: int, file: InPieces, reply: tuple[bytes, ...]) -> None:
-        """Store the other receivers and the digests from the sender's reply. An empty reply comes from a sender with an
-        earlier release, and is ignored."""
+        """Store the other receivers and the digests from the sender's reply. The reply is empty if the sender is
+        gone, and is then ignored."""
         try:
             others, pieces, digests = decode_news(reply)
         except DecodeError:

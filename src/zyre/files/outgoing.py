@@ -22,7 +22,7 @@ from zyre.files.pieces import PIECE, Digests, Pieces
 from zyre.files.source import MAX_RESCANS, Source
 from zyre.files.swarm import Swarm
 from zyre.files.values import RECEIVES_NO_FILES, Tracked
-from zyre.files.wire import CHANGED, ENDED, PAGE, Entry, Message, encode_entries, encode_news, encode_share
+from zyre.files.wire import CHANGED, ENDED, PAGE, Message, encode_entries, encode_news, encode_share
 from zyre.identity import PeerId
 from zyre.roster import Peer
 from zyre.support.folders.changes import Changed
@@ -78,8 +78,6 @@ class _Receiver:
     """Whether its node is known to understand offers of files."""
     ignores_offers: bool = False
     """Whether its program has ignored the offer so far, so that it probably receives no files."""
-    is_warned_of: bool = False
-    """Whether a warning was logged that the receiver's older release does not preserve the permissions of files."""
     last_request_at: float = 0.0
     """Time of the receiver's last request."""
     offer_at: float = float("inf")
@@ -216,7 +214,7 @@ class Outgoing(Tracked):
             else:
                 remedy = "run 'zyre receive' there"
                 if self._own_node.is_in_site(receiver.peer) and not self._own_node.is_ready(receiver.peer, 0.0):
-                    remedy = f"it is another implementation or an earlier version of zyre: {remedy}, with this version"
+                    remedy = f"it seems to be another implementation of 36/ZRE: {remedy}"
                 self._end(receiver, "refused", f"{receiver.name} {RECEIVES_NO_FILES}; {remedy}")
 
     def _is_offered(self, receiver: _Receiver, offer: Message) -> bool:
@@ -324,9 +322,7 @@ class Outgoing(Tracked):
         page = self._source.listing(message.look)[message.first : message.first + PAGE]
         if message.look != receiver.list_number:
             receiver.list_number, receiver.size = message.look, self._source.total_size(message.look)
-        if not message.modes and not receiver.is_warned_of:
-            _warn_of_private_files(receiver, page)
-        return (encode_entries(page, with_stamps=bool(message.proof), with_modes=bool(message.modes)),)
+        return (encode_entries(page),)
 
     def _list_digests(self, receiver: _Receiver, message: Message) -> tuple[bytes, ...]:
         others = [one.peer for one in self._receivers if one is not receiver and one.status in ("done", *_UNFINISHED)]
@@ -383,20 +379,6 @@ class Outgoing(Tracked):
             if (list_number, number) not in self._digests:
                 self._digests[list_number, number] = Digests(Pieces(self._source.size_of(list_number, number)).count)
             return self._digests[list_number, number]
-
-
-def _warn_of_private_files(receiver: _Receiver, entries: Iterable[Entry]) -> None:
-    """Warn if ``entries`` has a private file. An earlier release ignores permissions, so its copy may be readable by
-    other users.
-    """
-    if private := next((entry.name for entry in entries if not entry.mode & 0o044), ""):
-        receiver.is_warned_of = True
-        _log.warning(
-            "%s has an earlier version of zyre, so other users of that computer may be able to read its copy of %s: "
-            "update zyre there, or close the copy with chmod",
-            receiver.name,
-            private,
-        )
 
 
 def _has_ended(receiver: _Receiver) -> bool:

@@ -200,7 +200,7 @@ class OwnNode:
 
     def is_ready(self, peer: PeerId, timeout: float) -> bool:
         """Ask a peer's node to load its code for file transfers, and wait until it confirms this. Returns False after
-        ``timeout`` seconds. Nodes with an earlier release and other implementations never confirm it."""
+        ``timeout`` seconds. Plain 36/ZRE peers never confirm it."""
         if self.is_in_site(peer) and not self.is_ours(peer):  # the extensions of peers behind a bridge are unknown
             return False
         ready = self._ready.setdefault(peer, threading.Event())

@@ -86,7 +86,7 @@ class PartialFile:
         """The pieces on the disk, including those of an earlier transfer that were not compared yet."""
         self._unsynced = 0
         self._synced_at = time.monotonic()
-        self._synced: list[tuple[int, int]] = []
+        self._journaled_ranges = 0
         self._unjournaled = 0
         try:
             # The partial file is left from an earlier transfer, and the original's permissions have been restricted
@@ -183,7 +183,7 @@ class PartialFile:
             self._unsynced += added
             self._unjournaled += added
             is_unnoted = self._unjournaled >= _MAX_UNJOURNALED_BYTES * (
-                1 + len(self._synced) // _RANGES_PER_JOURNAL_STEP
+                1 + self._journaled_ranges // _RANGES_PER_JOURNAL_STEP
             )
             late = time.monotonic() - self._synced_at > _UNSYNCED_SECONDS
             due = self._unsynced >= _UNSYNCED_BYTES or (self._unsynced and late)
@@ -243,21 +243,19 @@ class PartialFile:
 
     def _sync(self) -> None:
         with self._guard:
-            pieces, unsynced = self._written.ranges(), self._unsynced
+            unsynced = self._unsynced
         sync(self._file.fileno())
-        self._synced = pieces
         self._save_journal()
         with self._guard:
             self._unsynced -= unsynced
             self._synced_at = time.monotonic()
 
     def _save_journal(self) -> None:
-        """Write the journal. Its field ``written`` lists all written pieces. The field ``pieces`` lists only the synced
-        ones, for earlier releases, which trust them without a comparison.
-        """
+        """Write the journal, which lists all written pieces."""
         with self._guard:
             written, self._unjournaled = self._written.ranges(), 0
-        fields = {"version": _VERSION, "pieces": self._synced, "written": written, "name": self.entry.name}
+            self._journaled_ranges = len(written)
+        fields = {"version": _VERSION, "written": written, "name": self.entry.name}
         with suppress(OSError):  # without a journal, the next transfer compares all pieces
             _write_journal(self._journal, fields)
 

@@ -8,8 +8,7 @@ a message is the number of an entry. Large files are divided into pieces of 960 
 =========  ===========  ====================================================================================
 ``offer``  sender       offers files: ``transfer`` (16 random bytes), the number of ``files``, their total size in
                         ``bytes``, and the ``names`` of the first ones
-``list``   receiver     asks for the entries from ``first`` on; the reply has up to ``PAGE`` of them, with ``proof``
-                        including their stamps, and with ``modes`` also their permissions
+``list``   receiver     asks for the entries from ``first`` on; the reply has up to ``PAGE`` of them
 ``read``   receiver     asks for ``length`` bytes of entry ``first``, beginning at ``offset``; the reply has a checksum
                         and the data. For a file in a shared folder, ``transfer`` is the name of the folder's group, and
                         ``content`` the digest of the file
@@ -39,7 +38,7 @@ swarm.py. With ``shared``, all small files together count as one more entry at t
 packs; see packs.py.
 
 A receiver may already have files or pieces from an earlier transfer. It then sends ``read`` or ``pack`` with ``proof``,
-and gets only the checksums. Senders with an earlier release also send the data, which the receiver ignores.
+and gets only the checksums.
 
 The field ``wish`` lists the codecs with which the reply may be compressed; see link/compression.py.
 """
@@ -75,9 +74,9 @@ __all__ = [
     "encode_share",
 ]
 
-#: Name of the service that answers these requests. It contains the protocol version, so that a future node can serve
-#: two versions side by side.
-SERVICE: Final = "zyre.files/2"
+#: Name of the service that answers these requests. It contains the protocol version, so that a node with another
+#: version finds no such service, and gets neither files nor a data connection.
+SERVICE: Final = "zyre.files/3"
 
 #: First frame of a reply without the requested data: the transfer has ended, or a file has changed.
 ENDED: Final = b"end"
@@ -103,7 +102,6 @@ class Message:
     look: int = 0
     shared: int = 0
     proof: int = 0
-    modes: int = 0
     got: tuple[int, ...] = ()
     status: str = ""
     why: str = ""
@@ -129,9 +127,7 @@ class Entry(NamedTuple):
     link: str = ""
     """If this is a symbolic link: its target, relative to the folder of the link."""
     stamp: int = 0
-    """A value that changes with each write to the file, even if a program resets the modification time afterwards. It
-    is 0 if the sender has an earlier release.
-    """
+    """A value that changes with each write to the file, even if a program resets the modification time afterwards."""
     mode: int = NO_LIMIT
     """The permission bits of the original. The copy never gives group or others more permissions than these."""
 
@@ -198,10 +194,9 @@ def decode_ranges(frame: bytes) -> list[tuple[int, int]]:
         raise DecodeError(f"the pieces of a receiver cannot be read: {error}") from None
 
 
-def encode_entries(entries: Sequence[Entry], *, with_stamps: bool = False, with_modes: bool = False) -> bytes:
-    """Encode a part of the list of files. Receivers with an earlier release do not understand stamps or modes."""
-    fields = 7 if with_modes else 6 if with_stamps else 4
-    return json.dumps([entry[: max(fields, 5) if entry.link else fields] for entry in entries]).encode()
+def encode_entries(entries: Sequence[Entry]) -> bytes:
+    """Encode a part of the list of files."""
+    return json.dumps(entries).encode()
 
 
 def decode_entries(frame: bytes) -> list[Entry]:

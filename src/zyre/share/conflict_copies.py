@@ -1,8 +1,7 @@
 """Limits the number of conflict copies of one file, by choosing the oldest ones for the trash.
 
 If programs on several nodes rewrite a file all the time, such as the window layout of a note-taking program, its
-conflict copies would fill the folder. The limits also matter for members with version 1.0, which stop updating a file
-when it has that many copies.
+conflict copies would fill the folder.
 """
 
 from __future__ import annotations

@@ -98,8 +98,8 @@ class Disk:
         incomplete.
         """
         self._with_sent_sidecars: set[str] = set()
-        """Databases with sidecar files (such as ``-wal``) that came from a peer with version 1.0, which shares sidecars
-        separately. These databases and their sidecars are treated as ordinary files.
+        """Databases with sidecar files (such as ``-wal``) that have records of their own, because version 1.0 has
+        stored them in the index as separate files. These databases and their sidecars are treated as ordinary files.
         """
         self.has_inodes = self.has_modes or os.name == "nt"
         """Whether files keep their inodes. On Linux, files on FAT get new ones each time the drive is connected."""

@@ -31,7 +31,7 @@ from zyre.share.fetching_pieces import PieceFetcher
 from zyre.share.own_node import Members
 from zyre.share.patching import Patcher
 from zyre.share.versions import Version, mode_of
-from zyre.share.wire import CHUNKS, PIECE, SMALL_FILE_BYTES, ShareRequest, digest_of, piece_digest
+from zyre.share.wire import PIECE, SMALL_FILE_BYTES, ShareRequest, digest_of, piece_digest
 from zyre.support.disk.busy_files import remove_file
 from zyre.support.disk.free_space import disk_space
 from zyre.support.disk.holes import write_at, write_sparse
@@ -454,17 +454,12 @@ class Fetcher:
                 for future in waiting:
                     future.cancel()
 
-    def _list(self, version: Version, number: int, peer: PeerId) -> tuple[tuple[bytes, ...], PeerId | None] | None:
-        """Ask a peer for the digests of a file's pieces, from piece ``number`` on. Returns None if it lacks the file.
-
-        Otherwise returns a pair. Its first item has the digests. The second is ``peer`` if this peer supports delta
-        transfers, and None if it doesn't.
-        """
-        request = ShareRequest("digests", self._members.name, CHUNKS, number, (version.digest,))
-        frames = self._members.request(peer, request, _REQUEST_TIMEOUT)
-        if not frames:
-            return None
-        return (frames[:-1], peer) if frames[-1] == CHUNKS.encode() else (frames, None)
+    def _list(self, version: Version, number: int, peer: PeerId) -> tuple[tuple[bytes, ...], PeerId] | None:
+        """Ask a peer for the digests of a file's pieces, from piece ``number`` on. Returns them together with the
+        peer, or None if it lacks the file."""
+        request = ShareRequest("digests", self._members.name, since=number, digests=(version.digest,))
+        digests = self._members.request(peer, request, _REQUEST_TIMEOUT)
+        return (digests, peer) if digests else None
 
     def _require_wanted(self, version: Version) -> None:
         if self._closed or version.digest not in self._wanted:
@@ -491,7 +486,7 @@ class Fetcher:
             self.received += len(data)
             return data
 
-        request = ShareRequest(CHUNKS, self._members.name, since=number, digests=(version.digest,))
+        request = ShareRequest("chunks", self._members.name, since=number, digests=(version.digest,))
         try:
             return patcher.patch(
                 number, known, b"".join(self._members.request(source, request, _REQUEST_TIMEOUT)), fetch

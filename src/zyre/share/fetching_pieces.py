@@ -12,11 +12,11 @@ from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from zyre.core.peers.recent_peers import RecentPeers
-from zyre.errors import DecodeError, NoSuchService, RequestTimeout
+from zyre.errors import DecodeError, RequestTimeout
 from zyre.files.data_connection import DataConnections
 from zyre.files.window import Window
 from zyre.files.wire import CHANGED, ENDED, Message
-from zyre.share.wire import PIECE, SERVICE, ShareRequest, piece_digest
+from zyre.share.wire import PIECE, piece_digest
 
 if TYPE_CHECKING:
     from zyre.files.own_node import OwnNode
@@ -40,28 +40,16 @@ class PieceFetcher:
         self._connections = DataConnections(files, members.group)
         self._guard = threading.Lock()
         self._windows: RecentPeers[Window] = RecentPeers()
-        self._earlier: RecentPeers[None] = RecentPeers()
-        """Peers with an earlier release. They send pieces only as ordinary messages."""
 
     def fetch(self, peer: PeerId, version: Version, number: int) -> tuple[bytes, bytes] | None:
         """Return the digest of a piece, and the piece. Returns None if the peer does not have the file. Raises
         CallError, NodeStopped."""
         offset = number * PIECE
-        length = min(PIECE, version.size - offset)
-        if peer not in self._earlier:
-            try:
-                data = self.read(peer, version, offset, length)
-                return piece_digest(data), data
-            except (LookupError, DecodeError):
-                return None
-            except NoSuchService:
-                pass
-        request = ShareRequest("piece", self._members.name, since=number, digests=(version.digest,))
-        frames = self._window(peer)[0].limit(partial(self._members.request, peer, request), whole=length)
-        if len(frames) != 2 or len(frames[1]) != length or piece_digest(frames[1]) != frames[0]:
+        try:
+            data = self.read(peer, version, offset, min(PIECE, version.size - offset))
+        except (LookupError, DecodeError):
             return None
-        self._earlier[peer] = None
-        return frames[0], frames[1]
+        return piece_digest(data), data
 
     def read(self, peer: PeerId, version: Version, offset: int, length: int) -> bytes:
         """Return a part of a file. Raises CallError, NodeStopped, DecodeError, and the errors of ``_read``."""
@@ -84,8 +72,8 @@ class PieceFetcher:
             return self._windows[peer], is_new
 
     def _read(self, peer: PeerId, window: Window, digest: str, offset: int, length: int) -> tuple[bytes, ...]:
-        """Request a part of a file, and return the reply. Raises LookupError if the peer does not have the file,
-        NoSuchService if it has an earlier release or does not share the folder any more."""
+        """Request a part of a file, and return the reply. Raises LookupError if the peer does not have the file, or
+        does not share the folder any more."""
         exchange = partial(
             self._connections.exchange,
             peer,
@@ -99,10 +87,8 @@ class PieceFetcher:
             except RequestTimeout:
                 if attempt + 1 == _MAX_REQUEST_ATTEMPTS:
                     raise
-        if reply[0] == CHANGED:
+        if reply[0] in (CHANGED, ENDED):
             raise LookupError("the peer does not have this file")
-        if reply[0] == ENDED:
-            raise NoSuchService(SERVICE, peer)
         return reply
 
     def close(self) -> None:

@@ -272,8 +272,7 @@ def _with_checksum(text: str) -> bytes:
 
 
 def _encode(entry: Entry) -> bytes:
-    # The last field is the local name of an existing file, or the age of a tombstone. Earlier releases ignore it for
-    # deleted files, so they can still read the line.
+    # The last field is the local name of an existing file, or the age of a tombstone.
     last = entry.place if entry.present is not None else entry.learned
     return _with_checksum(json.dumps([*encode_record(entry.path, entry.record), entry.present, last]))
 

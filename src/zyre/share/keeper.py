@@ -41,7 +41,6 @@ from zyre.share.together.snapshots import ONLY_IN_SNAPSHOT
 from zyre.share.values import Change
 from zyre.share.versions import NOTHING, Present, Record, Version, deleter_of, folders_of, mode_of, with_mode
 from zyre.share.wire import (
-    CHUNKS,
     MAX_LISTED_DIGESTS,
     PAGE,
     PIECE,
@@ -357,7 +356,7 @@ class Keeper:
                 file_stat = seen.get(path)
                 if not file_stat or file[1:4] != file_stat[:3] or file.fingerprint == ONLY_IN_SNAPSHOT:
                     continue
-                # version 1.0 stored no modes in the index
+                # an index that version 1.0 has stored has no modes
                 lacks_mode = file_stat.mode and not file.mode and file.fingerprint == file_stat.fingerprint
                 if is_copy or lacks_mode or (has_old_fingerprint(file, file_stat) and not is_marker(path)):
                     known[path] = self.replica.present[path] = file._replace(
@@ -841,15 +840,11 @@ class Keeper:
         if request.do == "small":
             found = (self.read(digest) for digest in request.digests[:1000])
             return tuple(data for data in found if data is not None and len(data) <= SMALL_FILE_BYTES)
-        if request.do == "piece" and request.digests and request.since >= 0:
-            data = self.read(request.digests[0], request.since * PIECE)
-            return () if data is None else (piece_digest(data), data)
         if request.do == "digests" and request.digests and request.since >= 0:
             offsets = range(request.since * PIECE, (request.since + MAX_LISTED_DIGESTS) * PIECE, PIECE)
             pieces = (self.read(request.digests[0], offset) for offset in offsets)
-            digests = tuple(takewhile(bool, (piece_digest(data) if data else b"" for data in pieces)))
-            return (*digests, CHUNKS.encode()) if digests and request.epoch == CHUNKS else digests
-        if request.do == CHUNKS and request.digests and request.since >= 0:
+            return tuple(takewhile(bool, (piece_digest(data) if data else b"" for data in pieces)))
+        if request.do == "chunks" and request.digests and request.since >= 0:
             data = self.read(request.digests[0], request.since * PIECE)
             return (list_chunks(data),) if data else ()
         return ()

@@ -1,8 +1,8 @@
 """Announces the changes of a shared folder to its other members, and repairs missed ones by anti-entropy.
 
 A *notice* is a one-way message of the service ``SHARE``, with the frames below. Notices cannot reach members that have
-an earlier version, lack the extension ``services``, or are behind a bridge. Those members get the request ``news``
-instead, which prompts them to ask for the changes.
+no extensions, or are behind a bridge. Those members get the request ``news`` instead, which prompts them to ask for the
+changes.
 
     frame 1   the name of the folder
     frame 2   a ``Page`` with the sender's new records; empty if the notice only carries the digest
@@ -52,7 +52,7 @@ class Notices:
         self._waiting: deque[Callable[[float], object]] = deque(maxlen=_MAX_QUEUED_NOTICES)
         self._partners: set[PeerId] = set()
         self._introduced: set[PeerId] = set()
-        """Members that know that this node understands notices."""
+        """Members that have got a ``Reach`` of this node with a request."""
         self._unserved: dict[PeerId, int] = {}
         """Members that have asked for content that this node lacked, each with the value of ``arrivals`` at
         that time.
@@ -63,7 +63,7 @@ class Notices:
     # -- called by other threads ----------------------------------------------------------------------------------
 
     def on_join(self, peer: PeerId) -> None:
-        """Reset what is known about a member that has joined. It may have restarted, possibly with another version."""
+        """Reset what is known about a member that has joined. It may have restarted."""
         self._plan(partial(self._add, peer))
 
     def on_leaving(self, peer: PeerId) -> None:
@@ -79,8 +79,7 @@ class Notices:
             self._ask(peer)
 
     def on_introduction(self, peer: PeerId, rest: Sequence[bytes]) -> None:
-        # The peer understands notices. But if ours cannot reach it, treat it like an earlier version without notices,
-        # so that we never rely on it to forward changes.
+        # If our notices cannot reach the peer, ignore its ``Reach``, so that we never rely on it to forward changes.
         if self._members.takes_notices(peer):
             self._plan(partial(self.forwarding.receive_reach, peer, rest))
 
@@ -142,8 +141,8 @@ class Notices:
             self._ask(peer)
 
     def introduction(self, peer: PeerId) -> tuple[bytes, ...]:
-        """Return the extra frame for the first ``changes`` request to a peer, which tells it that this node understands
-        notices. For later requests, the result is empty.
+        """Return the extra frame for the first ``changes`` request to a peer, which tells it which members this node
+        reaches. For later requests, the result is empty.
         """
         return () if peer in self._introduced else (self.forwarding.frame_for(peer),)
 
@@ -177,8 +176,7 @@ class Notices:
             return
         digest, others = self._keeper.replica.digest.encode(), []
         for peer in filter(self._members.includes, peers):
-            reach = self.forwarding.frame_for(peer)
-            if not (self.forwarding.takes_part(peer) and self._members.send(peer, page, digest, reach)):
+            if not self._members.send(peer, page, digest, self.forwarding.frame_for(peer)):
                 others.append(peer)
         if others:
             self._members.notify(others)

@@ -146,8 +146,7 @@ class Members:
     def notify(self, peers: Collection[PeerId], request: ShareRequest | None = None) -> None:
         """Send a request to several members in parallel, and ignore their replies.
 
-        The default request is ``news``, which all versions understand. It prompts a member to ask for this node's
-        changes.
+        The default request is ``news``, which prompts a member to ask for this node's changes.
         """
         notify = partial(self._notify, request=request)
         threads = [threading.Thread(target=notify, args=(peer,), name="zyre-share", daemon=True) for peer in peers]

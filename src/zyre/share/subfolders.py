@@ -2,7 +2,7 @@
 
 An ordinary folder is created with its first file, and deleted with its last one. A folder that is empty, or closed to
 other users, gets a *marker* instead: a record for a virtual file ``.zyre-folder`` in it, which exists on no disk. The
-folder keeps its marker until it is deleted. Earlier releases forward these records, but never write such a file.
+folder keeps its marker until it is deleted.
 
 If a peer deletes a subfolder in which only system files remain, such as an editor's lock file, we remove the subfolder
 once they are gone. A restart of the node forgets this intention.

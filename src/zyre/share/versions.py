@@ -20,9 +20,9 @@ several                                a conflict: nodes changed the file withou
 deletion removes only the versions that its node knew. So a file that was deleted on one node and changed on another at
 the same time is kept.
 
-Version 1.0 rejects records with extra fields, but accepts any string as a writer id. So two newer facts are appended to
-the writer id: ``:600`` is the mode of a version, and ``@desk`` names the node that has deleted a file. In the version
-vector, each of these strings counts as a separate writer.
+The stored format of a record has no fields for two facts, so they are appended to the writer id: ``:600`` is the mode
+of a version, and ``@desk`` names the node that has deleted a file. In the version vector, each of these strings counts
+as a separate writer.
 """
 
 from __future__ import annotations

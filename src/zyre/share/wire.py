@@ -2,7 +2,7 @@
 
 A request is one frame: a JSON list of the fields of ``ShareRequest``. ``do`` says what is asked for. A large file
 travels as *pieces* of 960 KiB, numbered from 0. They are requested as in ``zyre.files``; see
-``zyre.share.fetching_pieces``. ``piece`` is only for nodes with an earlier release.
+``zyre.share.fetching_pieces``.
 
 ===========  =================================================  ==================================================
 ``do``       other fields                                       reply
@@ -10,11 +10,9 @@ travels as *pieces* of 960 KiB, numbered from 0. They are requested as in ``zyre
 ``news``     none: the sender has changes                       nothing; the receiver then asks for ``changes``
 ``changes``  ``epoch`` and ``since`` of the last reply          a ``Page`` of records that changed after that reply
 ``small``    ``digests`` of small files                         the contents of those files that the node has
-``piece``    ``digests``: that of a file; ``since``: the        the digest of the piece, and the piece
-             number of a piece
-``digests``  as for ``piece``                                   the digests of up to 64 pieces, beginning with that
-                                                                number
-``chunks``   as for ``piece``                                   the chunks of the piece; see ``zyre.share.patching``
+``digests``  ``digests``: that of a file; ``since``: the        the digests of up to 64 pieces, beginning with that
+             number of a piece                                  number
+``chunks``   as for ``digests``                                 the chunks of the piece; see ``zyre.share.patching``
 ``locks``    ``epoch``: a JSON list of paths and contents       nothing; see ``zyre.share.programs.office_locks``
 ``key``      ``epoch``: a ticket                                a key; see ``zyre.share.access.credentials``
 ``prove``    ``epoch``: a nonce; ``digests``: those of tickets  a proof for each of them
@@ -22,7 +20,7 @@ travels as *pieces* of 960 KiB, numbered from 0. They are requested as in ``zyre
 
 In a ``changes`` request, ``digests`` may have the digest of all the requester's records. If the replying node has the
 same digest, it returns an empty page. The first ``changes`` request to a peer has a ``Reach`` as its second frame,
-which shows that the requester understands notices; see ``zyre.share.notices``.
+which says which members the requester reaches; see ``zyre.share.notices``.
 
 A request can allow a compressed reply with a third frame; see ``zyre.files.link.compression``. Its second frame may
 then be empty.
@@ -44,7 +42,6 @@ from zyre.errors import DecodeError
 from zyre.share.versions import Record, Version
 
 __all__ = [
-    "CHUNKS",
     "MAX_LISTED_DIGESTS",
     "PAGE",
     "PIECE",
@@ -63,9 +60,9 @@ __all__ = [
     "piece_digest",
 ]
 
-#: Name of the service that answers these requests. It contains the protocol version, so that a future node can serve
-#: two versions side by side.
-SERVICE: Final = "zyre.share/1"
+#: Name of the service that answers these requests. It contains the protocol version, so that a node with another
+#: version finds no such service, and gets neither records nor keys.
+SERVICE: Final = "zyre.share/2"
 #: Size of a piece in bytes. The message with a piece stays below 1 MiB, because a node splits larger messages, which
 #: costs a copy.
 PIECE: Final = 960 << 10
@@ -73,9 +70,6 @@ PIECE: Final = 960 << 10
 SMALL_FILE_BYTES: Final = 1 << 16
 #: Maximum number of digests in a reply to the request ``digests``. The answering node reads 60 MiB to calculate them.
 MAX_LISTED_DIGESTS: Final = 64
-#: The name of the request for delta transfers. To find out whether a peer supports it, a node puts this word into the
-#: field ``epoch`` of a ``digests`` request. A peer that does appends the word to its reply as a last frame.
-CHUNKS: Final = "chunks"
 #: Maximum number of records in a reply to ``changes``, which then has about 300 KiB.
 PAGE: Final = 1000
 #: For validating a ``Version`` from a peer: the types of its fields, and the form of its digest.

@@ -1,4 +1,4 @@
-"""Real programs write into a shared folder while the other computer comes and goes, or has version 1.0."""
+"""Real programs write into a shared folder while the other computer comes and goes."""
 
 import mailbox
 import random
@@ -15,8 +15,6 @@ from tests.share.hall import content, fill
 from tests.share.programs.test_repositories import commit, git, subjects
 from tests.support.nodes import until
 from tests.support.patience import PATIENCE
-from tests.support.releases import released
-from zyre.files import Trash
 
 pytestmark = [
     pytest.mark.lan,
@@ -101,25 +99,3 @@ def test_each_copy_passes_its_own_check_whenever_sharing_has_stopped(place, tmp_
             until(lambda: content(desk) == content(laptop), timeout=2 * PATIENCE)
     assert check(laptop) == check(desk)
     assert not [name for name in content(desk) if "-conflict-" in name or (" (" in name and ".git/" not in name)]
-
-
-def test_a_member_with_version_1_passes_on_what_it_does_not_know(place, tmp_path):
-    earlier = f"import sys; sys.path.insert(0, {str(released('480f5721') / 'src')!r})\n"
-    desk, old, laptop = fill(tmp_path / "desk", {"key": b"1", "plan": b"2"}), *(fill(tmp_path / n) for n in "ol")
-    (desk / "key").chmod(0o600)
-    (desk / "empty").mkdir()
-    with Command("share", old, "work", "--name", "old", *place, first=earlier) as member:
-        with Command("share", desk, "work", "--name", "desk", *place):
-            until(lambda: content(old) == content(desk))
-            fill(old, {"plan": b"edited", "trip/sea": b"3"})
-            until(lambda: content(old) == content(desk))
-            shutil.rmtree(old / "trip")
-            until(lambda: not (desk / "trip").exists())
-            (desk / "plan").unlink()
-            until(lambda: Trash(old).files("plan"))
-        with Command("share", laptop, "work", *place):
-            until(lambda: content(laptop) == {"key": b"1"} and (laptop / "empty").is_dir())
-        member.interrupt()
-        assert member.end()[1] == ""
-    assert (laptop / "key").stat().st_mode & 0o777 == 0o600
-    assert sorted(path.name for path in old.iterdir()) == [".zyre-share", "key"]

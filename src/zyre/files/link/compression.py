@@ -1,8 +1,7 @@
 """Compresses replies with zstd or zlib, if compressing takes less time than sending the saved bytes would.
 
 The requesting node allows compression with the field ``wish``. It lists the codecs that this node supports, and the
-measured speed of the link in kB/s, as in ``zstd,zlib 4700``. The speed is 0 while it is unknown. Earlier releases
-ignore the field.
+measured speed of the link in kB/s, as in ``zstd,zlib 4700``. The speed is 0 while it is unknown.
 
 A compressed reply has four frames: two empty frames, with which no other reply begins, then ``_HEADER``, and then the
 original frames, encoded as on a direct link and compressed.

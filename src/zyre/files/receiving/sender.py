@@ -53,7 +53,7 @@ class Sender:
         """Yield the sender's list of files, which is requested page by page."""
         first = 0
         while True:
-            page = decode_entries(self.ask(Message("list", self._offer.transfer, first=first, proof=1, modes=1))[0])
+            page = decode_entries(self.ask(Message("list", self._offer.transfer, first=first))[0])
             yield from page
             first += len(page)
             if len(page) < PAGE:

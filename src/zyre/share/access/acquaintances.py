@@ -202,7 +202,7 @@ class Acquaintances:
         if key:
             self._store({digest_of_ticket(ticket): Answer(key.hex(), peer.name, is_accepted)})
         else:
-            _log.warning("the answer holds until %s leaves, because it has an earlier version of zyre", peer.name)
+            _log.warning("the answer holds until %s leaves, because it has sent no key to recognise it by", peer.name)
         if is_accepted:
             self._admit(visit)
 

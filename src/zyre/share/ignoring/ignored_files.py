@@ -23,8 +23,7 @@ from zyre.support.folders.walk import Walk
 __all__ = ["IGNORE_FILE", "Rules", "is_ignore_file"]
 
 IGNORE_FILE: Final = ".zyreignore"
-#: The names of ignore files that version 1.0 reads, too. The second exists because editors on Windows append ".txt"
-#: without showing it.
+#: The usual names of ignore files. The second exists because editors on Windows append ".txt" without showing it.
 _USUAL_NAMES: Final = (IGNORE_FILE, f"{IGNORE_FILE}.txt")
 #: All names that count as an ignore file, including common misspellings. Conflict copies count, too: if two computers
 #: each bring their own ignore file, the patterns of the losing one must still apply. Backup files of editors do not
