@@ -13,8 +13,6 @@ from tests.support.nodes import until
 from tests.support.patience import PATIENCE
 from zyre.services.runtime import runtime_of
 from zyre.services.storage.content_file import ContentFile
-from zyre.state.group_sync import GroupSync
-from zyre.state.wire import Closed
 
 KINDS = "state", "eventlog", "agreed", "document"
 
@@ -186,22 +184,6 @@ def test_the_end_of_others_does_not_wait_for_a_member_that_has_closed(kind, lan)
     end = lan.spawn(lambda node: one.close(), alice)
     lan.run_for(0.1)
     assert end.finished
-
-
-def test_a_state_that_is_opened_again_beside_an_earlier_version_is_soon_complete(lan, monkeypatch):
-    """A member that ignores the notice of the close sent the content only after up to five seconds."""
-    receive = GroupSync.receive
-    monkeypatch.setattr(
-        GroupSync, "receive", lambda sync, peer, body, *more: type(body) is Closed or receive(sync, peer, body, *more)
-    )
-    alice, bob = (lan.node(name, groups=["SHOW"]) for name in ("alice", "bob"))
-    alice.state("SHOW")["scene"] = 3
-    bob.state("SHOW")
-    lan.run_for(3)
-    bob.state("SHOW").close()
-    again = bob.state("SHOW")
-    lan.run_for(0.1)
-    assert again.copy() == {"scene": 3}
 
 
 @pytest.mark.parametrize("groups", [(), ("SCORES",)])

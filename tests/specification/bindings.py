@@ -379,7 +379,7 @@ BINDINGS = {
     "RETAINED-LATEST": retained(lambda f: topics.Latest(f.token, f.topic, tuple(f.content))),
     "SITE": guest(guests.SiteNews),
     "STATE-CHECK": shared_state(lambda f: state.Check(f.digest, f.flags)),
-    "STATE-HAVE": shared_state(lambda f: state.Have(f.life, known(f), f.flags)),
+    "STATE-HAVE": shared_state(lambda f: state.Have(known(f), f.flags)),
     "STATE-CHANGES": shared_state(make_changes),
     "STATE-LISTING": shared_state(lambda f: state.Listing(known(f), tuple(f.digests), f.flags)),
     "STATE-CLOSED": shared_state(lambda f: state.Closed()),

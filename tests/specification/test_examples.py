@@ -88,7 +88,7 @@ def test_digests_of_groups_and_headers():
 
 def test_digests_of_a_state():
     replica, (_, changes) = Replica(1, "bob"), value_of("STATE-CHANGES")
-    replica.merge(changes, 0)
+    replica.merge(changes)
     assert (replica.digest, replica.digests()) == (changes.digest, example("STATE-LISTING").digests)
 
 

@@ -181,8 +181,8 @@ def test_shared_state_is_read_and_written(meet):
     node, raw = meet("services")
     state = node.state("CHAT")
     state["scene"] = 3
-    head = {"time": raw.expect("STATE-CHECK").head.time, "seen": 0, "group": "CHAT"}
-    raw.send("STATE-HAVE", head=head, life=9, flags=0, known=[])
+    head = {"time": raw.expect("STATE-CHECK").head.time, "ticket": 0, "group": "CHAT", "reach": bytes(7)}
+    raw.send("STATE-HAVE", head=head, flags=0, known=[])
     (item,) = raw.expect("STATE-CHANGES", flags=flags("STATE-CHECK", "ANSWER", "EVEN")).sections[0].items
     assert (item.key, item.value) == (b"scene", b"3")
     state["scene"] = b"dark"

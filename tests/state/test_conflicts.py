@@ -10,12 +10,11 @@ from tests.state.network import StateNetwork
 from tests.state.notices import Notices
 from zyre.core.overlay.overload import OverloadDetector
 from zyre.errors import WouldBlock
-from zyre.state.conflicts import COMPACT, Conflicts, Loser
+from zyre.state.conflicts import Conflicts, Loser
 from zyre.state.file_format import read_content
-from zyre.state.group_sync import GroupSync
 from zyre.state.guest_access import GuestAccess
 from zyre.state.guest_writes import Quota
-from zyre.state.wire import Changes, Check, ContextFrame, Item, decode_contexts, encode_context, encode_contexts
+from zyre.state.wire import Changes, ContextFrame, Item, decode_contexts, encode_context, encode_contexts
 from zyre.testing import simulated
 
 KEY = "", "key"
@@ -155,23 +154,7 @@ def test_no_loss_is_silent_in_a_tree(monkeypatch, obstacle):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("is_strained", [False, True])
-@pytest.mark.parametrize("earlier", [(), ("n01", "n04", "n05", "n08", "n12")], ids=["alike", "mixed"])
-def test_all_members_of_a_tree_learn_of_all_losers_of_a_race(monkeypatch, earlier, is_strained):
-    receive, compact_readers = GroupSync.receive, set()
-
-    def name_of(sync):
-        return sync.replica.names[sync.replica.writer_id]
-
-    def greet_as_earlier_version(sync, peer, digest, send_digest=GroupSync.send_digest):
-        sync._send(peer, Check(digest)) if name_of(sync) in earlier else send_digest(sync, peer, digest)
-
-    def note_compact(sync, peer, body, head, now, rest):
-        if len(rest) > 1 and rest[1][8:9] == COMPACT:
-            compact_readers.add(name_of(sync))
-        receive(sync, peer, body, head, now, rest)
-
-    monkeypatch.setattr(GroupSync, "send_digest", greet_as_earlier_version)
-    monkeypatch.setattr(GroupSync, "receive", note_compact)
+def test_all_members_of_a_tree_learn_of_all_losers_of_a_race(monkeypatch, is_strained):
     notices = Notices(monkeypatch)
     with simulated(4) as lan:
         group = Group(lan, State)
@@ -185,8 +168,6 @@ def test_all_members_of_a_tree_learn_of_all_losers_of_a_race(monkeypatch, earlie
         lan.run_for(3)
         assert [len(list(state._content._sync.replica.conflicts)) for state in states] == [13] * 14
     assert (len(notices.given), notices.missing, notices.wrong) == (13, [], [])
-    assert compact_readers
-    assert compact_readers.isdisjoint(earlier)
 
 
 LOSERS = [Loser(KEY, 5, 1), Loser(KEY, 7, 2**64 - 1), Loser(("=map", "schlüssel"), 6, 1)]

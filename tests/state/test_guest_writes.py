@@ -32,7 +32,7 @@ class Gateway:
         return self.send(uuid, GuestWrite("", values, at or self.now + 5, **fields), only_own=only_own)[0]
 
     def take(self, other):
-        self.replica.merge(other.replica.changes_since(self.replica.version_vector, Flag(0)), 0)
+        self.replica.merge(other.replica.changes_since(self.replica.version_vector, Flag(0)))
 
     @property
     def data(self):

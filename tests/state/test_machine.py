@@ -158,7 +158,7 @@ def test_a_store_counts_as_agreed_when_the_members_have_its_writes():
     network.separate(alice)
     alice.put({KEYS[0]: b"1"})
     alice = network.begin_again(alice, alice.store())
-    lacking = Have(bob.replica.writer_id, {}, Flag.REPORT)
+    lacking = Have({}, Flag.REPORT)
     alice.sync.receive(bob.member.peer, lacking, Head(GROUP, 0), alice.member.now())
     assert alice.sync.agreeing == 0
     network.rest()
@@ -299,7 +299,7 @@ def test_the_sum_with_more_increments_stays_whatever_the_times_say():
     old.write(counters.add(old, "visitors", 1), 2000)
     new.write(counters.add(old, "visitors", 1), 1000)
     for one, other in [(old, new), (new, old)]:
-        one.merge(other.changes_since({}, Flag(0)), 0)
+        one.merge(other.changes_since({}, Flag(0)))
     assert counters.total(old, "visitors") == counters.total(new, "visitors") == 2
 
 
@@ -307,12 +307,12 @@ def test_a_new_member_gets_a_deleted_key_as_deleted_and_each_write_once():
     alice, bob = replica.Replica(1, "alice"), replica.Replica(2, "bob")
     alice.write({KEYS[0]: b"1", KEYS[1]: None}, 1000)
     changes = alice.changes_since({}, Flag(0))
-    bob.merge(changes, 0)
+    bob.merge(changes)
     assert (bob.sections, bob.tombstones) == (alice.sections, alice.tombstones)
     sums = {name: sum(item.time for item in items.values()) for name, items in bob.sections.items()}
     assert alice.time_sums == bob.time_sums == sums
     bob.drop_deleted(alice.version_vector, [])
-    bob.merge(changes, 0)
+    bob.merge(changes)
     assert bob.sections == bob.time_sums == {}
 
 

@@ -24,7 +24,7 @@ def state():
     with simulated() as lan:
         state = lan.node("home").state("G")
         with state._content.locked() as sync:
-            sync.replica.merge(runs(range(1, 101)), 0)
+            sync.replica.merge(runs(range(1, 101)))
         yield state
 
 
@@ -43,8 +43,8 @@ def test_a_reader_of_changes_adds_the_parts_up_once(state, monkeypatch):
 
 def test_equal_parts_are_decoded_once(monkeypatch):
     replica, decoded = Replica(1000, "home"), calls_of(monkeypatch, counters, "decode_part")
-    replica.merge(runs(range(1, 101)), 0)
-    replica.merge(runs(range(101, 201), 0.1), 0)
+    replica.merge(runs(range(1, 101)))
+    replica.merge(runs(range(101, 201), 0.1))
     assert (counters.total(replica, "runs"), len(decoded)) == (110.0, 2)
 
 
@@ -52,5 +52,5 @@ def test_not_every_write_searches_for_writers_to_forget(monkeypatch):
     monkeypatch.setattr("zyre.state.replica._MAX_OBSOLETE_WRITERS", 100)
     replica, searches = Replica(1000, "home"), calls_of(monkeypatch, Replica, "_forget_writers")
     for life in range(1, 201):
-        replica.merge(runs([life]), 0)
+        replica.merge(runs([life]))
     assert (counters.total(replica, "runs"), len(searches)) == (200, 10)

@@ -9,7 +9,7 @@ from zyre.state.wire import Changes, Check, Flag, Have, Head, Item, Listing, Wri
 ITEMS = {"scene": Item(7, 5, b"3"), "gone": Item(8, 6, None), "\u00fc": Item(9, 5, b"")}
 BODIES = [
     Check(1 << 63, Flag.REPORT),
-    Have(5, {5: 7, 6: 8}),
+    Have({5: 7, 6: 8}),
     Changes(9, [Writer(5, 0, 9, "alice"), Writer(6, 1, 8, "b\u00f6b")], [("", ITEMS), ("+x", {})], Flag.ANSWER),
     Changes(9, [Writer(5, 0, 9, "alice")], [("", {str(time): Item(time, 5, b"x" * 9) for time in range(99)})]),
     Changes(9, [Writer(life, 0, 9, "") for life in range(9)], []),

@@ -8,7 +8,6 @@ A writer pushes each change to all its partners. Digests are sent only if there 
     the writer has other partners than the receiver    the receiver starts a round
     a recent writer's set of partners changes          the receiver starts a round, a second later
     a change was fetched by anti-entropy               the receiver starts a round
-    the writer has an earlier version of zyre          the receiver starts a round, a second later
     a recent writer is late, or a partner is gone      each member that notices it starts a round
 
 In a *round*, a member sends its digest to the partners that follow it in the order of identities. It stops at its first
@@ -68,7 +67,7 @@ class _Partner:
     """The last encoded ``Reach`` from the partner, so that we can skip identical ones. Empty if it contained a request,
     because requests must be handled each time."""
     audience: int | None = None
-    """The partner's audience hash. None if it has not sent a message yet, or has an earlier version of zyre."""
+    """The partner's audience hash. None if it has not sent a message yet."""
     audience_since: float = NEVER
     has_promised: bool = False
     holds_promise: bool = False
@@ -154,8 +153,12 @@ class DigestForwarder:
         return not announced <= explained
 
     def takes_part(self, peer: PeerId) -> bool:
-        """Whether a partner has sent a ``Reach``. Earlier versions send none."""
+        """Whether a partner has sent a ``Reach``, which shows that it runs the service."""
         return peer in self._partners and self._partners[peer].audience is not None
+
+    def has_same_audience(self, peer: PeerId) -> bool:
+        """Whether a partner replicates with the same members as this node, according to its last ``Reach``."""
+        return self._partners[peer].audience == self.audience
 
     # -- frames ------------------------------------------------------------------------------------------------------
 
@@ -215,7 +218,7 @@ class DigestForwarder:
         # change. But the writer may have dropped that link without the twin having noticed yet. So skip twins only if
         # the writer's set of partners has been stable for long enough.
         self._mark_for_digest(source, skips_twins=now > source.audience_since + _UNREACHABLE_TIMEOUT)
-        self._plan_round(now + _PRECAUTION_DELAY if source.audience is None else max(now, self._paused_until))
+        self._plan_round(max(now, self._paused_until))
         return True
 
     def on_fetched(self, peer: PeerId, now: float, *, is_complete: bool = True) -> None:

@@ -34,8 +34,8 @@ class CausalContexts:
 
     def __init__(self, untraced: int = 0) -> None:
         self.untraced = untraced
-        """Items up to this time may have arrived without a causal context, because they came from a store or from an
-        earlier version of zyre."""
+        """Items up to this time may have arrived without a causal context, because they came from a store, or in a very
+        large message."""
         self.unsent: dict[Slot, bytes] = {}
         """The causal contexts for this node's next message: those of the keys in which it has overwritten another
         writer's value since its last message."""

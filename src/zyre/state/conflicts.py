@@ -1,13 +1,13 @@
 """Remembers which writes have lost a conflict, so that their writers can be notified (see ``Change.lost``).
 
 Causal contexts usually reveal a conflict, but they can be missing, for example if the winning write comes from a store.
-The losing writer may then fetch the winner from a member that already has both writes. ``Head.seen`` says that this
-member knew the losing write, so the conflict looks like an ordinary overwrite. To prevent this, the member that first
+The losing writer may then fetch the winner from a member that already has both writes. The version vector of this
+member covers the losing write, so the conflict looks like an ordinary overwrite. To prevent this, the member that first
 sees both writes records the loser, and adds a *conflict report* to its messages and to its store.
 
 A report has the format of a CHANGES message, with a section for each writer. If hundreds of members race for one key,
-decoding that format takes longer than processing all their writes. So neighbours in a tree agree on a *compact* report,
-which has one entry for each key. It is specified in docs/reference/protocol/wire-tree.md.
+decoding that format takes longer than processing all their writes. So writes that are forwarded in a tree have a
+*compact* report, which has one entry for each key. It is specified in docs/reference/protocol/wire-tree.md.
 """
 
 from __future__ import annotations
@@ -32,8 +32,7 @@ from zyre.wire.fields import Cursor, pack_string
 __all__ = ["COMPACT", "Conflicts", "Loser", "Losers"]
 
 COMPACT: Final = b"\x80"
-"""Marks a compact conflict report, at the position where an ordinary report has the flags of CHANGES. A node also sends
-this byte as the third frame of CHECK, to ask for compact reports."""
+"""Marks a compact conflict report, at the position where an ordinary report has the flags of CHANGES."""
 #: Maximum number of losing writes that a replica remembers; the oldest are forgotten. Each takes up to 450 bytes.
 _MAX_LOSERS: Final = 10_000
 #: Header of a conflict report in either format. It has the time of the latest losing write that the sender has
@@ -149,7 +148,7 @@ class Conflicts:
         return encode_body(Changes(self._forgotten, writers, [(name, items) for (name, _), items in sections.items()]))
 
     def compact_report(self, losers: Losers) -> bytes:
-        """Like ``report``, but in the compact format, for a peer that has asked for it."""
+        """Like ``report``, but in the compact format."""
         if not (losers or self._forgotten):
             return b""
         parts = [_REPORT_HEADER.pack(self._forgotten, COMPACT)]

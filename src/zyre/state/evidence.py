@@ -46,7 +46,7 @@ def own_frames(replica: Replica, changes: Changes) -> tuple[bytes, ...]:
     return _frames(changes, ContextFrame(0, 0, replica.contexts.unsent))
 
 
-def forwarded_frames(replica: Replica, waiting: Sequence[PendingUpdates], *, is_compact: bool) -> tuple[bytes, ...]:
+def forwarded_frames(replica: Replica, waiting: Sequence[PendingUpdates]) -> tuple[bytes, ...]:
     """Combine several received messages into one for a tree neighbour. The neighbour gets only the last value of each
     key, so the conflict report lists the omitted writes that have lost a conflict."""
     changes = combine((updates.changes for updates in waiting), replica.digest)
@@ -63,7 +63,7 @@ def forwarded_frames(replica: Replica, waiting: Sequence[PendingUpdates], *, is_
                 and ((name, key), item) not in succeeded
             ):
                 losers.add((name, key), {item.writer_id: item.time})
-    report = replica.conflicts.compact_report(losers) if is_compact else replica.conflicts.report(losers)
+    report = replica.conflicts.compact_report(losers)
     return _frames(changes, replica.contexts.for_message(changes, succeeded), report)
 
 

@@ -32,10 +32,10 @@ VERSION: Final = 1
 #: that it still has about 100 of them. One damaged entry then loses at most a hundredth of a large section.
 _MAX_KEYS_PER_ENTRY: Final = 100
 #: In the file, this value in ``Writer.after`` marks a writer id as our own, from this or an earlier run of the node.
-#: Older versions of zyre can still read the file, because they ignore that field there.
+#: That field has no other use there.
 _OWN_WRITER_MARKER: Final = (1 << 64) - 1
 #: The section name and key under which the file stores a conflict report; see ``Conflicts``. The item has the writer id
-#: 0, so earlier versions read it as the removal of an unused key, which is harmless.
+#: 0, which no real writer has.
 _REPORT_KEY: Final = "!"
 
 

@@ -22,7 +22,6 @@ from zyre.services.anti_entropy import AntiEntropy, Partner
 from zyre.services.machine import Frames
 from zyre.services.meeting.in_flight import InFlight
 from zyre.services.tree.routes import Routes, Survey
-from zyre.state.conflicts import COMPACT
 from zyre.state.evidence import PendingUpdates, forwarded_frames, own_frames, reply_frames, sender_vector
 from zyre.state.forwarding import is_large, unseen_changes
 from zyre.state.replica import Replica, Slot
@@ -61,15 +60,8 @@ class StatePartner(Partner):
 
     def __init__(self) -> None:
         super().__init__()
-        self.writer_id = 0
-        """The writer id of the partner's current run, or 0 if it is not known yet. See ``Replica.writer_id``."""
         self.confirmed = 0
         """Time up to which the partner has all writes of this node, according to its last report."""
-        self.supports_contexts = False
-        """Whether the partner sends and understands the optional frames of CHANGES, such as causal contexts. Every
-        version that sends ``Head.reach`` does."""
-        self.wants_compact = False
-        """Whether the partner has asked for compact reports of lost values; see ``Conflicts``."""
         self.has_stored = False
         """Whether the partner has reported that it has all writes from this node's store."""
         self.ticket = 0
@@ -194,8 +186,7 @@ class GroupSync(AntiEntropy[StatePartner]):
         self._requests.retransmit(peer)
 
     def send_digest(self, peer: PeerId, digest: int) -> None:
-        check = encode_body(Check(digest))
-        self._send_encoded(peer, Check, (check, COMPACT) if self.routes.is_tree else (check,))
+        self._send(peer, Check(digest))
 
     def _compare_with_all(self, now: float) -> None:
         self._compare_at = NEVER
@@ -212,7 +203,7 @@ class GroupSync(AntiEntropy[StatePartner]):
         self._send(peer, Check(self.replica.digest, Flag.REPORT), ticket)
 
     def _report(self, peer: PeerId, ticket: int) -> None:
-        self._send(peer, Have(self.replica.writer_id, self.replica.version_vector, Flag.REPORT), ticket)
+        self._send(peer, Have(self.replica.version_vector, Flag.REPORT), ticket)
 
     def refuse(self, peer: PeerId, now: float) -> None:
         """Stop replicating with a peer that has a wrong clock, and try again a second later."""
@@ -303,7 +294,7 @@ class GroupSync(AntiEntropy[StatePartner]):
         self.flush(now)
         self.replica.add_stored(stored)
         if rescued is not None:
-            self.replica.merge(rescued, 0)
+            self.replica.merge(rescued)
         writers = {item.writer_id for _, item in stored.items()}
         self.stored = {writer_id: upto for writer_id, upto in stored.version_vector.items() if writer_id in writers}
         for peer in self.members:
@@ -371,8 +362,7 @@ class GroupSync(AntiEntropy[StatePartner]):
 
     def _forward_same_updates(self, peers: Sequence[PeerId]) -> None:
         """Encode one message, and send it to all ``peers``, which must be waiting for the same updates."""
-        is_compact = all(peer in self.partners and self.partners[peer].wants_compact for peer in peers)
-        frames = forwarded_frames(self.replica, self._to_forward[peers[0]], is_compact=is_compact)
+        frames = forwarded_frames(self.replica, self._to_forward[peers[0]])
         for peer in peers:
             del self._to_forward[peer]
             self._send_encoded(peer, Changes, frames)
@@ -384,27 +374,24 @@ class GroupSync(AntiEntropy[StatePartner]):
         if isinstance(body, Closed):
             self.end_partnership(peer, now)
             return
-        # Send our pending writes before merging the peer's message. Each message of ours says which of the peer's
-        # writes we have seen. If we sent our writes after the merge, they would seem to overwrite the peer's new writes
-        # knowingly, and a conflict would go unnoticed.
+        # Send our pending writes before merging the peer's message. If we sent them after the merge, a write that has
+        # just lost against one of the peer's would be missing, and a conflict could go unnoticed.
         self.flush(now)
         partner = self.partner(peer, now)
-        partner.supports_contexts = bool(head.reach)
         self.forwarder.receive_reach(peer, (head.reach,), now)
         digest = self.replica.digest
         if isinstance(body, Check):
-            partner.wants_compact = COMPACT in rest[:1]
             if body.flags & Flag.REPORT:
-                has_others = head.audience != self.forwarder.audience and not self.routes.is_tree
+                has_others = not (self.routes.is_tree or self.forwarder.has_same_audience(peer))
                 is_deferred = self._requests.defers(peer, head.ticket, has_others=has_others)
                 self._report(peer, 0 if is_deferred else head.ticket)
             self.compare(partner, body.digest, digest)
         elif isinstance(body, Have):
             self._on_have(peer, partner, body, now)
             if body.flags & Flag.REPORT:
-                self._on_report(peer, partner, None if head.audience is None else head.ticket)
+                self._on_report(peer, partner, head.ticket)
         elif isinstance(body, Changes):
-            is_complete = self._merge(peer, body, head, rest, now)
+            is_complete = self._merge(peer, body, rest, now)
             partner.expected_digest ^= digest ^ self.replica.digest
             self._on_changes(peer, partner, body, is_complete)
         else:
@@ -422,15 +409,15 @@ class GroupSync(AntiEntropy[StatePartner]):
                 if other != peer:
                     self.greet(other, now)
 
-    def _merge(self, peer: PeerId, changes: Changes, head: Head, rest: Frames, now: float) -> bool:
+    def _merge(self, peer: PeerId, changes: Changes, rest: Frames, now: float) -> bool:
         """Like ``Replica.merge``, but also queue the new writes for forwarding to our tree neighbours."""
         contexts_frame, report, vector_frame = (*map(bytes, rest[:3]), b"", b"", b"")[:3]
         reported = self.replica.conflicts.read(report)
-        contexts = decode_contexts(contexts_frame, changes) if self.partners[peer].supports_contexts else None
+        contexts = decode_contexts(contexts_frame, changes)
         peer_vector = None if contexts is None else sender_vector(changes, vector_frame)
         branches = self.branches_beside(peer)
         updates = unseen_changes(changes, self.replica.version_vector) if branches else changes
-        if not self.replica.merge(changes, head.seen, contexts, peer_vector):
+        if not self.replica.merge(changes, contexts, peer_vector):
             return False
         if branches and updates.writers:
             self._queue_for_forwarding(peer, branches, PendingUpdates(updates, reported, self.replica.superseded), now)
@@ -454,14 +441,13 @@ class GroupSync(AntiEntropy[StatePartner]):
             self._to_forward.setdefault(branch, []).append(updates)
         self.routes.schedule_forwarding(now, source)
 
-    def _on_report(self, peer: PeerId, partner: StatePartner, ticket: int | None) -> None:
-        if ticket in (None, self._ticket):
+    def _on_report(self, peer: PeerId, partner: StatePartner, ticket: int) -> None:
+        if ticket == self._ticket:
             partner.ticket = self._ticket
         self._requests.on_answer(peer, ticket)
 
     def _on_have(self, peer: PeerId, partner: StatePartner, have: Have, now: float) -> None:
         replica = self.replica
-        partner.writer_id = have.writer_id
         partner.confirmed = have.version_vector.get(replica.writer_id, 0)
         if have.flags & Flag.RECEIPT:
             return
@@ -482,10 +468,6 @@ class GroupSync(AntiEntropy[StatePartner]):
                 self.greet(peer, now)
 
     def _on_changes(self, peer: PeerId, partner: StatePartner, changes: Changes, is_complete: bool) -> None:
-        # Learn the peer's writer id from the message: a sender that has written lists itself as the first writer. Skip
-        # forwarded writes and sync replies in a spanning tree, where the first writer is usually another node.
-        if changes.writers and not (self.routes.is_tree and changes.flags & (Flag.PASSED | Flag.ANSWER)):
-            partner.writer_id = changes.writers[0].writer_id
         partner.was_in_sync |= is_complete
         if not is_complete:
             partner.has_more()
@@ -493,7 +475,8 @@ class GroupSync(AntiEntropy[StatePartner]):
             # the peer promptly. In a spanning tree there is no hurry, because a neighbour will also forward them to us.
             partner.was_refused = not self.routes.is_tree
         elif changes.flags & Flag.RECEIPT and changes.writers:
-            self._send(peer, Have(self.replica.writer_id, {partner.writer_id: changes.writers[0].upto}, Flag.RECEIPT))
+            sender = changes.writers[0]  # a node lists itself first in a message with its own writes
+            self._send(peer, Have({sender.writer_id: sender.upto}, Flag.RECEIPT))
         if not changes.flags & Flag.ANSWER:
             return
         self.answered(peer, is_complete)
@@ -526,7 +509,7 @@ class GroupSync(AntiEntropy[StatePartner]):
         if peer in self.partners:
             self.partners[peer].expected_digest = self.replica.digest
             self.partners[peer].covered_tickets = tuple(self._requests.open)
-        self._send(peer, Have(self.replica.writer_id, self.replica.version_vector))
+        self._send(peer, Have(self.replica.version_vector))
 
     # -- sending -----------------------------------------------------------------------------------------------------
 
@@ -543,12 +526,5 @@ class GroupSync(AntiEntropy[StatePartner]):
         # This message may depend on writes that are still queued for the peer, so forward those first.
         if self._to_forward:
             self.forward_to(peer)
-        partner = self.partners.get(peer)
-        seen = 0 if partner is None else self.replica.version_vector.get(partner.writer_id, 0)
-        # Peers with earlier versions of zyre don't use the frames after the body, so omit these. A CHECK message always
-        # keeps them, because we send the first CHECK before we know the peer's version. That is safe: all versions
-        # ignore extra frames.
-        if partner is not None and not partner.supports_contexts and kind is not Check:
-            frames = frames[:1]
-        head = Head(self.group, self._time(), seen, self.forwarder.audience, ticket, self.forwarder.frame_for(peer))
+        head = Head(self.group, self._time(), ticket, self.forwarder.frame_for(peer))
         self._send_frames(peer, encode_head(kind, head), *frames)

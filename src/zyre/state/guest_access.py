@@ -169,8 +169,7 @@ class GuestAccess:
         return self._replicated_upto
 
     def remind(self) -> None:
-        """Ask the members which writes they have. This is needed if an acknowledgement was lost, and for members with
-        earlier versions of zyre, which do not acknowledge writes unasked."""
+        """Ask the members which writes they have. This is needed if an acknowledgement was lost."""
         self._content.request_reports()
 
     @property

@@ -2,7 +2,7 @@
 carry that node's writer id.
 
 These records, called *notes*, are items in sections that programs do not see. All nodes replicate and store them like
-other items, even nodes with earlier versions of zyre. Their values are JSON:
+other items. Their values are JSON:
 
     section       key                   value
     @ + section   the key of a value    [uuid, name, time at which the guest has made the write]

@@ -34,7 +34,6 @@ class StateMachine(SharedMachine[GroupSync]):
         peers are ignored."""
         self._own, self._name = own, name
         self._writer_id = writer_id
-        self._has_closed = False
         self._clock = clock
 
     # -- the program's side ------------------------------------------------------------------------------------------
@@ -47,10 +46,6 @@ class StateMachine(SharedMachine[GroupSync]):
             sync = GroupSync(
                 group, self._own, Replica(self._writer_id, self._name), send, self._time, now, self.transit
             )
-            # Members with an earlier version of zyre ignore our announcement that we have closed a state. If we open it
-            # again, they don't treat us as a new member, and stay silent unless asked. So after any close, ask the
-            # members to report which writes they have.
-            sync.wants_reports = self._has_closed
             self.add(group, sync, now)
         return sync
 
@@ -63,7 +58,6 @@ class StateMachine(SharedMachine[GroupSync]):
         self.groups[group].close(now)
         self.remove(group, now)
         self._writer_id = _next_writer_id(self._writer_id, "closed")
-        self._has_closed = True
 
     def _time(self) -> int:
         """Return the cluster's time in microseconds."""

@@ -328,7 +328,6 @@ class Replica:
     def merge(
         self,
         changes: Changes,
-        seen: int,
         contexts: ContextFrame | None = None,
         peer_vector: Mapping[int, int] | None = None,
     ) -> bool:
@@ -337,8 +336,8 @@ class Replica:
 
         The other arguments tell whether a replaced value has lost a conflict, or was seen and then overwritten. The
         causal ``contexts`` usually answer that. If they don't, we assume a conflict if the peer's version vector
-        ``peer_vector`` does not cover the value, or if a conflict report names it. Earlier versions of zyre send only
-        ``seen``: the time up to which they had this node's writes.
+        ``peer_vector`` does not cover the value, or if a conflict report names it. Changes from a store have
+        no contexts. Without a ``peer_vector``, we assume that their writer knew all writes but those of this node.
         """
         self.superseded, self._has_yielded = [], False
         if any(self.version_vector.get(writer.writer_id, 0) < writer.after for writer in changes.writers):
@@ -346,7 +345,7 @@ class Replica:
         if contexts is None:
             contexts = ContextFrame(max((writer.upto for writer in changes.writers), default=0), 0, {})
         if peer_vector is None:
-            peer_vector = ChainMap({self.writer_id: seen}, self.version_vector)
+            peer_vector = ChainMap({self.writer_id: 0}, self.version_vector)
         self.contexts.add(contexts)
         known = self.version_vector.get
         for section, items in changes.sections:
@@ -411,7 +410,7 @@ class Replica:
             )
             if is_replaced and self.conflicts.may_have_lost(slot, item) and (lost := self._lose(slot, item)):
                 self.updates.append(Update(slot, present, lost))
-        self.merge(stored.changes_since({}, Flag(0)), 0, peer_vector=stored.version_vector)
+        self.merge(stored.changes_since({}, Flag(0)), peer_vector=stored.version_vector)
         if not is_empty:
             self.drop_deleted(stored.version_vector, stored.digests())
 

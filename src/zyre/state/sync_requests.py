@@ -53,12 +53,11 @@ class SyncRequests:
         self.open[ticket] = _Request(caller)
         return True
 
-    def on_answer(self, peer: PeerId, ticket: int | None) -> None:
-        """Record a peer's reply. Earlier versions send no ticket (None), and their reply counts for all open
-        requests."""
-        for number, request in self.open.items():
-            if ticket in (None, number) and request.waiting and peer in request.waiting:
-                request.waiting.remove(peer)
+    def on_answer(self, peer: PeerId, ticket: int) -> None:
+        """Record a peer's reply."""
+        request = self.open.get(ticket)
+        if request is not None and request.waiting and peer in request.waiting:
+            request.waiting.remove(peer)
 
     def retransmit(self, peer: PeerId) -> None:
         """Send the requests that a peer has not replied to again, because messages may have been lost."""

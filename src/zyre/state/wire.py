@@ -82,8 +82,7 @@ class Flag(IntFlag):
     """In CHANGES: the rest of the message is compressed. Only this module uses the flag."""
     RECEIPT = 16
     """In CHANGES: the receiver should acknowledge the writes with a HAVE that lists only the sender. In HAVE: the
-    message is that acknowledgement. Unlike REPORT, this does not start a comparison of the replicas. Earlier versions
-    ignore the flag."""
+    message is that acknowledgement. Unlike REPORT, this does not start a comparison of the replicas."""
     PASSED = 32
     """In CHANGES: the sender is forwarding the writes of other members through the tree."""
 
@@ -103,18 +102,15 @@ new_item: Final[Callable[[tuple[int, int, bytes | None]], Item]] = partial(tuple
 class Head(NamedTuple):
     """The first frame of a message.
 
-    ``time`` is the time on the sender's clock. ``seen`` is the time up to which the sender has all writes of the
-    receiver. ``audience`` is a hash of the set of peers with which the sender replicates (see ``DigestForwarder``).
-    ``ticket`` is the id of the ``sync`` call that the message belongs to, or 0.
+    ``time`` is the time on the sender's clock. ``ticket`` is the id of the ``sync`` call that the message belongs to,
+    or 0.
     """
 
     group: str
     time: int
-    seen: int = 0
-    audience: int | None = None
     ticket: int = 0
     reach: bytes = b""
-    """An encoded ``Reach``. Earlier versions of zyre do not send it."""
+    """An encoded ``Reach``."""
 
 
 class Check(NamedTuple):
@@ -128,7 +124,6 @@ class Have(NamedTuple):
     """A sync request: the sender gives its version vector, and asks for the writes that it lacks. With the flag REPORT
     or RECEIPT, the message only reports what the sender has."""
 
-    writer_id: int
     version_vector: Mapping[int, int]
     flags: Flag = Flag(0)
 
@@ -193,11 +188,7 @@ _KINDS: Final = {Check: _CHECK, Have: _HAVE, Changes: _CHANGES, Listing: _LISTIN
 
 def encode_head(kind: type[Body], head: Head) -> bytes:
     """Return the first frame of a message."""
-    start = _HEAD.pack(_VERSION, _KINDS[kind], head.time, head.seen) + pack_string(head.group)
-    if head.audience is None:
-        return start
-    ticket = _NUMBER.pack(head.ticket) if head.ticket or head.reach else b""
-    return start + _COUNT.pack(head.audience) + ticket + head.reach
+    return _HEAD.pack(_VERSION, _KINDS[kind], head.time, head.ticket) + pack_string(head.group) + head.reach
 
 
 def encode_body(body: Body) -> bytes:
@@ -207,7 +198,7 @@ def encode_body(body: Body) -> bytes:
     if isinstance(body, Closed):
         return b""
     if isinstance(body, Have):
-        return _CHECK_BODY.pack(body.writer_id, body.flags) + encode_version_vector(body.version_vector)
+        return bytes((body.flags,)) + encode_version_vector(body.version_vector)
     if isinstance(body, Listing):
         digests = struct.pack(f">{len(body.digests)}Q", *body.digests)
         return (
@@ -262,17 +253,14 @@ def decode(frames: Sequence[bytes | memoryview]) -> tuple[Head, Body]:
     if len(frames) < 2 or len(frames[0]) < _HEAD.size:
         raise DecodeError("message of a shared state is truncated")
     first = bytes(frames[0])
-    version, kind, time, seen = _HEAD.unpack_from(first)
+    version, kind, time, ticket = _HEAD.unpack_from(first)
     if version != _VERSION:
         raise DecodeError(f"message of a shared state has the unknown version {version}")
     reader = _READERS.get(kind)
     if reader is None:
         raise DecodeError(f"message of a shared state has the unknown kind {kind}")
     fields = Cursor(first, _HEAD.size)
-    group = fields.string("group")
-    audience = fields.number4("audience") if fields.left >= _COUNT.size else None
-    ticket = fields.number8("ticket") if fields.left >= _NUMBER.size else 0
-    head = Head(group, time, seen, audience, ticket, fields.raw(fields.left, "reach"))
+    head = Head(fields.string("group"), time, ticket, fields.raw(fields.left, "reach"))
     return head, reader(Cursor(bytes(frames[1])))
 
 
@@ -314,8 +302,8 @@ def _read_check(fields: Cursor) -> Check:
 
 
 def _read_have(fields: Cursor) -> Have:
-    writer_id, flags = fields.number8("life"), Flag(fields.number1("flags"))
-    return Have(writer_id, _read_version_vector(fields), flags)
+    flags = Flag(fields.number1("flags"))
+    return Have(_read_version_vector(fields), flags)
 
 
 def _read_version_vector(fields: Cursor) -> dict[int, int]:
