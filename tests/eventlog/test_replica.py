@@ -40,7 +40,8 @@ class Ada(Replica):
     def hear(self, sender, *frames):
         for frame in frames:
             kind, _, start = wire.open_message(frame)
-            self.receive(sender[0], kind, frame, start, self.now)
+            reach = self.forwarder.frame_for(ADA[0])  # the sender has the same partners
+            self.receive(sender[0], kind, frame, start, self.now, rest=(reach,))
 
     def write(self, *contents):
         for content in contents:
@@ -81,7 +82,8 @@ def test_a_record_is_sent_at_once_and_removed_when_it_is_old():
 
 def test_records_are_confirmed_after_a_delay_unless_they_are_large_or_the_writer_asks():
     ada = Ada()
-    ada.hear(BOB, records(BOB, 1, 2), records(BOB, 2, 4), wire.encode_probe(GROUP), *[records(BOB, 5, 5)] * 2)
+    ada.hear(BOB, records(BOB, 1, 2), records(BOB, 2, 4), wire.encode_probe(GROUP))
+    ada.hear(BOB, *[records(BOB, 5, 5, content=bytes(16 * 1024))] * 2)
     ada.hear(CLEO, records(CLEO, 1, 1, content=bytes(256 * 1024 - len(records(CLEO, 1, 1)) + 1)))
     ada.hear(BOB, heads(*[(BOB, 1, 5)] * 999, (ADA, 1, 9)), wire.encode_digest(GROUP, ada.history.digest()))  # no news
     assert (ada.history.records, ada.is_complete, ada.old) == (6, True, {})
@@ -109,7 +111,7 @@ def test_records_that_never_come_are_requested_ten_times():
     """A defective member had claimed to have them, and all readers by time waited."""
     ada = Ada()
     ada.hear(BOB, records(BOB, 2, 2))
-    assert ada.until(12) == "10.1 bob fetch 1, 10.25 bob ack 0, 11.1 bob fetch 1"
+    assert ada.until(12) == "10.1 bob fetch 1, 11.1 bob fetch 1"
     assert (ada.until(19).count("fetch"), ada.is_complete) == (7, False)
     assert (ada.until(20), ada.is_complete) == ("19.1 bob fetch 1", True)
     assert ada.until(60) == "24.1 bob digest"
@@ -124,14 +126,14 @@ def test_records_of_an_absent_writer_come_from_any_member_that_has_them():
     ada = Ada()
     ada.hear(BOB, heads((DORA, 1, 5)), records(DORA, 1, 1))
     ada.hear(CLEO, heads((DORA, 2, 9)))
-    assert ada.until(12) == "10 bob fetch 1, 10.25 bob ack 0, 11 cleo digest, 12 cleo fetch 2"
+    assert ada.until(12) == "10 bob fetch 1, 11 cleo digest, 12 cleo fetch 2"
     ada.greet(CLEO[0], 12)
     ada.hear(CLEO, wire.encode_gone(GROUP, wire.Span(DORA, 2, 2)))
     assert ada.until(12) == "12 cleo fetch 2, 12 cleo digest, 12 bob fetch 2"
     ada.leave(BOB[0], 12)
     assert (ada.until(12.6), ada.is_complete) == ("12 cleo fetch 3, 12.5 cleo digest", False)
     ada.hear(CLEO, records(DORA, 3, 9))
-    assert (ada.until(14), ada.is_complete, ada.history.records) == ("12.85 cleo ack 0", True, 8)
+    assert (ada.until(14), ada.is_complete, ada.history.records) == ("", True, 8)
 
 
 def test_lost_records_are_reported_as_gone_and_requested_from_a_member_that_has_them():

@@ -8,7 +8,7 @@ from zyre.services import Service, start
 
 MESH = 20
 CONFIG = NodeConfig(limits=Limits(mesh=MESH))
-WITHOUT_TREE = SUPPORTED_EXTENSIONS - {"tree"}
+WITHOUT_ROSTER = SUPPORTED_EXTENSIONS - {"roster"}
 
 
 def cluster(lan, count=50, groups=(), extensions=None):
@@ -99,7 +99,7 @@ def test_large_group_is_refused(lan, tmp_path):
 
 def test_shared_data_are_refused_without_the_extension_for_trees(lan):
     pytest.importorskip("pycrdt")
-    node = cluster(lan, 25, ["ALL"], WITHOUT_TREE)[0]
+    node = cluster(lan, 25, ["ALL"], WITHOUT_ROSTER)[0]
     for call in (node.state, node.eventlog, node.document, node.timeline):
         with pytest.raises(zyre.UsageError, match="has 24 other nodes"):
             call("ALL")
@@ -107,7 +107,7 @@ def test_shared_data_are_refused_without_the_extension_for_trees(lan):
 
 @pytest.mark.full
 def test_group_that_outgrows_the_limit_refuses_writes_and_resumes(lan, caplog):
-    nodes = cluster(lan, extensions=WITHOUT_TREE)
+    nodes = cluster(lan, extensions=WITHOUT_ROSTER)
     before = links(nodes)
     opened = [(node.state("ALL"), node.eventlog("ALL"), node.jobs("ALL")) for node in nodes]
     state, log, jobs = opened[-1]
@@ -135,7 +135,7 @@ def test_group_that_outgrows_the_limit_refuses_writes_and_resumes(lan, caplog):
 
 @pytest.mark.slow
 def test_timeline_reaches_waiting_peers_when_the_cluster_shrinks(lan):
-    nodes = cluster(lan, 2, extensions=WITHOUT_TREE)
+    nodes = cluster(lan, 2, extensions=WITHOUT_ROSTER)
     film = nodes[0].timeline("film")
     film.pause(7.0)
     late = lan.node("late", config=CONFIG, start=False)

@@ -6,11 +6,10 @@ anti-entropy. When ``AntiEntropy`` finds that two digests differ, a node sends i
 and gets the edits that it lacks. In a large cluster, a node sends its edits only to its *branches*, which are its
 neighbours in a spanning tree. They forward the edits as if they were their own.
 
-    frame 1   number-1 version, number-1 kind, number-8 number of the sender's last edit, string name of the document,
-              number-4 audience (only for earlier versions)
+    frame 1   number-1 version, number-1 kind, number-8 number of the sender's last edit, string name of the document
     frame 2   CHECK: number-8 digest; HAVE: state; EDIT and ANSWER: update. State and update are those of Yjs.
               CLOSED: nothing. The program of the sender has closed the document.
-    frame 3   a ``Reach``; earlier versions send none
+    frame 3   a ``Reach``
 
 If more than 16 MiB of edits are queued for a slow peer, they are dropped. The peer fetches the missing edits when its
 queue has drained.
@@ -39,7 +38,6 @@ __all__ = ["DocumentMachine", "Replica"]
 _VERSION: Final = 1
 _CHECK, _HAVE, _EDIT, _ANSWER, _CLOSED = 1, 2, 3, 4, 5
 _HEAD: Final = struct.Struct(">BBQ")
-_AUDIENCE: Final = struct.Struct(">I")
 _DIGEST: Final = struct.Struct(">Q")
 #: Yjs holds an edit back if it depends on a missing edit of another writer. This is how long we expect that to last at
 #: most, in seconds. It equals the default of ``Timing.unreachable``.
@@ -219,8 +217,7 @@ class Exchange(AntiEntropy[DocPartner]):
         if self.routes.is_tree:
             self._pass_to(peer)
         number = self._edits + (self.partners[peer].passed if peer in self.partners else 0)
-        audience = _AUDIENCE.pack(self.forwarder.audience)
-        head = _HEAD.pack(_VERSION, kind, number) + pack_string(self._name) + audience
+        head = _HEAD.pack(_VERSION, kind, number) + pack_string(self._name)
         self._send_frames(peer, head, content, self.forwarder.frame_for(peer))
 
 

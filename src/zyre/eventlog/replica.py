@@ -210,7 +210,7 @@ class Replica(ReplicaProtocol):
         if self._ack_at <= now:
             self._ack_at = NEVER
             for member in self._members.values():
-                if self._expects_ack(member):
+                if member.bytes_to_ack >= _MIN_ACK_BYTES:
                     self._send_ack(member)
         for key in self._retries.due(now):
             self._retry(key, now)
@@ -676,13 +676,8 @@ class Replica(ReplicaProtocol):
         member.latest = now, size
         if member.bytes_to_ack >= _ACK_BYTES:
             self._send_ack(member)
-        elif self._ack_at == NEVER and self._expects_ack(member):
+        elif self._ack_at == NEVER and member.bytes_to_ack >= _MIN_ACK_BYTES:
             self._ack_at = now + _ACK_DELAY
-
-    def _expects_ack(self, member: _Member) -> bool:
-        """Whether a member is owed an ACK although it has not asked for one. That is so once ``_MIN_ACK_BYTES`` have
-        arrived from it, or after any record if it runs an earlier version of zyre."""
-        return member.bytes_to_ack >= (_MIN_ACK_BYTES if self.forwarder.takes_part(member.peer) else 1)
 
     def _send_ack(self, member: _Member) -> None:
         number = self._last((member.peer, member.writer_id))

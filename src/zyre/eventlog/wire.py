@@ -14,8 +14,8 @@
 
     records        frames of each, 1 | flags, 1 | count, 2 | sizes, 4 each | times, 8 each | all frames
 
-HEADS, DIGEST and RECORDS have two more frames, which earlier versions may leave out. The first has the age of the
-records in seconds (8 bytes), and is empty if they are new. The second is a ``Reach``; see zyre.services.reach.
+HEADS, DIGEST and RECORDS have two more frames. The first has the age of the records in seconds (8 bytes), and is empty
+if they are new. The second is a ``Reach``; see zyre.services.reach.
 
 A stream contains the records that one node has appended during one run, numbered from 1. ``life`` is the writer id,
 which identifies that run. If all frames have the same size, the flag EQUAL is set, and the size is sent only once. A
@@ -337,8 +337,8 @@ def encode_age(age: float) -> bytes:
 
 
 def decode_age(frames: Sequence[bytes | memoryview]) -> float:
-    """Return the age of a message's records in seconds. It is 0 if the frame is missing or empty, as with new records
-    and with senders of earlier versions."""
+    """Return the age of a message's records in seconds. It is 0 if the frame is missing or empty, as with new
+    records."""
     return float(min(int.from_bytes(frames[1][:8], "big"), _MAX_AGE_SECONDS)) if len(frames) > 1 else 0.0
 
 

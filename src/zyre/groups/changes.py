@@ -84,8 +84,6 @@ class BaseChanges(Closing, Attention):
         if has_changed:
             self._wake()
 
-    hear = on_events  # the name up to version 1.0, which is a part of the public interface
-
     def _concerns(self, event: Event) -> bool:
         if not isinstance(event, (Join, Leave)) or event.group != self.group:
             return False

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from typing import Final
 
-from zyre.core.elections.lease_voting import FEATURE
 from zyre.core.host import Lifecycle, require_own_process
 from zyre.errors import LockTimeout
 from zyre.groups.lock_queue import Turn
@@ -20,7 +19,7 @@ __all__ = ["NO_VOTE", "AsyncLock", "BaseLock", "Lock"]
 
 #: Why a node can get no lock, and cannot be elected by a majority.
 NO_VOTE: Final = (
-    "this node does not take part in votes, because its extensions leave out 'leases': create it without extensions=, "
+    "this node does not take part in votes, because it is a plain 36/ZRE node: create it without extensions=, "
     "and without ZYRE_EXTENSIONS"
 )
 
@@ -71,7 +70,7 @@ class BaseLock:
     def _begin_wait(self, timeout: float | None, *, is_block: bool) -> LockWait:
         key = self.group, self.name
         require_own_process(self._host, "lock")
-        if FEATURE not in self._host.machine.extensions:
+        if not self._host.machine.extensions:
             raise LockTimeout(*key, timeout or 0.0, NO_VOTE)
         self._limit.require(self.group, self.size)
         return LockWait(

@@ -7,12 +7,12 @@ contest with ``size``, 0.8 for each held lock, and 3 when a lock changes hands. 
 s.
 
 In a group with more than 200 other members, a call raises UsageError if the group has more than twice ``size`` members,
-or if the node lacks the extension ``polls``. If the group grows that large later, the node logs a warning.
+or if the node lacks the extension ``roster``. If the group grows that large later, the node logs a warning.
 """
 
 from __future__ import annotations
 
-from zyre.core.elections.polling.large_groups import POLL_EXTENSIONS, wrong_size
+from zyre.core.elections.polling.large_groups import wrong_size
 from zyre.errors import UsageError
 from zyre.services.group_limit import GroupLimit
 from zyre.services.runtime import ServiceNode, runtime_of
@@ -26,10 +26,10 @@ class VoteLimit:
 
     def __init__(self, node: ServiceNode, call: str) -> None:
         self._limit = GroupLimit(node, call)
-        self._can_poll = runtime_of(node).host.machine.extensions >= POLL_EXTENSIONS
+        self._can_poll = "roster" in runtime_of(node).host.machine.extensions
 
     def require(self, group: str, size: int = 0) -> None:
-        """Raise UsageError if the group is large, and this node lacks an extension, or ``size`` is far too small."""
+        """Raise UsageError if the group is large, and this node cannot hold polls, or ``size`` is far too small."""
         limit = self._limit
         if not self._can_poll:
             limit.require_now(group)

@@ -204,8 +204,8 @@ class AntiEntropy(ReplicaProtocol, Generic[P]):
 
     def _invite_sync_requests(self) -> None:
         """Send a made-up digest to the partners that may lack our writes. The digest matches no replica, so each
-        partner responds with a sync request, whatever its version of zyre. Once we have answered that request, we know
-        that the partner has been sent all our writes."""
+        partner responds with a sync request. Once we have answered that request, we know that the partner has been
+        sent all our writes."""
         unique = int.from_bytes(blake2b(self._own.octets, digest_size=8).digest())
         for peer, partner in self.partners.items():
             if not partner.is_served:

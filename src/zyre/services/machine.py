@@ -52,7 +52,7 @@ class ServiceMachine:
         self.outbox.append((peer, frames))
 
     def refuse(self, peer: PeerId, reason: object) -> None:
-        """Count a message that cannot be used, because its sender has a defect or another version."""
+        """Count a message that cannot be used, because its sender has a defect."""
         self.refused += 1
         self.complaints.setdefault(peer, str(reason))
 
@@ -107,7 +107,7 @@ class ServiceMachine:
 
     def messages_lost(self, peer: PeerId, now: float) -> None:
         """Called when messages from or to a peer may have been lost: at most 0.1 s after a connection has broken, and
-        about a second after a single loss. Nodes with earlier versions of zyre do not get this call."""
+        about a second after a single loss."""
 
     def order_restored(self, peer: PeerId, now: float) -> None:
         """Called when all large messages to a peer have been sent, if the service has set ``sends_bursts``. Large

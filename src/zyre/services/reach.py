@@ -1,6 +1,6 @@
 """The part of a message in which a member describes its set of replication peers; see ``DigestForwarder``.
 
-Earlier versions of zyre ignore it. It is specified in docs/reference/protocol/wire-services.md.
+It is specified in docs/reference/protocol/wire-services.md.
 """
 
 from __future__ import annotations
@@ -40,8 +40,7 @@ def encode_reach(audience: int, asks: bool, promises: bool, unreached: tuple[Pee
 
 
 def decode_reach(frame: bytes) -> Reach | None:
-    """Decode a ``Reach``, or return None if it is truncated. The caller can still use the rest of the message, as if it
-    came from an earlier version."""
+    """Decode a ``Reach``, or return None if it is truncated. The caller can still use the rest of the message."""
     if len(frame) < _START.size:
         return None
     audience, flags, count = _START.unpack_from(frame)

@@ -4,7 +4,7 @@
     NamedPlan   version | 2 | name | stamp, 8 | writer, 16 | count, 1 | for each cue: at, 8 | position, 8 | speed, 8
 
 Names are strings with one byte for their length. A second frame has a ``Reach``. If a plan is sent to a single peer in
-reply to its digest, ``ANSWER`` follows as a third frame. Earlier versions neither send nor read these extra frames.
+reply to its digest, ``ANSWER`` follows as a third frame.
 """
 
 from __future__ import annotations

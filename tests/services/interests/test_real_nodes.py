@@ -1,25 +1,11 @@
-"""Patterns on real sockets: floods, certificates, journals, and a sender of the last release without them."""
-
-import os
-import subprocess
-import sys
+"""Patterns on real sockets: floods, certificates and journals."""
 
 import pytest
 
 import zyre
-from tests.peers.harness import unused_port
-from tests.support.nodes import PATIENCE, expect, in_threads, maker, until
-from tests.support.releases import released
+from tests.support.nodes import expect, in_threads, maker, until
 from zyre.services.interests import PATTERNS_HEADER, follow, receivers
 from zyre.sim.replay import Replay
-
-OLD_SENDER = """
-import sys, zyre
-with zyre.Node("old", port=int(sys.argv[1]), interface="lo", groups=["a/1"], journal=sys.argv[2]) as node:
-    node.group("a/1").wait_for(1, timeout=60)
-    node.shout("a/2", "unseen")
-    node.shout("a/1", "seen")
-"""
 
 
 @pytest.fixture
@@ -93,15 +79,3 @@ def test_journals_with_patterns_replay(start, tmp_path):
     for node in (sensor, display):
         node.stop()
         assert list(Replay(tmp_path / node.name))
-
-
-@pytest.mark.slow
-def test_a_follower_joins_the_visible_groups_for_version_1_0(start, tmp_path):
-    port, journal = unused_port(), tmp_path / "journal"
-    display = start("display", port=port)
-    follow(display, "a/*")
-    environment = os.environ | {"PYTHONPATH": str(released("480f5721") / "src")}
-    command = [sys.executable, "-c", OLD_SENDER, str(port), journal]
-    subprocess.run(command, env=environment, check=True, timeout=3 * PATIENCE)
-    assert expect(display, zyre.Shout).content == (b"seen",)
-    assert list(Replay(journal))  # the replay must not match patterns either

@@ -19,7 +19,7 @@ from zyre.wire.services import CLOCK
 
 pytestmark = pytest.mark.slow
 each_kind = pytest.mark.parametrize("kind", KINDS)
-EARLIER = SUPPORTED_EXTENSIONS - {"tree"}
+WITHOUT_ROSTER = SUPPORTED_EXTENSIONS - {"roster"}
 
 
 @pytest.fixture
@@ -329,9 +329,9 @@ def test_changes_go_round_a_member_that_has_closed_or_is_held_up(lan, kind):
 
 @pytest.mark.full
 @each_kind
-def test_a_group_grows_and_shrinks_through_the_limit_of_an_earlier_version(lan, caplog, kind):
+def test_a_group_grows_and_shrinks_through_the_limit_of_a_member_without_trees(lan, caplog, kind):
     group = begin(lan, kind, 4, mesh=6)
-    old = group.start(extensions=EARLIER)
+    old = group.start(extensions=WITHOUT_ROSTER)
     lan.run_for(4)
     all_write(group)
     copy = group.copies.pop(old)
@@ -447,7 +447,7 @@ def test_too_many_objects_are_refused(lan, monkeypatch):
 
 @pytest.mark.full
 def test_a_group_within_the_limit_stays_fully_connected_in_a_large_cluster(lan):
-    """A tree has weaker guarantees than such a group had in earlier versions."""
+    """A tree has weaker guarantees than a mesh."""
     team = begin(lan, State, 34, mesh=30, uses=False).nodes[:20]
     states = [node.state("TEAM") for node in team]
     for state in states:

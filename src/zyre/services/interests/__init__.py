@@ -76,7 +76,7 @@ class _Interests:
         """The pattern of each call of ``follow``."""
         self._counts: Counter[str] = Counter()
         self._announced: list[str] = []
-        self._can_announce = "news" in runtime.host.machine.extensions
+        self._can_announce = bool(runtime.host.machine.extensions)
         self._joins = Joins(runtime.host, runtime.limits)
 
     def add(self, pattern: str, as_member: bool) -> Callable[[], None]:

@@ -1,8 +1,8 @@
 """Joins groups on behalf of subscriptions: the named group for a pattern without wildcards, and all visible matching
 groups if some sender cannot match patterns.
 
-Such senders are other ZRE implementations, earlier versions of zyre, and peers behind a bridge. A group that was joined
-for them stays joined until the subscription ends, because a short-lived sender may come back.
+Such senders are plain 36/ZRE peers, and peers behind a bridge. A group that was joined for them stays joined
+until the subscription ends, because a short-lived sender may come back.
 """
 
 from __future__ import annotations
@@ -14,10 +14,8 @@ from typing import TYPE_CHECKING, Any, Final
 
 from zyre.config import Limits, require_hello_fits
 from zyre.core.host import Host
-from zyre.core.membership.group_and_header_sync import PatternsIgnored
 from zyre.errors import InvalidConfig, NodeStopped
 from zyre.events import Enter, Exit, Join, Leave
-from zyre.identity import PeerId
 from zyre.roster import Peer
 from zyre.support.patterns import has_wildcard, selects_group
 from zyre.wire.guests import is_far
@@ -31,7 +29,7 @@ __all__ = ["Joins"]
 _USER: Final = "interests"
 #: Wildcards join groups only up to this fraction of ``Limits.groups``, so that the program can still join its own.
 _MAX_GROUP_SHARE: Final = 0.9
-_RELEVANT: Final = frozenset({Enter, Exit, Join, Leave, PatternsIgnored})
+_RELEVANT: Final = frozenset({Enter, Exit, Join, Leave})
 
 _log = logging.getLogger("zyre")
 
@@ -45,9 +43,6 @@ class Joins:
         self._wildcards: dict[str, bool] = {}
         """The patterns with wildcards. Each maps to whether it was announced to the senders."""
         self._joined: set[str] = set()
-        self._ignoring: set[PeerId] = set()
-        """The connected peers that have shown by their reply that they ignore our patterns, as earlier versions of zyre
-        do."""
         self._is_update_due = False
         self._has_warned = False
         host.subscribe(self, lambda machine: None)
@@ -87,10 +82,7 @@ class Joins:
         # from another network.
         if peer.via is not None:
             return is_far(peer.headers)
-        # In a large cluster, we may have no connection to the peer, so it cannot tell us whether it matches our
-        # patterns. To be safe, assume that it ignores them if its version of zyre differs from ours.
-        is_doubtful = peer.link == "on demand" and peer.version != self._host.machine.version
-        return is_doubtful or "news" not in peer.extensions or peer.uuid in self._ignoring
+        return not peer.extensions
 
     def _has_room(self, driver: Driver, group: str) -> bool:
         groups = {*driver.machine.own_groups, group}
@@ -118,11 +110,6 @@ class Joins:
     def on_events(self, events: list[Any]) -> None:
         if _RELEVANT.isdisjoint(map(type, events)):
             return
-        for event in events:
-            if type(event) is PatternsIgnored:
-                self._ignoring.add(event.peer)
-            elif type(event) is Exit:
-                self._ignoring.discard(event.peer)
         if not self._is_update_due and (self._names or self._wildcards):
             self._is_update_due = True
             self._host.call_soon(self._update)

@@ -116,7 +116,7 @@ class Overdue:
         try:
             with self._host.calling("sync") as driver:
                 record = driver.machine.directory.by_id.get(self._peer)
-                if record is None or record.state is not READY or "tally" not in record.extensions:
+                if record is None or record.state is not READY:
                     return Verdict.UNANSWERED
                 if driver.is_silent(record, silence):
                     return Verdict.SILENT

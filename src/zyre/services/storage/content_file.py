@@ -116,8 +116,8 @@ class ContentFile(RecordFile):
         return entries
 
     def _resume_repeating(self, entries: list[bytes]) -> None:
-        """Find the entries that lack their redundant copy, because the program crashed, or used an earlier version of
-        zyre. The copies are written with the next batch."""
+        """Find the entries that lack their redundant copy, because the program crashed, or because an earlier version
+        of zyre has written the file. The copies are written with the next batch."""
         last = max((place for place, entry in enumerate(entries) if entry == _SPACER), default=-1)
         repeated = set(entries[: last + 1])
         self._unrepeated += b"".join(packed(entry) for entry in dict.fromkeys(entries) if entry not in repeated)

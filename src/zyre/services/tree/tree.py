@@ -89,7 +89,7 @@ class Tree(Routes):
         self._refusing: set[PeerId] = set()
         """The members that have refused a mesh link, because they use a tree while this node does not."""
         self._unnotified: set[PeerId] = set()
-        """Members with an earlier version of zyre that still regard this node as their partner, because they cannot be
+        """Members without support for trees that still regard this node as their partner, because they cannot be
         notified of the switch to a tree."""
         self._gone: dict[PeerId, None] = {}
         self._due_at = self._forward_at = self._forward_up_at = self._refresh_at = self._recheck_at = NEVER

@@ -25,7 +25,8 @@ if TYPE_CHECKING:
 
 __all__ = ["Use", "Uses", "key_of", "uses_of"]
 
-_EXTENSIONS: Final = frozenset({"tree", "roster"})
+#: Members announce their open objects in the entries of this extension, so a node without it cannot join a tree.
+_EXTENSION: Final = "roster"
 #: While a group may still become large, it uses a full mesh only up to this many other members. Together with its eight
 #: neighbours in the overlay, a node then stays below 32 connections.
 _MAX_EARLY_MESH_MEMBERS: Final = 16
@@ -124,10 +125,10 @@ class Uses:
         send_to(self._host, peer, (MARK + bytes([KNOCK]), b""))
 
     def lacks_tree_support(self, peer: PeerId) -> bool:
-        """Whether a peer does not support trees, usually because it has an earlier version of zyre."""
+        """Whether a peer cannot take part in trees, because it lacks the extension ``roster``."""
         entry = self._node.directory.listed.get(peer)
         found = self._host.roster.get(peer) if entry is None else entry.public
-        return found is not None and not found.extensions >= _EXTENSIONS
+        return found is not None and _EXTENSION not in found.extensions
 
     def name_of(self, peer: PeerId) -> str:
         found = self._host.roster.get(peer)
@@ -155,5 +156,5 @@ class Uses:
 
 def uses_of(node: ServiceNode) -> Uses | None:
     """Return the node's ``Uses``, which tracks which peers have which objects open. None if the node's settings disable
-    an extension that replication over trees needs."""
-    return service_of(node, Uses, Uses) if runtime_of(node).host.machine.extensions >= _EXTENSIONS else None
+    the extension that replication over trees needs."""
+    return service_of(node, Uses, Uses) if _EXTENSION in runtime_of(node).host.machine.extensions else None
