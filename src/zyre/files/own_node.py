@@ -19,7 +19,7 @@ from zyre.engine.node_host import NodeHost
 from zyre.errors import InvalidPeer, NodeNotStarted, ZyreError
 from zyre.files.thread_priority import ThreadPriority
 from zyre.files.wire import SERVICE, Message, encode
-from zyre.requests import requests
+from zyre.requests import outgoing_requests
 from zyre.services.circles import circles_of
 from zyre.services.meeting.absence import add_refusal
 from zyre.services.runtime import ServiceNode, runtime_of
@@ -191,7 +191,9 @@ class OwnNode:
 
     def request(self, peer: PeerId, message: Message, timeout: float) -> tuple[bytes, ...]:
         """Send a request to a peer, and return the frames of the reply. Raises CallError, NodeStopped."""
-        return requests.request(runtime_of(self._node).calls, peer, SERVICE, (encode(message),), timeout).content
+        return outgoing_requests.request(
+            runtime_of(self._node).calls, peer, SERVICE, (encode(message),), timeout
+        ).content
 
     def is_ours(self, peer: PeerId) -> bool:
         """Whether a peer runs this package, and has not switched off its protocol extensions."""

@@ -17,7 +17,7 @@ from zyre.events import Join
 from zyre.files.link.adaptive_timeout import AdaptiveTimeout
 from zyre.files.link.compression import Decompressor
 from zyre.files.service import FileNode
-from zyre.requests import requests
+from zyre.requests import outgoing_requests
 from zyre.services.circles import circles_of
 from zyre.services.group_limit import GroupLimit
 from zyre.services.runtime import runtime_of
@@ -117,7 +117,7 @@ class Members:
         def send(wish: str) -> tuple[bytes, ...]:
             rest = (reach, wish.encode()) if wish else (reach,) if reach else ()
             ask = partial(
-                requests.request, runtime_of(self._node).calls, peer, SERVICE, (encode_request(request), *rest)
+                outgoing_requests.request, runtime_of(self._node).calls, peer, SERVICE, (encode_request(request), *rest)
             )
             # We don't need the replies to these two requests, so a timeout does no harm, and need not grow on a slow
             # link.

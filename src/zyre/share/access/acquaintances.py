@@ -21,7 +21,7 @@ from zyre.engine.security.secured_marks import FOLDER_MARKER
 from zyre.errors import CallError, NodeStopped
 from zyre.events import Exit, Join, Leave
 from zyre.files.link.adaptive_timeout import AdaptiveTimeout
-from zyre.requests import requests
+from zyre.requests import outgoing_requests
 from zyre.services.circles import circles_of
 from zyre.services.runtime import ServiceNode, runtime_of
 from zyre.share.access.credentials import MAX_TICKETS, digest_of_ticket, proof_of
@@ -159,7 +159,9 @@ class Acquaintances:
                     waiting.put(visit)
 
     def _request(self, visit: _Visit, request: ShareRequest) -> tuple[bytes, ...]:
-        ask = partial(requests.request, runtime_of(self._node).calls, visit.peer, SERVICE, (encode_request(request),))
+        ask = partial(
+            outgoing_requests.request, runtime_of(self._node).calls, visit.peer, SERVICE, (encode_request(request),)
+        )
         return self._adaptive_timeout.request(ask, _REQUEST_TIMEOUT, _MAX_REQUEST_TIMEOUT).content
 
     def _answer_for(self, visit: _Visit) -> Answer | None:
