@@ -20,8 +20,7 @@ OPTIONAL = ["pytest", "_pytest", "setuptools", "pkg_resources", "pip", "PyInstal
 def own_modules():
     """All modules of zyre. Most are loaded by name, and the folders of pages are no packages."""
     for path in (SOURCE / "zyre").rglob("*.py"):
-        if path.stem != "pytest_plugin":
-            yield ".".join(path.relative_to(SOURCE).with_suffix("").parts).removesuffix(".__init__")
+        yield ".".join(path.relative_to(SOURCE).with_suffix("").parts).removesuffix(".__init__")
 
 
 def own_files():

@@ -397,9 +397,7 @@ if not _typing.TYPE_CHECKING:  # a type checker that sees this function accepts 
 
     def __getattr__(name: str) -> object:
         if name not in _LATER and name not in _MODULES:
-            from zyre.support.system.libzyre_binding import missing_name_error
-
-            raise missing_name_error(name, _sys._getframe(1))
+            raise AttributeError(f"module 'zyre' has no attribute {name!r}")
         from importlib import import_module
 
         if name in _MODULES:

@@ -52,7 +52,7 @@ print(*sorted(name for name in sys.modules if name.startswith("zyre.")))
 
 #: Packages and modules that are loaded on first use.
 LATER = [
-    "aio", "requests.dispatcher", "requests.async_services", "requests.async_requests", "requests.outgoing_requests",
+    "requests.dispatcher", "requests.async_services", "requests.async_requests", "requests.outgoing_requests",
     "requests.values", "cli",
     "conformance", "core.journal.checkpoint", "core.gossip", "core.journal.journal", "diagnosis",
     "engine.security.curve_protection", "engine.security.factory", "engine.security.member_certificates",
@@ -60,7 +60,7 @@ LATER = [
     "engine.storage.identity_file", "engine.security.certificate_files", "engine.storage.journal_file",
     "engine.security.signing", "engine.security.secret", "engine.storage.durable_messages",
     "engine.security.zap_handler", "gossip", "groups", "lowlevel",
-    "node.async_node", "node.exactly_once", "pytest_plugin",
+    "node.async_node", "node.exactly_once",
     "security.access_rules", "security.beacon_seal", "security.certificate", "security.credential",
     "security.revocation",
     "security.secret", "sim", "sockets", "streams", "testing", "conversion.arrays",

@@ -32,7 +32,6 @@ from zyre.services.runtime import Runtime
 from zyre.statistics import Statistics
 from zyre.support.environment import with_trigger_mark
 from zyre.support.plain_text import safe
-from zyre.support.replaceable import replaceable
 from zyre.valid_names import check_collection, check_group
 from zyre.waiting.handlers import Handlers, Registering
 
@@ -500,7 +499,7 @@ class BaseNode(Offering, Registering, Sends, Services):
         """
         return "" if self._node_runtime.protection is None else self._node_runtime.protection.public_key
 
-    @replaceable
+    @property
     def private(self) -> bool:
         """True if other nodes can observe only the counters of this node, but none of its texts, such as log lines."""
         return self._node_runtime.hides_texts

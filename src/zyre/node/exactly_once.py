@@ -24,8 +24,9 @@ _TABLES = (
     "zyre_done (peer TEXT PRIMARY KEY, stream INTEGER NOT NULL, number INTEGER NOT NULL)",
     "zyre_earlier (peer TEXT PRIMARY KEY, stream INTEGER NOT NULL, number INTEGER NOT NULL)",
 )
-#: Versions up to 0.3 wrote only ``zyre_done``, where one row means that all lower streams are processed, too. This
-#: statement recognises such a row by its absence from ``zyre_streams``, and saves it before it is overwritten.
+#: Migrates stored data. A database that was written with zyre 0.1 to 0.3 has only ``zyre_done``, where one row means
+#: that all lower streams are processed, too. This statement recognises such a row by its absence from ``zyre_streams``,
+#: and saves it before it is overwritten.
 _KEEP_EARLIER = """REPLACE INTO zyre_earlier
     SELECT * FROM zyre_done WHERE peer = :peer EXCEPT SELECT * FROM zyre_streams WHERE peer = :peer"""
 _NOTE_HIGHEST = "REPLACE INTO zyre_done SELECT * FROM zyre_streams WHERE peer = ? ORDER BY stream DESC LIMIT 1"
@@ -71,7 +72,7 @@ def _is_fresh(connection: sqlite3.Connection, peer: str, stream: int, number: in
 
     Message numbers are compared only within their stream, because stream ids do not always grow: if a backup is
     restored on a computer with a wrong clock, a new stream can get a lower id than an earlier one. The table
-    ``zyre_earlier`` has the last message that a version up to 0.3 has processed.
+    ``zyre_earlier`` has the rows that ``_KEEP_EARLIER`` has migrated.
     """
     queries = (
         "SELECT 1 FROM zyre_streams WHERE peer = ? AND stream = ? AND number >= ?",

@@ -12,7 +12,6 @@ from zyre.engine.security.secured_marks import using_store
 from zyre.errors import UsageError
 from zyre.identity import PeerId
 from zyre.services.runtime import Runtime, ServiceNode, service_of
-from zyre.support.replaceable import replaceable
 from zyre.valid_names import check_group, check_text
 
 if TYPE_CHECKING:
@@ -91,14 +90,14 @@ class Services:
             return examine_cluster(service, seconds)
         return examine_with(service, str(getattr(peer, "uuid", peer)), seconds)
 
-    @replaceable
+    @property
     def files(self) -> NodeFiles:
         """Sends files and folders to peers and groups, receives files, and shares folders; see ``zyre.files``."""
         from zyre.share.node_files import FilesHandle
 
         return FilesHandle.of(_files(cast("BaseNode", self)), self._node_runtime.host)
 
-    @replaceable
+    @property
     def guests(self) -> Guests:
         """The guests that this node represents: peers without a node of their own, such as web browsers; see
         ``zyre.guests``.
@@ -128,7 +127,7 @@ class Services:
         with using_store(store, self._node_runtime.privacy):
             return State(self._service("state", States).open(self._node_runtime.joinable(group), store))
 
-    @replaceable
+    @property
     def clock(self) -> Clock:
         """A clock that shows the same time on all nodes; see ``zyre.clock``."""
         host = require_own_process(self._node_runtime.host, "clock")

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 __all__ = ["current_call", "headers_of_nested_request", "call_id_of", "take_call_ids"]
 
-#: The request header that lists the ids of the waiting calls, separated by spaces. Earlier versions ignore it.
+#: The request header that lists the ids of the waiting calls, separated by spaces.
 _HEADER: Final = "zyre-callers"
 #: Maximum number of call ids that a request carries for deadlock detection, and the maximum length in characters of the
 #: header with these ids. A deadlock with a longer cycle is not detected, and ends when its requests time out.

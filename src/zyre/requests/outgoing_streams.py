@@ -104,7 +104,7 @@ def _current_request() -> tuple[Calls, Job]:
     if not current[1].accepts_stream:
         raise UsageError(
             "the function is a generator, but this caller can receive only a single reply. Call it with node.call() "
-            "from a Python program with a current version of zyre, or let the function return a list"
+            "from a Python program, or let the function return a list"
         )
     return current
 
