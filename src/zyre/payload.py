@@ -158,9 +158,8 @@ def encode_objects(codec: str | Codec, values: Sequence[object]) -> tuple[bytes,
         try:
             frames.append(made.encode(value))
         except Exception as error:
-            from zyre.conversion.advice import advice_for_codec
-
-            raise InvalidPayload(made.name, index, f"{error}{advice_for_codec(value, made.encode)}") from error
+            remedy = "send arrays without codec=, and convert other objects with zyre.conversion.to_plain()"
+            raise InvalidPayload(made.name, index, f"{error}; {remedy}") from error
     return tuple(frames)
 
 
@@ -268,14 +267,9 @@ def _encode_frame(index: int, frame: object, join: Join) -> Any:
     try:
         parts = _load_pack()(frame)
     except Exception as error:  # the __array__ of a program's object may raise anything
-        from zyre.conversion.advice import conversion_for
-
-        conversion = conversion_for(frame, _load_pack()) if isinstance(frame, Mapping) else ""
-        raise InvalidPayload(_ARRAYS, index, f"{error}{conversion and f'; use {conversion} instead'}") from error
+        raise InvalidPayload(_ARRAYS, index, str(error)) from error
     if parts is None:
-        from zyre.conversion.advice import remedy_for_frame
-
-        raise InvalidFrame(index, frame, remedy_for_frame(frame, codec_of("json").encode))
+        raise InvalidFrame(index, frame, "codec='json'; zyre.conversion.to_plain() converts a dataclass for that")
     return join(parts)
 
 

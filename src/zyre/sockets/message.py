@@ -25,6 +25,9 @@ FrameLike: TypeAlias = bytes | str | bytearray | memoryview
 #: Types that are accepted as a message: one frame, or several.
 Content: TypeAlias = FrameLike | Iterable[FrameLike]
 
+#: How the error for a frame of a wrong type suggests to encode it.
+_REMEDY = "json.dumps(...)"
+
 
 class Message(tuple[bytes, ...]):
     """A whole message: ``Message("hello")`` has one frame, ``Message([b"key", "value"])`` two."""
@@ -68,7 +71,7 @@ def encode(content: Content) -> tuple[bytes, ...]:
     if isinstance(content, (bytes, str, bytearray, memoryview)):
         return (as_frame(0, content),)
     if not isinstance(content, Iterable) or isinstance(content, Mapping):  # a mapping would send only its keys
-        raise _invalid_frame(0, content)
+        raise InvalidFrame(0, content, _REMEDY, is_plain=True)
     frames = tuple(as_frame(index, frame) for index, frame in enumerate(content))
     if not frames:
         raise InvalidMessage(Fault("Message", strerror="a message has at least one frame"))
@@ -84,13 +87,7 @@ def as_frame(index: int, frame: object) -> bytes:
         return frame.encode("utf-8", "surrogateescape")
     if isinstance(frame, (bytearray, memoryview)):
         return bytes(frame)
-    raise _invalid_frame(index, frame)
-
-
-def _invalid_frame(index: int, frame: object) -> InvalidFrame:
-    from zyre.conversion.advice import remedy_for_socket
-
-    return InvalidFrame(index, frame, remedy_for_socket(frame), True)
+    raise InvalidFrame(index, frame, _REMEDY, is_plain=True)
 
 
 def as_text(message: tuple[bytes, ...], fault: Fault) -> str:

@@ -115,13 +115,10 @@ def encode_value(key: str, value: object) -> bytes:
         try:
             encoded = _encode_json(value)
         except (TypeError, ValueError, RecursionError, InvalidPayload) as error:
-            from zyre.conversion.advice import conversion_for
-
-            conversion = conversion_for(value, _encode_json)
             raise StateError(
                 key,
                 f"{error}; a value is bytes, or what JSON can express: None, True, False, numbers, text, lists, and "
-                f"dicts with text as keys{conversion and f'; use {conversion} instead'}",
+                "dicts with text as keys",
             ) from None
     if len(encoded) > MAX_VALUE_BYTES:
         raise StateError(
