@@ -6,7 +6,7 @@ Each module uses only the modules above it:
     directory   which peer offers which function
     parameters  checks and converts arguments and results by their annotations
     offering    the functions of this node
-    providers   chooses the provider for a call, or waits for one
+    providers   finds the providers for a call, or waits for one
     calling     sends a call, and returns its result
     async_call  a call in asyncio and trio
 """

@@ -27,7 +27,7 @@ from zyre.functions.providers import Providers, Wanted
 from zyre.functions.wire import WRONG_ARGUMENTS, pack_arguments
 from zyre.identity import GuestId, NamedPeer, PeerId
 from zyre.requests.dispatcher import Calls, next_backoff
-from zyre.requests.outgoing_requests import BaseAnswers, ask_peer
+from zyre.requests.outgoing_requests import BaseAnswers
 from zyre.requests.values import Reply, StreamReply
 from zyre.roster import Peer
 from zyre.services.meeting.first_messages import FirstMessages
@@ -39,9 +39,6 @@ __all__ = ["Remote", "Results"]
 
 R = TypeVar("R")
 
-#: Seconds for which a provider is avoided after it has refused a call, and after it has failed to reply.
-_AVOID_BUSY: Final = 0.5
-_AVOID_SILENT: Final = 30.0
 #: Maximum number of retries for a call that may already have run. The limit matters if the call itself crashes each
 #: provider that runs it.
 _MAX_RETRIES: Final = 3
@@ -133,32 +130,25 @@ class Remote:
 
     async def _call_one(self, providers: Providers, content: tuple[bytes, ...], new_parker: NewParker) -> Reply:
         """Call one provider after the other, until one of them answers."""
-        calls, wanted = runtime_of(self._node).calls, self._wanted
+        calls, wanted, balancer = runtime_of(self._node).calls, self._wanted, providers.balancer
         now = calls.host.now
         deadline, pause, retries = now() + self._timeout, 0.0, _MAX_RETRIES if self._retry else 0
         tried: list[PeerId] = []
         while True:
             present = providers.present(wanted) or await providers.wait(wanted, deadline, new_parker)
             providers.called.add(wanted.name)
-            peer = providers.choose(wanted, [one for one in present if one.uuid not in tried] or present)
-            providers.open_calls.append(peer)
+            peer = balancer.choose(wanted, present, tried)
             try:
-                return await ask_peer(
-                    calls, peer, wanted.name, content, deadline - now(), new_parker, accepts_stream=True
-                )
+                return await balancer.ask(peer, wanted.name, content, deadline - now(), new_parker, accepts_stream=True)
             except (ServiceBusy, NoSuchService) as error:  # the function has not run
-                providers.avoid(peer, _AVOID_BUSY)
                 is_final = isinstance(error, NoSuchService) and wanted.peer is not None
                 if is_final or now() + next_backoff(pause or calls.first_backoff()) >= deadline:
                     raise
             except (PeerGone, RequestTimeout) as error:
-                providers.avoid(peer, _AVOID_SILENT)
                 has_other = any(one.uuid != peer and one.uuid not in tried for one in providers.present(wanted))
                 if not retries or not (has_other or isinstance(error, PeerGone)):
                     raise self._explained(error, peer) from None
                 deadline, retries = now() + self._timeout, retries - 1
-            finally:
-                providers.open_calls.remove(peer)
             tried.append(peer)
             if all(one.uuid in tried for one in present):
                 tried.clear()

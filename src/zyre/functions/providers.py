@@ -1,20 +1,18 @@
-"""Chooses the provider for each call of a node, and waits if there is none yet."""
+"""Finds the providers for each call of a node, and waits if there is none yet."""
 
 from __future__ import annotations
 
-import itertools
 import logging
 import re
 from collections.abc import Collection, Sequence
 from typing import Final, NamedTuple
 
 from zyre.core.host import Lifecycle, is_name, why_not
-from zyre.core.states import ALIVE
-from zyre.core.timers import NEVER
 from zyre.errors import InvalidPeer, NoSuchFunction
 from zyre.functions.directory import providers_in
 from zyre.functions.wire import HEADER
 from zyre.identity import PeerId
+from zyre.requests.balancing import Balancer
 from zyre.roster import Peer, Roster
 from zyre.services.runtime import ServiceNode, runtime_of
 from zyre.support.spelling import closest
@@ -56,18 +54,12 @@ class _Index(NamedTuple):
 
 
 class Providers:
-    """Client-side load balancing: the providers that one node knows, and the choice among them.
-
-    Threads share this object without a lock. At worst, a race sends one call to a provider that is not the best choice.
-    """
+    """The providers that one node knows. Threads share this object without a lock."""
 
     def __init__(self, node: ServiceNode) -> None:
         self._host = runtime_of(node).host
         self._index = _Index(None, "", {})
-        self._turns: dict[Wanted, itertools.count[int]] = {}
-        self._avoided_until: dict[PeerId, float] = {}
-        self.open_calls: list[PeerId] = []
-        """The provider of each call that waits for its result."""
+        self.balancer = Balancer(runtime_of(node).calls)
         self.called: set[str] = set()
         """The names for which a call has found a provider."""
 
@@ -78,7 +70,6 @@ class Providers:
             providers = providers_in(roster, self._host)
             for name in own_header.split():
                 providers.setdefault(name, []).append(Peer(machine.identity, machine.name, "", {}, frozenset(), ""))
-            self._avoided_until = {peer: end for peer, end in self._avoided_until.copy().items() if peer in roster}
             index = self._index = _Index(roster, own_header, providers)
         return index.providers
 
@@ -88,7 +79,7 @@ class Providers:
         if wanted.peer is not None:
             found = [one for one in found if _is_meant(one, wanted.peer)] or self._guests(wanted.peer)
             if len(found) > 1:  # after a restart, the crashed process may still be listed under the same name
-                found = [one for one in found if not self._seems_gone(one.uuid)] or found
+                found = [one for one in found if not self.balancer.seems_gone(one.uuid)] or found
             if len(found) > 1:
                 which = ", ".join(one.uuid.short for one in found[:_MAX_NAMES])
                 raise InvalidPeer(wanted.peer, f"is the name of {len(found)} providers: {which}; give the uuid of one")
@@ -105,34 +96,6 @@ class Providers:
     def _groups_of(self, provider: Peer) -> Collection[str]:
         is_own = provider.uuid == self._host.machine.identity
         return self._host.ask(lambda machine: machine.own_groups) if is_own else provider.groups
-
-    def choose(self, wanted: Wanted, providers: Sequence[Peer]) -> PeerId:
-        """Return the provider for the next call. Among the responsive providers, this is the one with the fewest
-        outstanding calls from this node. Ties are broken round-robin."""
-        if len(providers) == 1:
-            return providers[0].uuid
-        if (turns := self._turns.get(wanted)) is None:
-            # Each node begins its round-robin at a different position. Otherwise, programs that make only one call
-            # would all choose the same provider.
-            turns = self._turns[wanted] = itertools.count(int(self._host.machine.identity, 16))
-        now = self._host.now()
-        ranks = [(self._doubt(one.uuid, now), self.open_calls.count(one.uuid)) for one in providers]
-        lowest = min(ranks)
-        best = [one for one, rank in zip(providers, ranks, strict=True) if rank == lowest]
-        return best[next(turns) % len(best)].uuid
-
-    def _doubt(self, peer: PeerId, now: float) -> int:
-        """0 for a provider that answers, 1 if it was busy or late, and 2 if it seems to be gone."""
-        return 2 if self._seems_gone(peer) else int(now < self._avoided_until.get(peer, now))
-
-    def _seems_gone(self, peer: PeerId) -> bool:
-        """Whether a peer is silent, or its connection is broken."""
-        record = self._host.machine.directory.by_id.get(peer)  # one lookup, which is safe without the lock
-        return record is not None and (record.phase is not ALIVE or record.doubted or record.verified_at != NEVER)
-
-    def avoid(self, peer: PeerId, seconds: float) -> None:
-        """For the next ``seconds``, choose this provider only if no better one is available."""
-        self._avoided_until[peer] = self._host.now() + seconds
 
     async def wait(self, wanted: Wanted, deadline: float, new_parker: NewParker) -> Sequence[Peer]:
         """Wait until there is a provider, and return all that are present. Raises NoSuchFunction, NodeStopped."""

@@ -7,14 +7,14 @@ from collections.abc import Callable, Coroutine
 from dataclasses import replace
 from functools import cache, wraps
 from types import EllipsisType
-from typing import TYPE_CHECKING, Any, Final, Generic, Literal, TypeAlias, TypeVar, overload
+from typing import TYPE_CHECKING, Any, Final, Generic, Literal, TypeAlias, TypeVar, cast, overload
 
 from zyre.core.host import Host, Lifecycle, identify, why_not
 from zyre.errors import InvalidPeer, InvalidType, RequestTimeout, UsageError, require_function
 from zyre.identity import NOBODY, PeerId
 from zyre.payload import Codec, encode_content
 from zyre.requests.readable import readable
-from zyre.services.runtime import Runtime
+from zyre.services.runtime import Runtime, ServiceNode, service_of
 from zyre.statistics import Statistics
 from zyre.support.deadline import require_seconds
 from zyre.support.event_loop import TaskStarter, checkpoint
@@ -25,6 +25,7 @@ if TYPE_CHECKING:
     from zyre.node.sending import EarlySends
     from zyre.requests.async_requests import AsyncAnswers
     from zyre.requests.async_services import Runner
+    from zyre.requests.balancing import Balancer
     from zyre.requests.outgoing_requests import Answers
     from zyre.requests.values import Reply
 
@@ -203,6 +204,14 @@ class _Requesting(Offering, Generic[Replying]):
         """Check the other arguments with ``_prepare``, and send the request."""
         raise NotImplementedError
 
+    def _balancer(self, group: str, service: str) -> Balancer:
+        """The balancer for requests to any one member of a group. Each service has its own, because a member that lacks
+        one service may well offer another."""
+        from zyre.requests.balancing import Balancer
+
+        calls = self._node_runtime.calls
+        return service_of(cast("ServiceNode", self), (Balancer, group, service), lambda node: Balancer(calls))
+
     def _names_own_service(self, service: object) -> bool:
         """Whether a request to this node's name is meant for this node, and not for a peer with the same name."""
         return self._node_runtime.calls.offers(service) and not self._host.roster.named(self._host.machine.name)
@@ -252,9 +261,7 @@ class Caller(_Requesting["Reply"]):
         new_parker = in_thread(self._host)
         if target is not None:
             return run(ask_peer(self._node_runtime.calls, target, service, content, seconds, new_parker, retry=retry))
-        from zyre.requests.one_member import ask_any
-
-        return run(ask_any(self._node_runtime.calls, group, service, content, seconds, new_parker))
+        return run(self._balancer(group, service).ask_any(group, service, content, seconds, new_parker))
 
     def ask(
         self,
@@ -339,10 +346,9 @@ class AsyncCaller(_Requesting[Coroutine[Any, Any, "Reply"]]):
         try:
             if target is not None:
                 return await _load_ask_peer_in_task()(calls, target, service, content, seconds, retry=retry)
-            from zyre.requests.one_member import ask_any
             from zyre.waiting.waits import new_async_parker
 
-            return await ask_any(calls, group, service, content, seconds, new_async_parker)
+            return await self._balancer(group, service).ask_any(group, service, content, seconds, new_async_parker)
         except RequestTimeout:
             await checkpoint()  # with a timeout near 0, the task may not have waited at all
             raise

@@ -12,7 +12,7 @@ Each module uses only the modules above it:
     dispatcher         handles the messages of requests and replies, and runs services in threads
     outgoing_requests  sending requests, and waiting for their replies
     async_requests     the replies of a group in asyncio and trio
-    one_member         requests to any one member of a group
+    balancing          chooses among the peers that can answer a request, and fails over
     async_services     running services in asyncio and trio
     stream_items       the iterators over a stream of replies
     outgoing_streams   runs a generator, and sends its items

@@ -146,7 +146,6 @@ class Calls:
         self._is_refusing = False
         """Whether a worker thread is sending refusals. That thread also sends any that are added before it has
         finished, so no second thread is needed."""
-        self._turn = 0
         self._refusals: list[tuple[PeerId, Fault]] = []
         self._warnings: list[str] = []
         """Warnings that wait to be logged. The thread that sends the refusals logs them, because a logging handler must
@@ -231,13 +230,6 @@ class Calls:
         if (outer := current_call.get()) is not None:
             inquiry.headers = {**inquiry.headers, **headers_of_nested_request(*outer)}
         return inquiry
-
-    def next_turn(self) -> int:
-        """Return the next value of the round-robin counter for requests to any one member of a group. The value decides
-        which member is asked first, so that the members share the work."""
-        with self._mutex:
-            self._turn += 1
-            return self._turn
 
     def first_backoff(self) -> float:
         """Return the first backoff delay in seconds for a refused request. The delay has jitter, so that requests that
