@@ -1,9 +1,6 @@
-"""Published values and streams in other kinds of clusters, and with other implementations and versions."""
+"""Published values and streams in other kinds of clusters, and with other implementations."""
 
-import os
 import random
-import subprocess
-import sys
 from collections.abc import Iterator
 
 import pytest
@@ -13,23 +10,11 @@ from tests.interop.kinds import LIBZYRE
 from tests.interop.scenarios import meeting
 from tests.support.nodes import maker, until
 from tests.support.patience import PATIENCE
-from tests.support.releases import released
 from tests.topics.test_subscriptions import values
 from zyre.sim import Conditions, Uniform
 
 LARGE = zyre.NodeConfig(limits=zyre.Limits(mesh=4))
 MODES = ["best_effort", "reliable"]
-
-OLD_PEER = """
-import sys, zyre
-with zyre.Node("old", port=int(sys.argv[1]), interface="lo", groups=["a/down", "a/up"]) as node:
-    node.group("a/up").wait_for(1, timeout=60)
-    node.shout("a/up", '{"celsius": 21.5}')
-    while (event := node.recv(timeout=60)) and getattr(event, "content", ()) != (b"null",):
-        if isinstance(event, zyre.Shout | zyre.Whisper):
-            print(event.text)
-    print(dict(node.statistics().violations), dict(node.statistics().dropped))
-"""
 
 
 def count(end: int) -> Iterator[int]:
@@ -142,22 +127,3 @@ def test_values_go_to_libzyre_and_back():
         peer.never("WHISPER", within=0.2)
         peer.never("EXIT", within=0)
         assert ours.node.statistics().violations == {}
-
-
-@pytest.mark.slow
-def test_values_go_to_version_1_0_and_back(port):
-    environment = os.environ | {"PYTHONPATH": str(released("480f5721") / "src")}
-    command = [sys.executable, "-c", OLD_PEER, str(port)]
-    with zyre.Node("new", port=port, interface="lo") as node:
-        readings = node.subscribe("a/u*")
-        with subprocess.Popen(command, env=environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as old:
-            try:
-                assert readings.get(3 * PATIENCE).value == {"celsius": 21.5}
-                node.function(count)
-                node.publish("a/down", 1, retain=True)
-                node.subscribe("b/*").close()
-                node.publish("a/down", 2)
-                node.publish("a/down", None)
-                assert old.communicate(timeout=PATIENCE)[0].splitlines() == [b"1", b"2", b"{} {}"]
-            finally:
-                old.kill()

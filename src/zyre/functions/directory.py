@@ -6,6 +6,7 @@ from zyre.conversion import from_plain
 from zyre.core.host import Host
 from zyre.functions.wire import DESCRIBE, HEADER, Offer
 from zyre.identity import PeerId
+from zyre.peer_versions import speaks_other_protocol
 from zyre.requests.outgoing_requests import request
 from zyre.roster import Peer, Roster
 from zyre.services.runtime import ServiceNode, runtime_of
@@ -21,10 +22,10 @@ def offered(node: ServiceNode) -> dict[str, list[Peer]]:
 
 
 def providers_in(peers: Roster, host: Host) -> dict[str, list[Peer]]:
-    """Like ``offered``, for some peers of a node."""
+    """Like ``offered``, for some peers of a node. A node with another protocol is no provider."""
     found: dict[str, list[Peer]] = {}
     for peer in peers:
-        if HEADER in peer.headers and _is_node(peer, host):
+        if HEADER in peer.headers and _is_node(peer, host) and not speaks_other_protocol(peer):
             for name in dict.fromkeys(peer.headers[HEADER].split()):
                 found.setdefault(name, []).append(peer)
     return found

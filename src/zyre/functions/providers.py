@@ -12,6 +12,7 @@ from zyre.errors import InvalidPeer, NoSuchFunction
 from zyre.functions.directory import providers_in
 from zyre.functions.wire import HEADER
 from zyre.identity import PeerId
+from zyre.peer_versions import speaks_other_protocol, upgrade_advice
 from zyre.requests.balancing import Balancer
 from zyre.roster import Peer, Roster
 from zyre.services.runtime import ServiceNode, runtime_of
@@ -105,7 +106,7 @@ class Providers:
             if host.lifecycle is not Lifecycle.RUNNING:
                 raise why_not(host.lifecycle, "call")
             waited = host.now() - began
-            if host.now() >= deadline:
+            if host.now() >= deadline or self._needs_upgrade(wanted, waited):
                 raise NoSuchFunction(wanted.name, self._why_none(wanted, waited))
             if waited >= _SPELLING_TIMEOUT and not has_checked_spelling:
                 has_checked_spelling = True
@@ -113,6 +114,22 @@ class Providers:
             host.attend()
             await new_parker().park(min(_POLL_INTERVAL, max(0.0, deadline - host.now())))
         return found
+
+    def _other_protocols(self, wanted: Wanted) -> list[Peer]:
+        """The nodes that could be meant as providers, but speak another protocol."""
+        peers = self._host.roster if wanted.group is None else self._host.roster.in_group(wanted.group)
+        others = filter(speaks_other_protocol, peers)
+        return [one for one in others if wanted.peer is None or _is_meant(one, wanted.peer)]
+
+    def _needs_upgrade(self, wanted: Wanted, waited: float) -> bool:
+        """Whether to stop waiting, because the call is meant for a node with another protocol. If the function has had
+        a provider before, we keep waiting, because that one may be restarting."""
+        if wanted.name in self.called and wanted.peer is None:
+            return False
+        others = self._other_protocols(wanted)
+        if wanted.peer is not None:
+            return bool(others)
+        return waited >= _SPELLING_TIMEOUT and any(wanted.name in one.headers.get(HEADER, "").split() for one in others)
 
     def _check_spelling(self, wanted: Wanted, waited: float) -> None:
         names = self._all()
@@ -127,6 +144,14 @@ class Providers:
 
     def _why_none(self, wanted: Wanted, waited: float) -> str:
         """The cause and the remedy, for an error message."""
+        # A node with another protocol tells only the functions that it had when it connected. So we name it even if its
+        # header lacks this function.
+        advice = upgrade_advice(self._other_protocols(wanted))
+        if self._needs_upgrade(wanted, waited):
+            return f"that this node can call{advice}"
+        return self._describe_search(wanted, waited) + advice
+
+    def _describe_search(self, wanted: Wanted, waited: float) -> str:
         names, roster = self._all(), self._host.roster
         longer = f"If its provider starts later, wait longer than {waited:.2g} s with node.remote(..., timeout=60)"
         if wanted.peer is None and any(map(_is_unlisted_guest, roster)):

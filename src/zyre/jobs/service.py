@@ -15,6 +15,7 @@ from zyre.engine.node_host import NodeHost
 from zyre.engine.transport.silent_processes import CHECK_INTERVAL, ProcessChecks
 from zyre.errors import NodeStopped, RecvTimeout, StoreError, WouldBlock
 from zyre.jobs.machine import JobsMachine, Section
+from zyre.jobs.other_protocols import OtherProtocols
 from zyre.jobs.own_node import OwnNode
 from zyre.jobs.store import MAX_MEMORY_BYTES, JobStore, State, Syncing
 from zyre.jobs.tables import LOST
@@ -23,6 +24,7 @@ from zyre.jobs.unreported import Unreported
 from zyre.jobs.values import JobInfo, Result, info_of
 from zyre.jobs.waiting import wait_in_thread
 from zyre.jobs.wire import unpack_content
+from zyre.peer_versions import upgrade_advice
 from zyre.services.bell import Bell, BellWait
 from zyre.services.feed import Feed
 from zyre.services.handles import Handle
@@ -74,6 +76,7 @@ class JobsService:
         except BaseException:  # the node has just stopped
             self.book.close()
             raise
+        self._other_protocols = OtherProtocols(host)
         self._syncing = None if path is None else Syncing(path)
         self._last_messages = runtime_of(node).last_messages
         self._last_messages.add(self._report_unfinished)
@@ -102,6 +105,7 @@ class JobsService:
             if found is None:
                 section = machine.open(group, self.host.unadjusted_time())
                 found = self._groups[group] = GroupJobs(self, section)
+        self._other_protocols.watch(group)
         return found
 
     def _address_of(self, peer: PeerId) -> str | None:
@@ -330,11 +334,11 @@ class GroupJobs:
         with self._use():
             stuck = self._section.issuer.describe_stuck()
         start = f"start a worker: node.jobs({self.group!r}).work(function)"
-        if self._host.roster.in_group(self.group):
+        if members := self._host.roster.in_group(self.group):
             why = f"it is {info.state}" + (f", after a failure: {info.reason}" if info.reason else "")
             if not self.has_workers:
-                return f"{why}, and no member of the group works on jobs; {start}"
-            return "; ".join((why, *stuck))
+                return f"{why}, and no member of the group works on jobs; {start}{upgrade_advice(members)}"
+            return "; ".join((why, *stuck)) + upgrade_advice(members)
         if stuck:  # no other node is in the group, so the stuck worker is our own program
             return "; ".join((f"it is {info.state}", *stuck))
         why = why_absent(self._host.statistics().violations)

@@ -16,6 +16,7 @@ from zyre.errors import InvalidConfig, InvalidFrame, NodeStopped, PlainPeer, Sto
 from zyre.fates import Fate
 from zyre.identity import NOBODY, PeerId
 from zyre.payload import Codec, encode_frames, encode_objects
+from zyre.peer_versions import upgrade_advice
 from zyre.requests.readable import readable
 from zyre.support.haste import is_in_haste
 from zyre.valid_names import check_group
@@ -131,11 +132,16 @@ class Sends:
         if outcome is _SENT:
             return receipt
         if outcome is Outcome.PLAIN:
-            raise PlainPeer(peer, "reliable")
+            raise self._unable(peer, "reliable")
         if outcome is Outcome.BLOCKED:
             raise _full(peer)
         receipt.settle(Fate.REFUSED)
         return receipt
+
+    def _unable(self, peer: PeerId, mode: str) -> PlainPeer:
+        """The error for a peer that does not support a mode."""
+        known = self._host.roster.get(peer)
+        return PlainPeer(peer, mode, "" if known is None else upgrade_advice([known]))
 
     def _kept(self, peer: PeerId, group: str, content: tuple[bytes, ...], ttl: float | None) -> Receipt:
         """Store a durable message and return its receipt, without waiting. Raises PlainPeer, WouldBlock, StoreError,
@@ -148,7 +154,7 @@ class Sends:
         if outcome is Outcome.UNABLE:
             raise InvalidConfig(_NO_STORE)
         if outcome is Outcome.PLAIN:
-            raise PlainPeer(peer, "durable")
+            raise self._unable(peer, "durable")
         if outcome is Outcome.BROKEN:
             raise StoreError(self._host.ask(lambda machine: machine.durable.trouble))
         if outcome is Outcome.BLOCKED:
@@ -196,7 +202,7 @@ class Sends:
             # Raise only if the group has real members. A node that merely subscribes by pattern, such as a recorder,
             # must not make the sender fail.
             if not able and nodes.in_group(group):
-                raise PlainPeer(f"each member of the group {group!r}", mode)
+                raise PlainPeer(f"each member of the group {group!r}", mode, upgrade_advice(nodes))
             self._host.refuse(len(nodes) - len(able))
         if len(nodes) != len(members):
             for gateway in dict.fromkeys(peer.via for peer in members):

@@ -17,7 +17,7 @@ import logging
 import math
 import threading
 from collections import Counter, deque
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from numbers import Real
 from typing import TYPE_CHECKING, Any, Final
@@ -26,11 +26,12 @@ from zyre.config import Limits
 from zyre.core.effects import ReportRefusal
 from zyre.core.host import Closed, Host, Parker, ThreadKilled, Waker, why_ended
 from zyre.core.messaging.outcome import Outcome
-from zyre.errors import DecodeError, ForkedNodeError, InvalidConfig, NodeStopped, ServiceError, ZyreError
+from zyre.errors import DecodeError, ForkedNodeError, InvalidConfig, NodeStopped, NoSuchService, ServiceError, ZyreError
 from zyre.events import Enter, Event, Exit, Leave, ReliableWhisper, Shout, Whisper
-from zyre.identity import PeerId
+from zyre.identity import NamedPeer, PeerId
 from zyre.large_content import frames_of
 from zyre.payload import Codec, codec_of, encode_frames, encode_objects
+from zyre.peer_versions import speaks_other_protocol, upgrade_advice
 from zyre.requests.incoming_requests import Job, Service, Serving
 from zyre.requests.nested_requests import current_call, headers_of_nested_request, take_call_ids
 from zyre.requests.open_streams import Streams
@@ -59,6 +60,7 @@ from zyre.requests.wire import (
     pack_ask,
     without_middle,
 )
+from zyre.roster import Peer
 from zyre.support.plain_text import text_of
 from zyre.support.system.definitions import Definition
 from zyre.valid_names import check_service
@@ -96,6 +98,8 @@ _MAX_REMEMBERED_REPLIES: Final = 256
 _MAX_RELIABLE_FRAMES: Final = 65535
 
 _STOPPING: Final = "is stopping"
+#: The ``kind`` of the ServiceError that a caller with another protocol gets.
+_OTHER_PROTOCOL: Final = "OtherProtocol"
 _MAGIC_SIZE: Final = len(MAGIC)
 
 _log = logging.getLogger("zyre")
@@ -237,21 +241,35 @@ class Calls:
         return _FIRST_RETRY_DELAY * (1 + self.counts["asked"] % 32 / 32)
 
     def ask_group(self, inquiry: Inquiry, group: str, left: float, content: tuple[bytes, ...]) -> None:
-        """Send a request to all members of a group. For members with full queues, an error is recorded."""
-        members = [(peer.uuid, peer.name) for peer in self.host.roster.in_group(group)]
+        """Send a request to all members of a group. For members with full queues or another protocol, an error is
+        recorded."""
+        members, sending = self.host.roster.in_group(group), self.host.sending
+        message = (_encode_request(inquiry, left), *content)
+        others = list(filter(speaks_other_protocol, members))
         with self._mutex:
-            inquiry.expect(members)
-            self.counts["asked"] += len(members)
-        _, blocked = self.host.sending.shout_nowait(group, (_encode_request(inquiry, left), *content))
+            inquiry.expect([(peer.uuid, peer.name) for peer in members])
+            self.counts["asked"] += len(members) - len(others)
+            for other in others:
+                inquiry.fail(other.uuid, _unable(inquiry, other))
+        blocked: Sequence[PeerId]
+        if not others:
+            _, blocked = sending.shout_nowait(group, message)
+        else:
+            # A shout would also reach the members with another protocol, and these would run the service. So send it to
+            # each of the other members, or to the node that represents it.
+            nodes = dict.fromkeys(peer.via or peer.uuid for peer in members if not speaks_other_protocol(peer))
+            blocked = [node for node in nodes if sending.shout_to_nowait(node, group, message) is Outcome.BLOCKED]
         with self._mutex:
             for peer in blocked:
                 inquiry.refuse(peer, "reads too slowly: its queue is full")
 
     def ask_peer(self, inquiry: Inquiry, peer: PeerId, left: float, content: tuple[bytes, ...]) -> Outcome:
         """Send a request to one peer without blocking. The result says whether it was sent, or why not, such as a full
-        queue."""
+        queue. Raises NoSuchService if the peer speaks another protocol."""
         if inquiry.waiting is None:
             known = self.host.roster.get(peer)
+            if known is not None and speaks_other_protocol(known):
+                raise _unable(inquiry, known)
             name = known.name if known else self.host.machine.name if peer == self.identity else ""
             with self._mutex:
                 inquiry.expect([(peer, name)])
@@ -380,8 +398,9 @@ class Calls:
         group = event.group if isinstance(event, Shout) else None
         content = event.content[1:]
         request = Request(event.peer, event.name, ask.service, group, content, now() + ask.left, now)
+        refusal = self._refusal_of_protocol(event.peer, ask)
         with self._mutex:
-            job = self._serving.on_ask(request, ask)
+            job = refusal or self._serving.on_ask(request, ask)
             if isinstance(job, Job):
                 job.arrived_at = now()
                 job = self._admit(job)
@@ -390,6 +409,14 @@ class Calls:
                 self._send_later(event.peer, job)
         if isinstance(job, Job) and job.service.in_loop and self.runner is not None:
             self.runner.launch(self)
+
+    def _refusal_of_protocol(self, peer: PeerId, ask: Ask) -> Fault | None:
+        """The error for a request, if its sender speaks another protocol. We report it as an exception of the service,
+        because a caller shows the text of that at once, whereas it would retry a request that was refused as busy."""
+        record = self.host.machine.directory.by_id.get(peer)  # None for this node and for guests
+        if record is None or not speaks_other_protocol(sender := record.to_public()):
+            return None
+        return Fault(ask.id, Reason.RAISED, _OTHER_PROTOCOL, f"nothing was executed{upgrade_advice([sender])}")
 
     def _admit(self, job: Job) -> Job | Fault:
         """Accept a newly queued request, wake a worker thread if it needs one, and return ``job``.
@@ -738,6 +765,11 @@ def _warn(warnings: list[str]) -> None:
     for warning in warnings:
         with suppress(Exception):  # ``logging`` raises ValueError if a service has closed standard error
             _log.warning("%s", warning)
+
+
+def _unable(inquiry: Inquiry, peer: Peer) -> NoSuchService:
+    """The error for a request to a peer that speaks another protocol."""
+    return NoSuchService(inquiry.service, NamedPeer(peer.uuid, peer.name), upgrade_advice([peer]))
 
 
 def _encode_request(inquiry: Inquiry, left: float) -> bytes:

@@ -12,6 +12,7 @@ from typing import Final
 from zyre.core.messaging.outcome import Outcome
 from zyre.errors import CallError, NoQuorum, PeerGone, RequestTimeout, ServiceBusy
 from zyre.identity import PeerId
+from zyre.peer_versions import upgrade_advice
 from zyre.requests.dispatcher import Calls, next_backoff, require_count
 from zyre.requests.nested_requests import current_call
 from zyre.requests.pending import Inquiry
@@ -240,7 +241,8 @@ class BaseAnswers:
         if inquiry.stopped:
             raise self._calls.ending("ask")
         if inquiry.quorum is not None and len(inquiry.replies) < inquiry.quorum:
-            raise NoQuorum(inquiry.service, self._group, inquiry.quorum, len(inquiry.replies))
+            advice = upgrade_advice(self._calls.host.roster.in_group(self._group))
+            raise NoQuorum(inquiry.service, self._group, inquiry.quorum, len(inquiry.replies), advice)
 
     def __repr__(self) -> str:
         return (

@@ -87,7 +87,7 @@ class Inquiry:
         for peer in self.errors:
             self.waiting.pop(peer, None)
         for peer in self.departed & self.waiting.keys() if self.departed else ():
-            self._fail(peer, PeerGone(self.service, self.named(peer)))
+            self.fail(peer, PeerGone(self.service, self.named(peer)))
 
     def wake(self) -> None:
         """Wake the threads and tasks that wait."""
@@ -99,20 +99,21 @@ class Inquiry:
         name = (self.waiting or {}).get(peer)
         return NamedPeer(peer, name) if name else peer
 
-    def _fail(self, peer: PeerId, error: CallError) -> None:
+    def fail(self, peer: PeerId, error: CallError) -> None:
+        """Record why a peer will not reply."""
         if self.waiting is not None:
             self.waiting.pop(peer, None)
         self.errors[peer] = error
 
     def refuse(self, peer: PeerId, why: str) -> None:
         """Record that the request could not be sent to a peer. ``why`` is the reason."""
-        self._fail(peer, ServiceBusy(self.service, self.named(peer), why))
+        self.fail(peer, ServiceBusy(self.service, self.named(peer), why))
 
     def give_up(self, peer: PeerId) -> bool:
         """Let the request to a peer time out now. Returns False if no reply was expected from it."""
         is_awaited = peer in (self.waiting or ())
         if is_awaited:
-            self._fail(peer, RequestTimeout(self.service, self.named(peer), 0.0))
+            self.fail(peer, RequestTimeout(self.service, self.named(peer), 0.0))
         return is_awaited
 
     def _takes(self, peer: PeerId) -> bool:
@@ -142,7 +143,7 @@ class Inquiry:
         replied."""
         if not self._takes(peer):
             return False
-        self._fail(peer, error_of(self.named(peer), self.service, fault))
+        self.fail(peer, error_of(self.named(peer), self.service, fault))
         return True
 
     def on_gone(self, peer: PeerId) -> bool:
@@ -152,7 +153,7 @@ class Inquiry:
             return False
         if peer not in self.waiting:
             return False
-        self._fail(peer, PeerGone(self.service, self.named(peer)))
+        self.fail(peer, PeerGone(self.service, self.named(peer)))
         return True
 
 

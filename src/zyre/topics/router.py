@@ -13,10 +13,12 @@ from zyre.core.host import Closed, why_ended
 from zyre.errors import WouldBlock
 from zyre.events import Enter, Event, Exit, Gap, ReliableShout, Shout, Updated
 from zyre.identity import PeerId
+from zyre.peer_versions import speaks_other_protocol, upgrade_advice
 from zyre.requests.wire import MAGIC
+from zyre.roster import Peer
 from zyre.services.interests import follow
 from zyre.services.runtime import ServiceNode, runtime_of, service_of
-from zyre.support.patterns import selects_group
+from zyre.support.patterns import has_wildcard, selects_group
 from zyre.topics.backlog import Batch
 from zyre.topics.backpressure import Brake
 from zyre.topics.reader import Reader
@@ -42,6 +44,8 @@ _MESSAGE_OVERHEAD_BYTES: Final = 200
 #: If a program has joined a group and also subscribes to it, the shouts are events as well. As long as the program has
 #: never read an event, these shouts may fill only this fraction of the event queue.
 _UNREAD_SHARE: Final = 0.25
+_NO_PATTERNS: Final = "the subscription to %r may miss the values of a peer, unless you subscribe to exact topics%s"
+_NO_RETAINED: Final = "the subscription to %r cannot get the retained values of a peer%s"
 _LOST: Final = (
     "the subscription to %r may have missed messages, because a connection broke or this process was held up. "
     "publish(..., mode='reliable') sends them again"
@@ -96,6 +100,7 @@ class Router:
             self.remove(reader)
             raise
         for peer in self._host.roster:
+            _warn_of_protocol(reader, peer)
             if HEADER in peer.headers:
                 self.retained.ask(peer.uuid, (reader.pattern,))
 
@@ -190,6 +195,9 @@ class Router:
 
     def _note(self, event: Event) -> Event:
         """Ask for retained values that this node may lack, and report losses. Returns the event."""
+        if type(event) is Enter and (record := self._host.machine.directory.by_id.get(event.peer)) is not None:
+            for reader in self.routes.readers:
+                _warn_of_protocol(reader, record.to_public())
         if type(event) is Exit:
             self._senders.discard(event.peer)
             self.retained.met_at.pop(event.peer, None)
@@ -218,6 +226,16 @@ class Router:
     def abandon(self) -> None:
         for reader in self.routes.readers:
             reader.abandon()
+
+
+def _warn_of_protocol(reader: Reader, peer: Peer) -> None:
+    """Warn if a subscription may miss values because a peer speaks another protocol. Such a peer sends only to the
+    members of a topic's group, and cannot be asked for its retained values."""
+    if speaks_other_protocol(peer):
+        if has_wildcard(reader.pattern):
+            reader.warn_soon(_NO_PATTERNS, reader.pattern, upgrade_advice([peer]))
+        elif HEADER in peer.headers:
+            reader.warn_soon(_NO_RETAINED, reader.pattern, upgrade_advice([peer]))
 
 
 def _is_request(frames: large_content.Frames) -> bool:

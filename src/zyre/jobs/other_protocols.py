@@ -1,0 +1,50 @@
+"""Warns of members that speak another protocol. They take no part in the jobs of a group, so without the warning a
+worker or an issuer would wait for them in silence."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Iterable
+from functools import partial
+from typing import Any
+
+from zyre.core.host import Host
+from zyre.events import Join
+from zyre.peer_versions import upgrade_advice
+from zyre.roster import Peer
+
+__all__ = ["OtherProtocols"]
+
+_log = logging.getLogger("zyre")
+
+
+class OtherProtocols:
+    """Watches the groups in which one node uses jobs. Implements ``Subscriber``."""
+
+    def __init__(self, host: Host) -> None:
+        self._host = host
+        self._groups: set[str] = set()
+        host.subscribe(self, lambda machine: None)
+
+    def watch(self, group: str) -> None:
+        """Warn of the present and future members of a group that speak another protocol."""
+        if group not in self._groups:
+            self._groups.add(group)
+            self._warn(group, self._host.roster.in_group(group))
+
+    def _warn(self, group: str, members: Iterable[Peer]) -> None:
+        if advice := upgrade_advice(members):
+            # Log later, because we may hold the node's lock, which a log handler may need.
+            self._host.call_soon(partial(_log.warning, "not all members of %r take part in its jobs%s", group, advice))
+
+    def begin(self, answer: None) -> None:
+        """Do nothing. Each subscriber must have this method."""
+
+    def on_events(self, events: list[Any]) -> None:
+        for event in events:
+            if type(event) is Join and event.group in self._groups:
+                record = self._host.machine.directory.by_id.get(event.peer)
+                self._warn(event.group, () if record is None else [record.to_public()])
+
+    def ended(self, defect: BaseException | None) -> None:
+        """Do nothing: a stopped node has no members."""
