@@ -4,7 +4,6 @@ As with a ``queue.Queue`` that outlives its reader, the job waits for the next w
 it a try, and a job that ends one worker after the other fails in the end.
 """
 
-import os
 import signal
 import subprocess
 import sys
@@ -18,7 +17,7 @@ from tests.cli.command import Command
 from tests.process.programs import PRELUDE
 from tests.support.nodes import until, unused_port
 from tests.support.patience import PATIENCE
-from tests.support.releases import LAST, ROOT, released
+from tests.support.releases import ROOT
 from zyre.jobs import JobFailed, Jobs, issuer
 
 pytestmark = pytest.mark.slow
@@ -216,22 +215,3 @@ def test_the_job_of_a_paused_worker_goes_to_another_and_the_first_learns_it(farm
         worker.send_signal(signal.SIGCONT)
         assert worker.stdout.readline() == "cancelled\n"
     assert ticket.result(0).text == "by another"
-
-
-@pytest.mark.full
-def test_a_result_that_an_earlier_version_refuses_fails_its_job(farm):
-    """That issuer does not tell its limit, so the worker concludes it from the refusals."""
-    program = f"""if True:
-        import zyre
-        config = zyre.NodeConfig(limits=zyre.Limits.within("16 MB"))
-        with zyre.Node("earlier", port={farm.port}, interface="lo", config=config) as node:
-            print(zyre.__file__)
-            node.jobs("G").put("scene").result(timeout={60 + PATIENCE})
-        """
-    source = str(released(LAST) / "src")
-    pipes = {"stdout": subprocess.PIPE, "stderr": subprocess.PIPE, "text": True}
-    with subprocess.Popen([sys.executable, "-c", program], env=os.environ | {"PYTHONPATH": source}, **pipes) as earlier:
-        farm.jobs.get(PATIENCE).done(bytes(6_000_000))
-        output, error = earlier.communicate()
-    assert output.startswith(source)
-    assert "more than its issuer accepts" in error

@@ -7,7 +7,7 @@ import threading
 import pytest
 
 import zyre
-from tests.groups.crowd import CONFIG, EARLIER, crowd, links
+from tests.groups.crowd import CONFIG, crowd, links
 from tests.support.nodes import meeting
 from tests.support.patience import PATIENCE
 from zyre.core.peers.groups import permits
@@ -90,19 +90,6 @@ def test_without_room_an_issuer_says_so_and_replaces_workers_that_take_nothing(l
     lan.run_for(1)
     with pytest.raises(zyre.UsageError, match="the 9 issuers of 'ALL': the remedy"):
         issuer.jobs("ALL").list_all()
-
-
-def test_an_earlier_version_is_named_and_works_when_the_group_has_shrunk(lan, caplog, monkeypatch):
-    join = OwnNode.join
-    monkeypatch.setattr(OwnNode, "join", lambda node, role: not node.detects_versions or join(node, role))
-    old, (issuer, *others) = crowd(lan, 1, 0, extensions=EARLIER), crowd(lan, 8)
-    work(lan, old)
-    tickets = put(issuer, 1)
-    lan.run_for(5)
-    assert sum("take no part in its jobs: n0. Run them" in message for message in caplog.messages) == 1
-    for node in others[:2]:
-        node.leave("ALL")
-    assert finish(lan, tickets) == {"n0"}
 
 
 def test_the_right_to_a_group_includes_its_roles():

@@ -475,7 +475,7 @@ def test_jobs_of_two_groups_may_wait_for_each_other(pause):
 
 @pytest.mark.parametrize("waits", [True, False])
 def test_a_damaged_job_does_not_end_its_worker(pair, waits):
-    """Issuers of earlier versions send damaged jobs. Each worker that got the job ended with a DecodeError."""
+    """Regression test: each worker that got the job ended with a DecodeError."""
     issuer, worker = pair
     tickets = [*(issuer._group.put(b"\0\0\0\7", 0, 3) for _ in range(2)), issuer.put("c")]
     if waits:

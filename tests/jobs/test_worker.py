@@ -1,33 +1,22 @@
 """The state machine of a worker, without a node."""
 
-import pytest
-
 from zyre.identity import PeerId
 from zyre.jobs import wire
-from zyre.jobs.wire import Assignment, Outcome
+from zyre.jobs.wire import Assignment
 from zyre.jobs.worker import Worker
 
 ANN, BEN = PeerId("A" * 32), PeerId("B" * 32)
 QUEUE = b"queue"
 
 
-def begin(takes_final=True):
+def begin():
     """A worker with the jobs 1 and 2 of both issuers, and its messages: receiver, kind, group, cursor, frames."""
     sent = []
     worker = Worker("RENDER", QUEUE, lambda peer, frames: sent.append((peer, *wire.open_message(frames[0]), frames)))
     for issuer in (ANN, BEN):
-        worker.member_here(issuer, "issuer", 10.0, QUEUE, takes_final)
+        worker.member_here(issuer, "issuer", 10.0, QUEUE)
         worker.assign(issuer, 0, QUEUE, False, [Assignment(1, 0, b""), Assignment(2, 0, b"")], 10.0)
     return worker, sent
-
-
-@pytest.mark.parametrize(("takes_final", "outcome"), [(True, Outcome.FINAL), (False, Outcome.FAILED)])
-def test_issuers_of_earlier_versions_get_an_ordinary_failure(takes_final, outcome):
-    """They take an unknown outcome for a returned job, and would assign it again without end."""
-    worker, sent = begin(takes_final)
-    worker.finish(worker.take(10.0, False), Outcome.FINAL, b"too large", 11.0)
-    *_, cursor, frames = sent[-1]
-    assert wire.decode_done(cursor, frames[1:]) == [wire.Report(1, 0, outcome, b"too large")]
 
 
 def test_jobs_that_have_not_begun_are_dropped_on_request_with_their_issuer_and_after_a_tenth_of_a_second():

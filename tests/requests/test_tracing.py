@@ -133,10 +133,10 @@ def test_a_group_and_tasks(spans):
     assert {span.attributes.get("zyre.group") for span in spans.get_finished_spans()} == {None, "CREW"}
 
 
-def test_the_trace_is_an_addition_that_old_peers_skip():
+def test_the_trace_is_an_addition_that_a_receiver_may_skip():
     plain = encode_ask(Ask(7, 1.5, "add"))
     traced = encode_ask(Ask(7, 1.5, "add", {"traceparent": "00-1-2-01"}))
-    assert traced.startswith(plain), "older versions ignore bytes behind the name of the service"
+    assert traced.startswith(plain), "a receiver may ignore bytes behind the name of the service"
     assert decode(traced) == Ask(7, 1.5, "add", {"traceparent": "00-1-2-01"})
     for end in range(len(plain), len(traced)):
         assert decode(traced[:end]) == Ask(7, 1.5, "add"), "a defective trace does not prevent the request"

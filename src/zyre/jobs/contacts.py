@@ -28,9 +28,6 @@ __all__ = ["Contacts", "Surroundings"]
 
 #: Maximum number of departed members that we remember, to shake hands again when they return.
 _MAX_FORMER_MEMBERS: Final = 1024
-#: Nodes with earlier versions of zyre cannot exchange jobs in a large group, and we log a warning about them. It is
-#: delayed by ``_WARNING_DELAY`` seconds, so that one warning can name up to ``_MAX_WARNING_NAMES`` of them.
-_WARNING_DELAY, _MAX_WARNING_NAMES = 2.0, 8
 _MAX_GROUP_NAME_BYTES: Final = 255
 
 _log = logging.getLogger("zyre")
@@ -41,17 +38,11 @@ class Surroundings:
     node, and treats every group as small."""
 
     mesh = 1 << 30
-    detects_versions = False
-    """Whether ``earlier_versions`` can tell old peers from new ones. If not, it may also return new ones."""
     largest_message = 1 << 40
     """Size in bytes of the largest message that the node accepts."""
 
     def is_sparse(self) -> bool:
         return False
-
-    def earlier_versions(self, peers: list[PeerId]) -> dict[PeerId, str]:
-        """Return those of ``peers`` that run a version without role groups, with their names."""
-        return {}
 
     def join(self, group: str) -> bool:
         """Join a group. Returns False if the node is already in too many groups."""
@@ -92,10 +83,6 @@ class Contacts:
         self._former = dict.fromkeys(issuer.busy_workers)
         """Members that we have lost contact with, but that may still have our jobs or wait for some. We shake hands
         again when they return."""
-        self._earlier: dict[PeerId, str] = {}
-        """Members of earlier versions, which we contact only if the group becomes small enough. The value is the
-        member's name, or "" once we have warned about it."""
-        self._warn_at = NEVER
         self._announced_roles: set[str] = set()
         self._hiring: Hiring | None = None
         """Chooses the workers to contact. None until the group has become large."""
@@ -122,21 +109,18 @@ class Contacts:
         for peers in (self._members, self.contacted, self.workers, self.issuers):
             peers.discard(peer)
         self._new.pop(peer, None)
-        self._earlier.pop(peer, None)
 
     def take_roles(self, peer: PeerId, groups: Collection[str]) -> None:
         for role, peers in zip(self.roles, (self.workers, self.issuers), strict=True):
             if role in groups and peer in self._members:
                 peers.add(peer)
                 self._new[peer] = None
-                self._earlier.pop(peer, None)
             else:
                 peers.discard(peer)
 
     def _send_handshake(self, peer: PeerId, asks: bool = True) -> None:
         self.contacted.add(peer)
         self._former.pop(peer, None)
-        self._earlier.pop(peer, None)
         self._worker.send_handshake(peer, asks)
 
     def on_handshake(self, peer: PeerId, asks: bool) -> None:
@@ -165,22 +149,17 @@ class Contacts:
     def update(self, now: float) -> None:
         """Act on all changes since the last call."""
         if self._new:
-            self._handle_new_members(now)
+            self._handle_new_members()
         if self._hiring is None:
             return
         for role, applies in zip(self.roles, (self._worker.works, self._issuer.has_put), strict=True):
             if applies and role not in self._announced_roles:
                 self._announce_role(role)
-        if self._earlier and len(self._members) <= self._node.mesh:
-            for peer in list(self._earlier):
-                self._send_handshake(peer)
-        if now >= self._warn_at:
-            self._name_earlier()
         for peer in self._hiring.choose(self.workers, len(self.issuers) + 1, now):
             self._send_handshake(peer)
-        self.next_timeout = min(self._warn_at, self._hiring.next_timeout)
+        self.next_timeout = self._hiring.next_timeout
 
-    def _handle_new_members(self, now: float) -> None:
+    def _handle_new_members(self) -> None:
         node, new, self._new = self._node, list(self._new), {}
         is_large = self._is_crowded() and len(self._members) > min(MAX_DIRECT_MEMBERS, node.mesh)
         if self._hiring is None and (is_large or self.workers or self.issuers):
@@ -191,13 +170,6 @@ class Contacts:
                 self._hiring is None or (peer in self._former and self._is_partner(peer))
             ):
                 self._send_handshake(peer)
-        if self._hiring is not None and (others := [peer for peer in new if not self._is_known(peer)]):
-            self._earlier |= node.earlier_versions(others)
-            if any(self._earlier.values()) and node.detects_versions:
-                self._warn_at = min(self._warn_at, now + _WARNING_DELAY)
-
-    def _is_known(self, peer: PeerId) -> bool:
-        return peer in self.workers or peer in self.issuers or peer in self.contacted
 
     def _is_partner(self, peer: PeerId) -> bool:
         if peer in self.workers or peer in self.issuers:
@@ -215,17 +187,3 @@ class Contacts:
         self._raise_descriptor_limit()
         if not self._node.join(role):
             _log.warning("the jobs of a large group need the group %r: leave others, or raise Limits.groups", role)
-
-    def _name_earlier(self) -> None:
-        names = sorted(filter(None, self._earlier.values()))
-        self._earlier, self._warn_at = dict.fromkeys(self._earlier, ""), NEVER
-        if names:
-            more = f" and {len(names) - _MAX_WARNING_NAMES} more" if len(names) > _MAX_WARNING_NAMES else ""
-            _log.warning(
-                "the group %r has more than %d other nodes, so these take no part in its jobs: %s%s. Run them with "
-                "this version of zyre, or use smaller groups",
-                self._issuer.group,
-                self._node.mesh,
-                ", ".join(names[:_MAX_WARNING_NAMES]),
-                more,
-            )

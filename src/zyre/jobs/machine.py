@@ -39,9 +39,6 @@ _STORE_RETRY_DELAY: Final = 2.0
 _SMALL_BUDGET_BYTES: Final = 32 << 20
 #: Upper bound on the bytes that a message needs in addition to the content of its one job or result.
 _MAX_ENVELOPE_BYTES: Final = 300
-#: Earlier versions of zyre don't announce the largest message that they accept. If such a peer refuses our messages
-#: this many times in a row, we assume that they are too large for it, and infer its limit from their size.
-_MAX_REFUSALS: Final = 6
 
 
 class Section(NamedTuple):
@@ -141,11 +138,10 @@ class JobsMachine(GroupMachine[Section]):
             worker = Worker(group, self._book.queue, self._send, self.transit)
             if self._node.largest_message < _SMALL_BUDGET_BYTES:
                 worker.own_limit = max(0, self._node.largest_message - _MAX_ENVELOPE_BYTES)
-            worker.takes_exited.add(self._own)
             contacts = Contacts(self._own, issuer, worker, self._node)
             survey = Survey(group, self._book, issuer, contacts, self._send)
             section = self.groups[group] = Section(issuer, worker, survey, self.silent.keys(), contacts, self._vanished)
-            worker.member_here(self._own, self._name, now, takes_final=True)
+            worker.member_here(self._own, self._name, now, self._book.queue)
             issuer.member_here(self._own, self._name, False, now)
             for peer in self.members(group):
                 contacts.enter(peer, asks=True)
@@ -214,16 +210,14 @@ class JobsMachine(GroupMachine[Section]):
         for section in self.groups.values():
             section.contacts.update(now)
         for peer, frames in self.outbox:
-            if len(frames) > 1 and (size := sum(map(len, frames))) > LARGE_MESSAGE_BYTES:
-                self._refusals.watch(peer, size, now)
+            if len(frames) > 1 and sum(map(len, frames)) > LARGE_MESSAGE_BYTES:
+                self._refusals.watch(peer, now)
 
     def _retransmit_refused(self, now: float) -> None:
         """Resynchronize with each peer that has refused a large message, so that both sides retransmit what the other
         lacks."""
-        for peer, size, in_a_row in self._refusals.take_refused(now):
+        for peer in self._refusals.take_refused(now):
             for section in self.groups.values():
-                if in_a_row >= _MAX_REFUSALS and peer not in section.worker.takes_exited:
-                    section.worker.size_limits[peer] = size - _MAX_ENVELOPE_BYTES
                 section.greet(peer, now)
 
     def _undo(self, error: sqlite3.Error, now: float) -> None:
@@ -345,7 +339,7 @@ class JobsMachine(GroupMachine[Section]):
             return
         if kind == wire.HERE:
             flags = cursor.number1("flags")
-            queue = cursor.raw(wire.QUEUE_BYTES, "queue") if cursor.left else b""
+            queue = cursor.raw(wire.QUEUE_BYTES, "queue")
             if cursor.left >= 4 and peer != self._own:  # a node's messages to itself have no limit
                 section.worker.size_limits[peer] = cursor.number4("size")
             self._on_here(peer, section, flags, queue, now)
@@ -361,9 +355,7 @@ class JobsMachine(GroupMachine[Section]):
     def _on_here(self, peer: PeerId, section: Section, flags: int, queue: bytes, now: float) -> None:
         name = self._names.get(peer, self._name)
         section.contacts.on_handshake(peer, bool(flags & Flag.ASKS))
-        if flags & Flag.TAKES_EXITED:
-            section.worker.takes_exited.add(peer)
-        section.worker.member_here(peer, name, now, queue, bool(flags & Flag.TAKES_FINAL))
+        section.worker.member_here(peer, name, now, queue)
         if peer != self._own:
             section.survey.member_here(peer)
         works = bool(flags & Flag.WORKS) and section.contacts.may_work(peer)

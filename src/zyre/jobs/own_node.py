@@ -29,9 +29,6 @@ _SPARE_CONNECTIONS: Final = 56
 #: A node always exchanges jobs with up to this many members, even if descriptors are scarce. Otherwise no job would get
 #: done.
 _MIN_MEMBERS: Final = 8
-#: We use this protocol extension as a version check. A peer that announces it is new enough to exchange jobs in a large
-#: group, where members announce their roles by joining groups; see ``contacts``.
-_EXTENSION: Final = "polls"
 
 
 class OwnNode(Surroundings):
@@ -39,14 +36,9 @@ class OwnNode(Surroundings):
         self._host, self._limits = runtime_of(node).host, runtime_of(node).limits
         self.mesh = runtime_of(node).limits.mesh
         self.largest_message = self._limits.unfinished_bytes
-        self.detects_versions = _EXTENSION in runtime_of(node).host.machine.extensions
 
     def is_sparse(self) -> bool:
         return self._host.machine.is_sparse()
-
-    def earlier_versions(self, peers: list[PeerId]) -> dict[PeerId, str]:
-        found = map(self._host.roster.get, peers)
-        return {peer.uuid: peer.name for peer in found if peer is not None and _EXTENSION not in peer.extensions}
 
     def join(self, group: str) -> bool:
         with suppress(NodeStopped):

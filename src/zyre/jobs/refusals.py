@@ -30,8 +30,8 @@ class _Watch:
     refused: int
     """How many messages the peer had refused in total at the last check."""
     due: float
-    size: int = 0
-    """Size of the largest message since the last check."""
+    has_sent: bool = False
+    """Whether a large message was sent since the last refusal."""
     in_a_row: int = 0
 
 
@@ -44,21 +44,20 @@ class Refusals:
         self._progress = progress
         self._watches: dict[PeerId, _Watch] = {}
 
-    def watch(self, peer: PeerId, size: int, now: float) -> None:
+    def watch(self, peer: PeerId, now: float) -> None:
         """Note that a large message is about to be sent."""
         watch = self._watches.get(peer)
         if watch is None:
             watch = self._watches[peer] = _Watch(self._progress(peer)[1], now + _FIRST_CHECK_DELAY)
             self.next_timeout = min(self.next_timeout, watch.due)
-        watch.size = max(watch.size, size)
+        watch.has_sent = True
 
     def forget(self, peer: PeerId) -> None:
         """Stop watching a peer that is gone."""
         self._watches.pop(peer, None)
 
-    def take_refused(self, now: float) -> list[tuple[PeerId, int, int]]:
-        """Return each peer that has refused a message since the last check, with the size of the largest message that
-        we sent to it, and the number of consecutive refusals."""
+    def take_refused(self, now: float) -> list[PeerId]:
+        """Return each peer that has refused a message since the last check."""
         found = []
         for peer, watch in list(self._watches.items()):
             if watch.due > now:
@@ -66,9 +65,9 @@ class Refusals:
             is_sending, refused = self._progress(peer)
             if not is_sending and refused > watch.refused:
                 watch.refused, watch.in_a_row = refused, watch.in_a_row + 1
-                if watch.size:
-                    found.append((peer, watch.size, watch.in_a_row))
-                watch.size = 0
+                if watch.has_sent:
+                    found.append(peer)
+                watch.has_sent = False
             elif not is_sending:
                 del self._watches[peer]
             watch.due = now + min(_MAX_CHECK_DELAY, _FIRST_CHECK_DELAY * 2 ** min(watch.in_a_row, 10))

@@ -187,7 +187,7 @@ class GroupJobs:
         """One token for each running job that waits for the result of a job which this node has put for this group."""
         self.blocked: set[object] = set()
         """One token for each job of this group that this program is doing, and that waits for another job's result."""
-        self.unreported = Unreported(service.host, self.finish, section.worker.takes_exited)
+        self.unreported = Unreported(service.host, self.finish)
 
     def wait_for(self, bell: Bell, condition: Callable[[], bool], timeout: float | None) -> bool:
         """Let this thread wait until ``condition`` returns True. ``bell``, which is ``arrived`` or ``finished``, wakes

@@ -1,4 +1,4 @@
-"""Defines the SQLite tables that store jobs, and converts files from version 1 of the format."""
+"""Defines the SQLite tables that store jobs, and migrates stored files from version 1 of the format."""
 
 from __future__ import annotations
 

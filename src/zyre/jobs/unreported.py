@@ -15,7 +15,7 @@ from __future__ import annotations
 
 import sys
 import threading
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from zyre.jobs.values import reason_of
@@ -24,7 +24,6 @@ from zyre.support.signals import is_from_handler
 
 if TYPE_CHECKING:
     from zyre.core.host import Host
-    from zyre.identity import PeerId
     from zyre.jobs.worker import Task
 
 __all__ = ["Unreported", "outcome_of"]
@@ -62,14 +61,10 @@ def _is_interrupted(task: Task) -> bool:
 class Unreported:
     """The jobs of one group that the program has dropped without an outcome, until we have chosen one.
 
-    The callback ``finish`` reports a job's outcome to its issuer. ``takes_exited`` has the issuers that are new enough
-    to understand ``Outcome.EXITED``.
+    The callback ``finish`` reports a job's outcome to its issuer.
     """
 
-    def __init__(
-        self, host: Host, finish: Callable[[Task, int, bytes], object], takes_exited: Collection[PeerId]
-    ) -> None:
-        self._takes_exited = takes_exited
+    def __init__(self, host: Host, finish: Callable[[Task, int, bytes], object]) -> None:
         self._host = host
         self._finish = finish
         self._dropped: dict[Task, _Dropped] = {}
@@ -133,9 +128,7 @@ class Unreported:
             error = getattr(sys, "last_value", SystemExit())
         for task in running:
             outcome, reason = self._outcome_at_stop(task, error)
-            # Issuers with an earlier version of zyre don't know the outcome EXITED, and would count it as a failure of
-            # the job. Send them no report: they requeue the job when our node says goodbye.
-            if outcome != Outcome.INTERRUPTED and (outcome != Outcome.EXITED or task.peer in self._takes_exited):
+            if outcome != Outcome.INTERRUPTED:
                 self._report(task, outcome, reason)
             self._dropped.pop(task, None)
 

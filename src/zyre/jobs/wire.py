@@ -2,9 +2,9 @@
 
     every message  version, 1 byte | kind, 1 | group, string    then the fields of its kind
 
-    HERE           flags, 1 | queue, 5 | size, 4    to each member: this node is here, and may work. Earlier versions
-                                                    send no ``queue``. ``size``, the largest content that the node
-                                                    accepts, is sent only by nodes with a small budget of memory
+    HERE           flags, 1 | queue, 5 | size, 4    to each member: this node is here, and may work. ``size``, the
+                                                    largest content that the node accepts, is sent only by nodes with a
+                                                    small budget of memory
     OFFER          flags, 1, or nothing             the issuer has jobs for free workers
     WANT           request, 4 | jobs, 2 | slots, 2 | flags, 1     a worker asks an issuer for up to ``jobs`` jobs
     JOBS           request, 4 | flags, 1 | queue, 5 | each job: number, 8 | earlier tries, 2      then its content
@@ -128,11 +128,6 @@ class Flag:
     """The program of the sender takes jobs."""
     HAS_MORE: Final = 4
     """The sender has waiting jobs, or further rows of a list."""
-    TAKES_FINAL: Final = 16
-    """Flag of HERE: the sender understands ``Outcome.FINAL``."""
-    TAKES_EXITED: Final = 32
-    """Flag of HERE: the sender understands ``Outcome.EXITED``. Such a sender also announces its size limit, if it has a
-    small memory budget."""
     AWAITED: Final = 1
     """Flag of OFFER: running jobs are blocked until the offered jobs are done."""
     STAYS: Final = 8
@@ -149,11 +144,11 @@ class Outcome:
     RETURNED: Final = 3
     """The worker gives the job back, usually without having begun it. This does not count as a try."""
     FINAL: Final = 4
-    """The job has failed, and another try would fail too. Issuers of earlier versions get FAILED instead."""
+    """The job has failed, and another try would fail too."""
     INTERRUPTED: Final = 5
-    """The worker was stopped by a signal or a cancellation. Issuers of earlier versions treat this as RETURNED."""
+    """The worker was stopped by a signal or a cancellation."""
     EXITED: Final = 6
-    """The worker's program has ended by itself, perhaps because of the job. Earlier versions get FAILED instead."""
+    """The worker's program has ended by itself, perhaps because of the job."""
 
 
 class Report(NamedTuple):

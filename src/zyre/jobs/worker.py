@@ -123,8 +123,6 @@ class Worker:
         budget."""
         self.size_limits: dict[PeerId, int] = {}
         """The largest job or result, in bytes, that each member accepts. Only members with a small limit are listed."""
-        self.takes_exited: set[PeerId] = set()
-        """Members with ``Flag.TAKES_EXITED``."""
         self.warnings: list[str] = []
         """Warnings for ``GroupJobs`` to collect and log."""
         self.failures: list[tuple[str, BaseException | None]] = []
@@ -136,8 +134,6 @@ class Worker:
         self._own_queue = queue
         """The id of this node's own queue of jobs."""
         self._members: dict[PeerId, str] = {}
-        self._takes_final: set[PeerId] = set()
-        """Members that understand ``Outcome.FINAL``."""
         self._offers: dict[PeerId, None] = {}
         """Issuers with waiting jobs. The first one is asked next."""
         self._awaited: set[PeerId] = set()
@@ -298,8 +294,7 @@ class Worker:
     def send_handshake(self, peer: PeerId, asks: bool = False) -> None:
         """Send a member our handshake (HERE), which says whether we take jobs. With ``asks``, it must reply with its
         own."""
-        flags = wire.Flag.TAKES_FINAL | wire.Flag.TAKES_EXITED
-        flags |= (wire.Flag.WORKS if self.works else 0) | (wire.Flag.ASKS if asks else 0)
+        flags = (wire.Flag.WORKS if self.works else 0) | (wire.Flag.ASKS if asks else 0)
         size = b"" if self.own_limit is None else self.own_limit.to_bytes(4, "big")
         self._send(peer, (wire.begin(wire.HERE, self.group, bytes((flags,)) + self._own_queue + size),))
         if stuck := self._stuck.jobs:
@@ -316,12 +311,10 @@ class Worker:
             self._asks_home = False
         self.ask(now)
 
-    def member_here(self, peer: PeerId, name: str, now: float, queue: bytes = b"", takes_final: bool = False) -> None:
+    def member_here(self, peer: PeerId, name: str, now: float, queue: bytes) -> None:
         """Process a member's handshake (HERE). If the member is new or has returned, retransmit the unacknowledged
-        outcomes of its jobs. ``queue`` is the id of its current queue, or empty if it has sent none."""
-        (self._takes_final.add if takes_final else self._takes_final.discard)(peer)
-        if queue:
-            self._forget_other_lists(peer, queue, now)
+        outcomes of its jobs. ``queue`` is the id of its current queue."""
+        self._forget_other_lists(peer, queue, now)
         is_new = peer not in self._members
         self._members[peer] = name
         if is_new:
@@ -346,8 +339,6 @@ class Worker:
         assigns the forgotten jobs again."""
         self._members.pop(peer, None)
         self._offers.pop(peer, None)
-        self._takes_final.discard(peer)
-        self.takes_exited.discard(peer)
         self.size_limits.pop(peer, None)
         self._awaited.discard(peer)
         if peer == self._home:
@@ -437,10 +428,6 @@ class Worker:
     def _send_report(self, peer: PeerId, report: Report) -> None:
         if report.outcome == Outcome.DONE and len(report.content) > self.size_limits.get(peer, len(report.content)):
             report = self._reports[peer, report.number] = self._too_large(report)
-        if report.outcome == Outcome.FINAL and peer not in self._takes_final:
-            report = report._replace(outcome=Outcome.FAILED)
-        elif report.outcome == Outcome.EXITED and peer not in self.takes_exited:
-            report = report._replace(outcome=Outcome.FAILED, content=report.content or b"the worker has ended")
         self._send(peer, wire.encode_done(self.group, [report]))
 
     def _too_large(self, report: Report) -> Report:
