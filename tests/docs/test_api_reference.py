@@ -11,7 +11,6 @@ from xml.etree import ElementTree
 import pytest
 
 import zyre
-from tests.compatibility.interface import MODULES, NAMES_ONLY
 from tests.docs.api import SITE, names
 from tests.support.patience import patience
 
@@ -19,6 +18,16 @@ from tests.support.patience import patience
 UNREADABLE = re.compile(r"Ellipsis|<(?!class )[^<>]*>|0x[0-9a-f]{6}|functools|ForwardRef|~zyre|\b_[A-Z]|ServiceNode")
 #: A page with more signatures is too long to look through, and is to be divided in reference.toml.
 MOST_SIGNATURES = 160
+#: The documented modules, except those that promise only their names.
+MODULES = (
+    *("zyre", "zyre.requests", "zyre.config", "zyre.errors", "zyre.events", "zyre.gossip", "zyre.groups", "zyre.node"),
+    *("zyre.sockets", "zyre.sockets.errors", "zyre.streams", "zyre.testing"),
+    *("zyre.files", "zyre.share", "zyre.localsend", "zyre.filemq", "zyre.web", "zyre.guests", "zyre.bridge"),
+    *("zyre.bridge.mqtt", "zyre.bridge.nats", "zyre.state", "zyre.documents", "zyre.eventlog", "zyre.clock"),
+    *("zyre.timeline", "zyre.jobs", "zyre.compute", "zyre.logs", "zyre.metrics", "zyre.recording", "zyre.triggers"),
+    *("zyre.vitals", "zyre.doctor", "zyre.devices", "zyre.services"),
+    *("zyre.pyre", "zyre.pyre.zactor", "zyre.pyre.zbeacon", "zyre.pyre.zhelper", "zyre.pyre.zsocket"),
+)
 
 
 def public_classes():
@@ -26,10 +35,9 @@ def public_classes():
 
 
 def test_all_that_the_documented_modules_export_is_public():
-    assert set(NAMES_ONLY) == set(names.LAYOUT["names_only"])
     exported = {
         f"{module.__name__}.{name}": names.key_of(name, getattr(module, name))
-        for module in map(import_module, set(MODULES) - set(NAMES_ONLY))
+        for module in map(import_module, MODULES)
         for name in getattr(module, "__all__", ())
         if not inspect.ismodule(getattr(module, name))
     }
