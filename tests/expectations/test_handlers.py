@@ -120,8 +120,8 @@ def test_a_second_reader_goes_on_while_a_function_hangs_in_the_first():
 @pytest.mark.parametrize("kind", ["thread", "asyncio", "trio"])
 def test_a_function_that_hangs_is_named_once_with_its_line(kind):
     start = """
-        import asyncio, logging, trio, zyre, zyre.node.stuck_handlers
-        zyre.node.stuck_handlers.STUCK_AFTER = 0.1
+        import asyncio, logging, trio, zyre, zyre.support.system.stuck_functions
+        zyre.support.system.stuck_functions.STUCK_AFTER = 0.1
         warnings = []
         logging.getLogger("zyre").addFilter(lambda record: warnings.append(record.getMessage()))
     """

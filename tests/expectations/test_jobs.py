@@ -4,12 +4,12 @@
 """
 
 import asyncio
+import gc
 import logging
 import re
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
-from functools import partial
 
 import pytest
 
@@ -18,7 +18,8 @@ from tests.support.loops import LOOPS
 from tests.support.nodes import maker, until, unused_port
 from tests.support.patience import PATIENCE
 from zyre.config import chosen_extensions
-from zyre.jobs import JobCancelled, JobFailed, JobTimeout, abandoned_jobs, issuer, stuck_jobs, working
+from zyre.jobs import JobCancelled, JobFailed, JobTimeout, issuer, working
+from zyre.support.system import stuck_functions
 
 SMALL = zyre.NodeConfig(limits=zyre.Limits.within("16 MB"))
 
@@ -33,9 +34,10 @@ def new():
 @pytest.fixture
 def release(monkeypatch):
     """The event for which hung functions wait. They count as stuck after a moment."""
-    for module in (stuck_jobs, abandoned_jobs, working):
+    for module in (stuck_functions, working):
         monkeypatch.setattr(module, "STUCK_AFTER", 0.1)
-        monkeypatch.setattr(module, "_POLL_INTERVAL", 0.05)
+    for name in ("working._POLL_INTERVAL", "service.WATCHDOG_INTERVAL"):
+        monkeypatch.setattr(f"zyre.jobs.{name}", 0.05)
     event = threading.Event()
     yield event
     event.set()
@@ -321,160 +323,20 @@ def test_a_task_that_outlives_its_cancellation_is_named_but_not_one_that_has_gon
     loop.run(main)
 
 
-@pytest.mark.parametrize("takes_in_pool", [False, True])
-def test_jobs_fail_if_futures_keep_their_exceptions_but_waiting_and_running_ones_go_on(
-    new, release, caplog, takes_in_pool
-):
-    def fetch(job):
-        if job.text == "dead link":
-            raise ConnectionError
-        release.wait(PATIENCE)
-        job.done("page")
-
-    jobs = new("both")
-    dead = [jobs.put("dead link", tries=1) for _ in range(10)]
-    slow = [jobs.put("slow link", tries=1) for _ in range(3)]
-    with ThreadPoolExecutor(4 if takes_in_pool else 1) as pool:
-        if takes_in_pool:
-            futures = [pool.submit(lambda: fetch(jobs.get(PATIENCE))) for _ in range(13)]
-        else:
-            futures = [pool.submit(fetch, jobs.get(PATIENCE)) for _ in range(13)]
-        for ticket in dead:
-            with pytest.raises(JobFailed, match="ConnectionError"):
-                ticket.result(PATIENCE)
-        release.set()
-        assert [ticket.result(PATIENCE).text for ticket in slow] == ["page"] * 3
-    assert sum(future.exception() is not None for future in futures) == 10
-    assert caplog.text.count("raise ConnectionError") == 10
-
-
-def test_a_job_fails_if_only_the_variable_of_a_waiting_loop_has_it(new, release):
-    def work(jobs):
-        with suppress(zyre.NodeStopped), ThreadPoolExecutor(1) as pool:
-            for _ in range(2):
-                job = jobs.get(PATIENCE)
-                pool.submit(lambda job: 1 / 0, job)
-
-    jobs = new("both")
-    start(work, jobs)
-    with pytest.raises(JobFailed, match="catch that in the function"):
-        jobs.put("x", tries=1).result(PATIENCE)
-
-
-def test_a_job_goes_on_while_its_taker_keeps_an_exception_and_waits_for_a_second_job(new, release):
-    def work(jobs):
-        first = jobs.get(PATIENCE)
-        try:
-            (lambda job: 1 / 0)(first)
-        except ZeroDivisionError:
-            second = jobs.get(PATIENCE)
-            first.done(second.text)
-            second.done()
-
-    jobs = new("both")
-    ticket = jobs.put("first", tries=1)
-    start(work, jobs)
-    until(lambda: ticket.info.state == "running")
-    with pytest.raises(JobTimeout):
-        ticket.result(1)
-    jobs.put("second")
-    assert ticket.result(PATIENCE).text == "second"
-
-
-@pytest.mark.parametrize("end", ["raises", "raises in a thread", "is cancelled"])
-def test_a_job_does_not_outlive_the_task_to_which_it_was_handed(release, end):
-    def fetch(job):
-        raise ConnectionError
-
-    async def handle(job):
-        await asyncio.sleep(PATIENCE if end == "is cancelled" else 0)
-        fetch(job)
-
-    async def main():
-        async with async_node() as node:
-            jobs = node.jobs("G")
-            ticket = jobs.put("x", tries=1)
-            work = partial(asyncio.to_thread, fetch) if "thread" in end else handle
-            task = asyncio.create_task(work(await jobs.get_async(PATIENCE)))
-            await asyncio.sleep(0)
-            if end == "is cancelled":
-                task.cancel()
-                (await jobs.get_async(PATIENCE)).done("again")
-                assert (await ticket.result_async(PATIENCE)).text == "again"
-            else:
-                with pytest.raises(JobFailed, match="ConnectionError"):
-                    await ticket.result_async(PATIENCE)
-                assert isinstance(task.exception(), ConnectionError)
-
-    asyncio.run(main())
-
-
-@pytest.mark.parametrize(
-    ("wrap", "place"),
-    [(lambda job: job, "fetch (test_jobs.py"), (lambda job: [job], "another thread or task")],
-    ids=["argument", "inside an object"],
-)
-def test_a_job_that_hangs_in_a_pool_is_named(new, release, caplog, wrap, place):
-    def fetch(work):
-        release.wait(PATIENCE)
-
-    jobs = new("both")
-    hung, other = jobs.put("dead link"), jobs.put("good link")
-    with ThreadPoolExecutor(1) as pool:
-        pool.submit(fetch, wrap(jobs.get(PATIENCE)))
-        jobs.get(PATIENCE).done()
-        other.result(PATIENCE)
-        hung.cancel()
-        until(lambda: hung.info.reason and "still runs" in caplog.text)
-        release.set()
-    assert f"ran on, in {place}" in hung.info.reason
-    assert caplog.text.count(f"still runs in {place}") == 1
-    until(lambda: not jobs._group._section.issuer.describe_stuck())
-
-
-@pytest.mark.parametrize("loop", LOOPS)
-def test_a_job_that_hangs_in_another_task_is_named(loop, release):
-    async def main():
-        async with async_node() as node:
-            jobs, handed = node.jobs("G"), []
-            hung = jobs.put("dead link")
-
-            async def take():
-                handed.append(await jobs.get_async())
-
-            async def fetch():
-                job = handed.pop()
-                hung.cancel()
-                await loop.pause(3600)
-                job.done()
-
-            await loop.together(take)
-            await loop.cancelled_when(fetch, lambda: hung.info.reason)
-            assert "in pause (loops.py" in hung.info.reason
-
-    loop.run(main)
-
-
-def test_the_search_for_a_hung_job_keeps_no_other_job_alive(new, release):
-    jobs, taken, searched = new("both"), threading.Event(), threading.Event()
-    forgotten = jobs.put("scene", tries=1)
-
-    def forget():
-        job = jobs.get(PATIENCE)
-        taken.set()
-        searched.wait(PATIENCE)
-        del job
-        release.wait(PATIENCE)
-
-    start(forget)
-    assert taken.wait(PATIENCE)
-    hung, job = jobs.put("dead link"), jobs.get(PATIENCE)
-    hung.cancel()
-    until(lambda: hung.info.reason)
-    job.done()
-    searched.set()
-    with pytest.raises(JobFailed, match=r"without job\.done"):
-        forgotten.result(PATIENCE / 2)
+def test_a_job_that_a_future_keeps_is_not_lost():
+    with maker(interface="lo") as make, ThreadPoolExecutor(1) as pool:
+        jobs, worker = make("issuer").jobs("G"), make("worker")
+        dropped, kept = jobs.put("dropped", tries=1), jobs.put("kept", tries=1)
+        pool.submit(read_price, worker.jobs("G").get(PATIENCE)).exception()
+        future = pool.submit(read_price, worker.jobs("G").get(PATIENCE))
+        assert isinstance(future.exception(), ValueError)
+        gc.collect()
+        with pytest.raises(JobFailed, match=r"without job\.done"):
+            dropped.result(PATIENCE)
+        assert kept.info.state == "running"
+        worker.stop()
+        jobs.get(PATIENCE).done("by another")
+        assert kept.result(PATIENCE).text == "by another"
 
 
 # -- messages that are refused for their size --------------------------------------------------------------------------

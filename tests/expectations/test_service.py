@@ -112,7 +112,7 @@ class TestFunctionThatHangs:
     @pytest.mark.parametrize("loop", LOOPS)
     @pytest.mark.parametrize("blocks", [False, True], ids=["ignores its cancellation", "blocks the loop"])
     async def test_a_coroutine_is_named(self, loop, blocks, caplog, monkeypatch):
-        monkeypatch.setattr("zyre.requests.watchdog.STUCK_AFTER", 0.01)
+        monkeypatch.setattr("zyre.support.system.stuck_functions.STUCK_AFTER", 0.01)
         ended = []
         async with loops.meeting() as (alice, bob):
 

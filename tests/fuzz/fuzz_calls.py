@@ -12,6 +12,7 @@ with instrumented():
     from zyre.identity import PeerId
     from zyre.requests import wire
     from zyre.requests.dispatcher import Calls
+from zyre.waiting.watchdog import Watchdog
 
 PEER = PeerId("5" * 32)
 LIMITS = Limits(service_requests=8, service_requests_of_peer=4)
@@ -44,7 +45,7 @@ class _Host:
 
 def one_input(data):
     host = _Host()
-    calls = Calls(host, LIMITS)
+    calls = Calls(host, LIMITS, Watchdog(host))
     calls.offer("add", lambda request: None)
     inquiry = calls.open("add")
     inquiry.expect([(PEER, "bob")])

@@ -14,14 +14,14 @@ def begin():
     sent = []
     worker = Worker("RENDER", QUEUE, lambda peer, frames: sent.append((peer, *wire.open_message(frames[0]), frames)))
     for issuer in (ANN, BEN):
-        worker.member_here(issuer, "issuer", 10.0, QUEUE)
+        worker.member_here(issuer, "issuer", QUEUE)
         worker.assign(issuer, 0, QUEUE, False, [Assignment(1, 0, b""), Assignment(2, 0, b"")], 10.0)
     return worker, sent
 
 
 def test_jobs_that_have_not_begun_are_dropped_on_request_with_their_issuer_and_after_a_tenth_of_a_second():
     worker, _ = begin()
-    worker.cancel(ANN, [1], 0.0)
+    worker.cancel(ANN, [1])
     assert [(task.peer, task.number) for task in worker._queue] == [(ANN, 2), (BEN, 1), (BEN, 2)]
     worker.member_left(BEN, 10.0)
     worker.handle_timeout(10.09)

@@ -70,8 +70,7 @@ class Job(Payload):
     def cancelled(self) -> bool:
         """Whether the result is not needed any more, because the job was cancelled, was done by another worker, or has
         passed its time limit. A long job should look at this from time to time."""
-        is_cancelled = self._task.knows_cancellation = self._task.is_cancelled
-        return is_cancelled
+        return self._task.is_cancelled
 
     def done(self, *result: object, codec: str | Codec | None = None) -> bool:
         """Report that the job is done. ``result`` has the frames of its result, or objects that ``codec`` encodes.
@@ -148,8 +147,8 @@ class Job(Payload):
 
     def pass_to(self, taker: Taker) -> None:
         """Note that the calling thread or task, ``taker``, does the job."""
-        self._task.taker, self._task.turn, self._task.site = taker, taker.turn, taker.site
-        reference = self._task.job = ref(self)
+        self._task.taker, self._task.turn = taker, taker.turn
+        reference = ref(self)
         # ``taker.latest`` is the job that this thread or task is doing. If it is already set, the new job runs nested
         # inside that job, which waits for its result, and the outer job stays in ``latest``.
         taker.latest = taker.latest or reference

@@ -141,7 +141,7 @@ class JobsMachine(GroupMachine[Section]):
             contacts = Contacts(self._own, issuer, worker, self._node)
             survey = Survey(group, self._book, issuer, contacts, self._send)
             section = self.groups[group] = Section(issuer, worker, survey, self.silent.keys(), contacts, self._vanished)
-            worker.member_here(self._own, self._name, now, self._book.queue)
+            worker.member_here(self._own, self._name, self._book.queue)
             issuer.member_here(self._own, self._name, False, now)
             for peer in self.members(group):
                 contacts.enter(peer, asks=True)
@@ -355,7 +355,7 @@ class JobsMachine(GroupMachine[Section]):
     def _on_here(self, peer: PeerId, section: Section, flags: int, queue: bytes, now: float) -> None:
         name = self._names.get(peer, self._name)
         section.contacts.on_handshake(peer, bool(flags & Flag.ASKS))
-        section.worker.member_here(peer, name, now, queue)
+        section.worker.member_here(peer, name, queue)
         if peer != self._own:
             section.survey.member_here(peer)
         works = bool(flags & Flag.WORKS) and section.contacts.may_work(peer)
@@ -391,6 +391,6 @@ def _to_worker(worker: Worker, peer: PeerId, kind: int, cursor: Cursor, contents
     elif kind == wire.CONFIRM:
         worker.confirm(peer, wire.numbers_of(cursor))
     elif kind == wire.CANCEL:
-        worker.cancel(peer, wire.numbers_of(cursor), now)
+        worker.cancel(peer, wire.numbers_of(cursor))
     else:
         worker.audit(peer, cursor.number4("turn"))

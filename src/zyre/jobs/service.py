@@ -33,6 +33,7 @@ from zyre.services.runner import Runner
 from zyre.services.runtime import ServiceNode, runtime_of
 from zyre.waiting.parkers import NewParker
 from zyre.waiting.waits import take_in_task
+from zyre.waiting.watchdog import CHECK_INTERVAL as WATCHDOG_INTERVAL
 
 if TYPE_CHECKING:
     from zyre.identity import PeerId
@@ -61,6 +62,7 @@ class JobsService:
             raise why_not(host.lifecycle, "jobs")
         path = host.beside_store(".jobs")
         self.host = host
+        self.watchdog = runtime_of(node).watchdog
         self.own = node.uuid
         self.book = JobStore(path)
         self._groups: dict[str, GroupJobs] = {}
@@ -182,6 +184,7 @@ class GroupJobs:
         self._runner = service.runner
         self._host = service.host
         self._section = section
+        self._is_watched = False
         self._tickets: weakref.WeakValueDictionary[int, Ticket] = weakref.WeakValueDictionary()
         self.waits = section.issuer.waits
         """One token for each running job that waits for the result of a job which this node has put for this group."""
@@ -216,9 +219,8 @@ class GroupJobs:
         issuer, worker, survey, _, _, _ = self._section
         while worker.warnings:
             _log.warning("%s", worker.warnings.pop(0))
-        while worker.failures:
-            text, error = worker.failures.pop(0)
-            _log.error("%s", text, exc_info=error)
+        if worker.stuck.cancelled and not self._is_watched:
+            self._is_watched = self.service.watchdog.watch(self._check_stuck)
         changed, issuer.changed = issuer.changed, {}
         progress, issuer.progress = issuer.progress, {}
         for number, state in changed.items() if self._tickets else ():
@@ -234,6 +236,13 @@ class GroupJobs:
             survey.has_updates = False
             self.finished.ring()
         return bool(changed)
+
+    def _check_stuck(self, elapsed: float) -> float | None:
+        """Called by the watchdog while the program may be running cancelled jobs."""
+        with self._use():
+            self._section.worker.check_stuck(elapsed)
+            self._is_watched = bool(self._section.worker.stuck.cancelled)
+            return WATCHDOG_INTERVAL if self._is_watched else None
 
     def report_losses(self) -> None:
         """After the file was repaired, update all unfinished tickets, so that a wait for a lost job fails and does not

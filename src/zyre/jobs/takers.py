@@ -6,27 +6,17 @@ from __future__ import annotations
 import sys
 import threading
 from contextvars import ContextVar
-from types import CodeType, FrameType
-from typing import TYPE_CHECKING, Any, Final, TypeAlias
+from typing import TYPE_CHECKING, Any, Final
 from weakref import ref
 
 from zyre.support.signals import count_end_signals
 from zyre.support.system.callers import current_task, has_ended
-from zyre.support.system.stuck_functions import (
-    frames_of_task,
-    frames_of_thread,
-    is_of_program,
-    place_of_task,
-    place_of_thread,
-)
+from zyre.support.system.stuck_functions import place_of_task, place_of_thread
 
 if TYPE_CHECKING:
     from zyre.jobs.job import Job
 
-__all__ = ["Site", "Taker", "asking_taker", "current_taker"]
-
-#: A function and the number of a line in it.
-Site: TypeAlias = tuple[CodeType, int]
+__all__ = ["Taker", "asking_taker", "current_taker"]
 
 _current: Final[ContextVar[Taker | None]] = ContextVar("zyre_taker", default=None)
 
@@ -41,8 +31,6 @@ class Taker:
         previous job, or handed it to another thread or task."""
         self.latest: ref[Job] | None = None
         """The job that the taker got for its latest request, or None while it is waiting for one."""
-        self.site: Site | None = None
-        """The line of the program that made the latest request. None if ``for job in jobs`` or ``work`` made it."""
         self._task = None if task is None else ref(task)
         self._signals = count_end_signals()
         self._cancellations = 0
@@ -108,12 +96,6 @@ class Taker:
         task = self._task()
         return None if task is None or has_ended(task) else place_of_task(task, self.thread)
 
-    def frames(self) -> list[FrameType]:
-        """The frames of the program's own functions that the thread or task is running."""
-        if self._task is None:
-            return list(filter(is_of_program, frames_of_thread(self.thread)))
-        return list(filter(is_of_program, frames_of_task(self._task(), self.thread)))
-
     def _on_task_done(self, task: Any) -> None:
         """Report the job of an asyncio task that was cancelled or has raised. We cannot wait for Python to free the
         job: the task keeps its exception, and the traceback keeps the job, as long as the program refers to the
@@ -137,9 +119,7 @@ def current_taker() -> Taker:
 
 
 def asking_taker() -> Taker:
-    """Return the caller's taker, and note that it asks for its next job. Call this directly from a public method,
-    because it finds the program's line two frames up the stack."""
-    taker, caller = current_taker(), sys._getframe(2)
+    """Return the caller's taker, and note that it asks for its next job."""
+    taker = current_taker()
     taker.begin_turn()
-    taker.site = (caller.f_code, caller.f_lineno) if is_of_program(caller) else None
     return taker

@@ -17,18 +17,14 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from zyre.core.timers import NEVER
 from zyre.identity import PeerId
 from zyre.jobs import wire
-from zyre.jobs.abandoned_jobs import AbandonedJobs
 from zyre.jobs.stuck_jobs import StuckJobs
-from zyre.jobs.values import id_of, reason_of
+from zyre.jobs.values import id_of
 from zyre.jobs.wire import Assignment, Outcome, Report
 from zyre.services.machine import Frames
 from zyre.services.meeting.in_flight import RECHECK_INTERVAL, InFlight, Overdue, Verdict
 
 if TYPE_CHECKING:
-    from weakref import ref
-
-    from zyre.jobs.job import Job
-    from zyre.jobs.takers import Site, Taker
+    from zyre.jobs.takers import Taker
 
 __all__ = ["Task", "Worker"]
 
@@ -48,10 +44,6 @@ _POLL_GRACE_PERIOD: Final = 2.0
 #: Results for issuers that are gone are kept in case these return. Above this many bytes in total, the oldest are
 #: dropped.
 _MAX_UNACKED_BYTES: Final = 64 << 20
-_ABANDONED: Final = (
-    "its function has ended without job.done() or job.fail(). If it has raised an exception in a pool of threads, "
-    "catch that in the function, and call job.fail(error)"
-)
 
 
 class Task:
@@ -62,13 +54,10 @@ class Task:
         "content",
         "is_cancelled",
         "is_over",
-        "job",
-        "knows_cancellation",
         "name",
         "number",
         "peer",
         "queue",
-        "site",
         "taker",
         "takes_late_result",
         "tries",
@@ -89,14 +78,8 @@ class Task:
         """Whether a later ``done`` still sends its result, although we have already reported the job as failed or
         interrupted."""
         self.taker: Taker | None = None
-        """The thread or task that does the job. ``turn`` and ``site`` record which of its requests, from which source
-        line, got this job."""
+        """The thread or task that does the job. ``turn`` records which of its requests got this job."""
         self.turn = 0
-        self.site: Site | None = None
-        self.job: ref[Job] | None = None
-        """The object that the program has got."""
-        self.knows_cancellation = False
-        """Whether the program has seen that ``Job.cancelled`` is true."""
 
 
 class _Request(NamedTuple):
@@ -125,11 +108,8 @@ class Worker:
         """The largest job or result, in bytes, that each member accepts. Only members with a small limit are listed."""
         self.warnings: list[str] = []
         """Warnings for ``GroupJobs`` to collect and log."""
-        self.failures: list[tuple[str, BaseException | None]] = []
-        """Errors, each with its exception, for ``GroupJobs`` to collect and log."""
         self._is_ending = False
-        self._stuck = StuckJobs(self.warnings.append)
-        self._abandoned = AbandonedJobs()
+        self.stuck = StuckJobs(self.warnings.append)
         self._send = send
         self._own_queue = queue
         """The id of this node's own queue of jobs."""
@@ -189,7 +169,6 @@ class Worker:
         task = self._queue.popleft()
         task.begun = self._taken = now
         self._tasks[task.peer, task.number] = task
-        self._abandoned.on_begin(now)
         self.readers -= is_waiting
         self.ask(now)
         return task
@@ -199,7 +178,6 @@ class Worker:
         ``Task``."""
         task = self._tasks[peer, job.number] = Task(peer, name, self._own_queue, job)
         task.begun = now
-        self._abandoned.on_begin(now)
         return task
 
     def is_busy_with(self, count: int) -> bool:
@@ -297,7 +275,7 @@ class Worker:
         flags = (wire.Flag.WORKS if self.works else 0) | (wire.Flag.ASKS if asks else 0)
         size = b"" if self.own_limit is None else self.own_limit.to_bytes(4, "big")
         self._send(peer, (wire.begin(wire.HERE, self.group, bytes((flags,)) + self._own_queue + size),))
-        if stuck := self._stuck.jobs:
+        if stuck := self.stuck.jobs:
             self._send(peer, wire.encode_stuck(self.group, stuck))
 
     def retransmit(self, peer: PeerId, now: float) -> None:
@@ -311,10 +289,10 @@ class Worker:
             self._asks_home = False
         self.ask(now)
 
-    def member_here(self, peer: PeerId, name: str, now: float, queue: bytes) -> None:
+    def member_here(self, peer: PeerId, name: str, queue: bytes) -> None:
         """Process a member's handshake (HERE). If the member is new or has returned, retransmit the unacknowledged
         outcomes of its jobs. ``queue`` is the id of its current queue."""
-        self._forget_other_lists(peer, queue, now)
+        self._forget_other_lists(peer, queue)
         is_new = peer not in self._members
         self._members[peer] = name
         if is_new:
@@ -323,7 +301,7 @@ class Worker:
                 # Repeat our handshake: when we first sent it, the program may not have been taking jobs yet.
                 self.send_handshake(peer)
 
-    def _forget_other_lists(self, peer: PeerId, queue: bytes, now: float) -> None:
+    def _forget_other_lists(self, peer: PeerId, queue: bytes) -> None:
         """Cancel an issuer's jobs from any other queue than ``queue``. If an issuer restarts without its stored jobs,
         it gets a new queue id, and numbers its jobs from 1 again. It would then mistake our old results for those of
         its new jobs."""
@@ -332,7 +310,7 @@ class Worker:
         reports = (report for (issuer, _), report in self._reports.items() if issuer == peer)
         old += [report.number for report in reports if report.queue != queue]
         if old:
-            self.cancel(peer, old, now)
+            self.cancel(peer, old)
 
     def member_left(self, peer: PeerId, now: float) -> None:
         """Forget the jobs of an issuer that is gone, except for those that have begun. When the issuer returns, it
@@ -394,14 +372,14 @@ class Worker:
         for number in numbers:
             self._reports.pop((peer, number), None)
 
-    def cancel(self, peer: PeerId, numbers: Sequence[int], now: float) -> None:
+    def cancel(self, peer: PeerId, numbers: Sequence[int]) -> None:
         """Cancel jobs. The program notices this when it checks ``Job.cancelled``, or reports an outcome."""
         for number in numbers:
             self._reports.pop((peer, number), None)
             task = self._tasks.pop((peer, number), None)
             if task is not None:
                 task.is_cancelled = True
-                self._stuck.add(task, now)
+                self.stuck.cancelled.append(task)
         gone = set(numbers)
         self._queue = deque(task for task in self._queue if task.peer != peer or task.number not in gone)
 
@@ -456,16 +434,10 @@ class Worker:
         answer = NEVER if self._request is None else self._request.until
         has_surplus = len(self._queue) > self.readers
         surplus = self._taken + _PREFETCH_RETURN_DELAY if has_surplus else NEVER
-        return min(answer, surplus, self._polls_until, self._stuck.next_timeout, self._abandoned.next_timeout)
+        return min(answer, surplus, self._polls_until)
 
     def handle_timeout(self, now: float) -> None:
         """Return jobs that have waited for too long, and stop waiting for issuers that do not answer."""
-        if self._stuck.next_timeout <= now and self._stuck.handle_timeout(now):
-            for peer in self._members:
-                self._send(peer, wire.encode_stuck(self.group, self._stuck.jobs))
-        if self._abandoned.next_timeout <= now:
-            for task, error in self._abandoned.search(self._tasks.values(), now):
-                self._give_up(task, error, now)
         if self._polls_until <= now:
             self._polls_until = NEVER
             self.wait(-1, now)
@@ -475,16 +447,11 @@ class Worker:
             self._on_overdue(self._request, now)
         self.ask(now)
 
-    def _give_up(self, task: Task, error: BaseException | None, now: float) -> None:
-        """Report a job as failed or interrupted, because the program seems to have abandoned it. We may be wrong about
-        that, so if the program finishes the job later, its result is still sent."""
-        if error is None or isinstance(error, Exception):
-            reason = _ABANDONED if error is None else reason_of(error)
-            self.failures.append((f"the job {id_of(task.queue, task.number)} has failed: {reason}", error))
-            self.finish(task, Outcome.FAILED, reason.encode("utf-8", "replace"), now)
-        else:  # its task was cancelled
-            self.finish(task, Outcome.INTERRUPTED, b"", now)
-        task.takes_late_result = True
+    def check_stuck(self, elapsed: float) -> None:
+        """Check the cancelled jobs for the watchdog, and tell the members if the list of stuck ones has changed."""
+        if self.stuck.check(elapsed):
+            for peer in self._members:
+                self._send(peer, wire.encode_stuck(self.group, self.stuck.jobs))
 
     def _on_overdue(self, request: _Request, now: float) -> None:
         overdue = request.overdue or Overdue(self._transit, request.peer, now)

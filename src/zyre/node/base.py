@@ -41,6 +41,7 @@ if TYPE_CHECKING:
     from zyre.engine.network.interfaces import Selection
     from zyre.engine.security.curve_protection import Protection
     from zyre.node.silent_groups import UnjoinedGroups
+    from zyre.node.stuck_handlers import StuckHandlers
     from zyre.security.access_rules import Access
     from zyre.security.certificate import Certificate
     from zyre.streams.pipeline import NodeSource
@@ -97,6 +98,7 @@ class BaseNode(Offering, Registering, Sends, Services):
     #: True if ``stop`` is being called by the end of the node's ``with`` block, instead of explicitly by the program.
     _is_block_ending = False
     _unjoined: UnjoinedGroups | None = None
+    _stuck_handlers: StuckHandlers | None = None
     _joined_patterns: frozenset[str] = frozenset()
 
     if not TYPE_CHECKING:  # hidden from type checkers, so that they still report these mistakes
@@ -228,7 +230,7 @@ class BaseNode(Offering, Registering, Sends, Services):
         if not self._is_block_ending and not self._host.lifecycle.over:
             self._host.sending.has_stop_call = True
         if self._unjoined is not None and self._unjoined.is_running:
-            self._unjoined.check(is_last=True)
+            self._unjoined.check_at_stop()
 
     def _watch_handlers(self) -> None:
         if self._host.lifecycle is not Lifecycle.RUNNING:
@@ -238,9 +240,11 @@ class BaseNode(Offering, Registering, Sends, Services):
 
             self._unjoined = UnjoinedGroups(self._host, self._handlers)
         if self._node_runtime.privacy is not Privacy.SIMULATED:
-            from zyre.node.stuck_handlers import watch_handlers
+            from zyre.node.stuck_handlers import StuckHandlers
 
-            watch_handlers(self._unjoined)
+            watchdog = self._node_runtime.watchdog
+            self._stuck_handlers = self._stuck_handlers or StuckHandlers(watchdog, self._handlers)
+            self._unjoined.watch(watchdog)
 
     def _check_wildcard(self, group: str) -> None:
         """Warn once if the program joins a name that looks like a pattern."""

@@ -12,7 +12,9 @@ from zyre.core.host import Host, Lifecycle
 from zyre.core.peers.followers import PATTERNS_HEADER, Subscription
 from zyre.events import Shout
 from zyre.support.patterns import with_our_wildcards
+from zyre.support.system.stuck_functions import Stopwatches
 from zyre.waiting.handlers import Handlers, name_of
+from zyre.waiting.watchdog import CHECK_INTERVAL, Watchdog
 
 __all__ = ["UnjoinedGroups", "warn_of_wildcard"]
 
@@ -36,38 +38,52 @@ class UnjoinedGroups:
         self._host, self._handlers = host, handlers
         self._settled: set[str] = set()
         """The groups that need no further check, because the node has been a member or the warning was logged."""
-        self._suspects: set[str] = set()
+        self._stopwatches = Stopwatches[str]()
 
     @property
     def is_running(self) -> bool:
         return self._host.lifecycle is Lifecycle.RUNNING
 
-    def check(self, *, is_last: bool = False) -> None:
-        """Warn about each group that has a handler, but was not joined at this check or the previous one.
+    def watch(self, watchdog: Watchdog) -> None:
+        """Let the watchdog warn about each group that has a handler, but is not joined within a few seconds. We don't
+        warn at once, because the program may be just about to join."""
+        if self._find():
+            watchdog.watch(self._check)
 
-        One check is not enough, because the program may be just about to join. With ``is_last``, the node is stopping,
-        and one check suffices.
-        """
-        suspects = set()
+    def _check(self, elapsed: float) -> float | None:
+        unjoined = self._find() if self.is_running else {}
+        for group in self._stopwatches.advance(unjoined, elapsed):
+            self._warn(group, unjoined[group])
+        return CHECK_INTERVAL if unjoined else None
+
+    def check_at_stop(self) -> None:
+        """Warn about each group that has a handler, but was never joined."""
+        for group, name in self._find().items():
+            self._warn(group, name)
+
+    def _find(self) -> dict[str, str]:
+        """Return the groups that are not joined, each with the name of its first handler."""
+        unjoined: dict[str, str] = {}
         for handler, kinds, group, _, _ in self._handlers.registered:
             if group is None or group in self._settled or not all(map(_is_shout, kinds)):
                 continue
             if self._receives(group):
                 self._settled.add(group)
-            elif is_last or group in self._suspects:
-                self._settled.add(group)
-                _log.warning(
-                    "%s is registered with node.on() for the group %r, but gets no shouts, because %r has not joined "
-                    "it: call node.join(%r), or use node.subscribe(%r), which also takes patterns",
-                    name_of(handler),
-                    group,
-                    self._host.machine.name,
-                    group,
-                    group,
-                )
             else:
-                suspects.add(group)
-        self._suspects = suspects
+                unjoined.setdefault(group, name_of(handler))
+        return unjoined
+
+    def _warn(self, group: str, handler: str) -> None:
+        self._settled.add(group)
+        _log.warning(
+            "%s is registered with node.on() for the group %r, but gets no shouts, because %r has not joined it: call "
+            "node.join(%r), or use node.subscribe(%r), which also takes patterns",
+            handler,
+            group,
+            self._host.machine.name,
+            group,
+            group,
+        )
 
     def note_leave(self, group: str) -> None:
         """Note that the program has left a group, so it expects no further shouts."""

@@ -2,79 +2,62 @@
 
 Such functions are called in order, so the others have to wait for it. Without the warning, the program would seem to
 get no more messages.
-
-The checks are ``STUCK_AFTER`` seconds apart, so the warning comes after five to ten seconds.
 """
 
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable
 from typing import Final
-from weakref import WeakSet, WeakValueDictionary
 
-from zyre.engine import clock
-from zyre.engine.background_thread import Engine, EngineAlarm, shared_engine
-from zyre.node.silent_groups import UnjoinedGroups
-from zyre.support.system.stuck_functions import STUCK_AFTER, place_of_task, place_of_thread
-from zyre.waiting.handlers import name_of, running
+from zyre.support.system.stuck_functions import STUCK_AFTER, Stopwatches, place_of_task, place_of_thread
+from zyre.waiting.handlers import Handlers, name_of, running
+from zyre.waiting.watchdog import CHECK_INTERVAL, Watchdog
 
-__all__ = ["watch_handlers"]
+__all__ = ["StuckHandlers"]
 
 _log = logging.getLogger("zyre")
 
-_watched: Final[WeakSet[Engine]] = WeakSet()
-_unjoined: Final[WeakValueDictionary[int, UnjoinedGroups]] = WeakValueDictionary()
+#: The names of the functions that were reported. All nodes share this set, because they also share ``running``.
+_reported: Final[set[str]] = set()
 
 
-def watch_handlers(unjoined: UnjoinedGroups | None = None) -> None:
-    """Let the engine of this process check the running functions from now on, and also a node's ``unjoined`` groups."""
-    if unjoined is not None:
-        _unjoined[id(unjoined)] = unjoined
-    if (engine := shared_engine()) not in _watched:
-        _watched.add(engine)
-        _Watchdog(engine)
+class StuckHandlers:
+    """Lets the watchdog check the running functions, as long as the program reads events of a node."""
 
+    def __init__(self, watchdog: Watchdog, handlers: Handlers) -> None:
+        self._watchdog, self._handlers = watchdog, handlers
+        self._stopwatches = Stopwatches[int]()
+        self._calls: dict[int, object] = {}
+        """The calls of the last check. We keep them, so that no later call can get the same ``id``."""
+        self._is_watched = False
+        handlers.notify(self._watch)
 
-class _Watchdog:
-    """Considers a handler stuck if the same call is running at two consecutive checks. This spares the handlers from
-    reading the clock for every event."""
+    def _watch(self) -> None:
+        if not self._is_watched:
+            self._is_watched = self._watchdog.watch(self._check)
 
-    def __init__(self, engine: Engine) -> None:
-        self._calls: dict[object, object] = {}
-        """The content of ``running`` at the last check."""
-        self._reported: set[str] = set()
-        self._alarm = EngineAlarm(self._check)
-        engine.acquire(self._alarm)
-        engine.release()  # the alarm stays, but does not keep the thread running after the last node
-        self._plan(clock.now())
-
-    def _check(self) -> None:
-        now = clock.now()
-        # The process was suspended, so no handler had a chance to return.
-        was_paused = now > self._due + STUCK_AFTER / 2
-        calls = running.copy()
-        for runner, call in calls.items():
-            if self._calls.get(runner) is call and not was_paused:
-                self._warn(runner, call[0])
+    def _check(self, elapsed: float) -> float | None:
+        # Clear the flag first, so that the next event restarts the checks if this one is the last.
+        self._is_watched = False
+        was_active = self._handlers.notify(self._watch)
+        calls = {id(call): (runner, call) for runner, call in running.copy().items()}
+        for key in self._stopwatches.advance(calls, elapsed):
+            runner, (handler, _) = calls[key]
+            _warn(runner, name_of(handler))
         self._calls = dict(calls)
-        for reference in _unjoined.valuerefs():  # a copy, because other threads add nodes
-            if (unjoined := reference()) is not None and unjoined.is_running:
-                unjoined.check()
-        self._plan(now)
+        if not was_active and not calls:
+            return None
+        self._is_watched = True
+        return CHECK_INTERVAL
 
-    def _plan(self, now: float) -> None:
-        self._due = now + STUCK_AFTER
-        self._alarm.set(self._due)
 
-    def _warn(self, runner: object, handler: Callable[..., object]) -> None:
-        place = place_of_thread(runner) if isinstance(runner, int) else place_of_task(runner)
-        if (name := name_of(handler)) not in self._reported:
-            self._reported.add(name)
-            _log.warning(
-                "%s, which is registered with node.on(), has not returned for over %g seconds, and stands in %s. Until "
-                "it returns, its reader calls no other function and gets no event: move slow work to a thread or task",
-                name,
-                STUCK_AFTER,
-                place,
-            )
+def _warn(runner: object, name: str) -> None:
+    if name not in _reported:
+        _reported.add(name)
+        _log.warning(
+            "%s, which is registered with node.on(), has not returned for over %g seconds, and stands in %s. Until it "
+            "returns, its reader calls no other function and gets no event: move slow work to a thread or task",
+            name,
+            STUCK_AFTER,
+            place_of_thread(runner) if isinstance(runner, int) else place_of_task(runner),
+        )

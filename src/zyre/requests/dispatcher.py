@@ -2,7 +2,7 @@
 
 The node's lock is held while a received message is handled, so the handler itself sends nothing. A reply wakes the
 thread or task that waits for it. Services run in worker threads, which start on demand and end when they are idle, or
-in the event loop of an AsyncNode. One more thread runs the watchdog while requests are open.
+in the event loop of an AsyncNode. The node's watchdog checks the requests while any are open.
 
 If a thread needs the node's lock and the lock of this module, it must take the node's lock first.
 
@@ -38,10 +38,10 @@ from zyre.requests.open_streams import Streams
 from zyre.requests.pending import Asking, Inquiry
 from zyre.requests.readable import readable
 from zyre.requests.silent_peers import SilentPeers
+from zyre.requests.stuck_calls import StuckCalls
 from zyre.requests.too_large import LateReply, refused_reply, refused_request
 from zyre.requests.tracing import begin_request, serving
 from zyre.requests.values import Failure, Request, StreamReply
-from zyre.requests.watchdog import Watchdog
 from zyre.requests.wire import (
     MAGIC,
     Answer,
@@ -64,6 +64,7 @@ from zyre.roster import Peer
 from zyre.support.plain_text import text_of
 from zyre.support.system.definitions import Definition
 from zyre.valid_names import check_service
+from zyre.waiting.watchdog import Watchdog
 
 if TYPE_CHECKING:
     from zyre.requests.async_services import Runner
@@ -121,7 +122,7 @@ class Calls:
     """The services of one node, and its requests to other nodes. ``runner`` runs coroutine functions; only an AsyncNode
     has one."""
 
-    def __init__(self, host: Host, limits: Limits, runner: Runner | None = None) -> None:
+    def __init__(self, host: Host, limits: Limits, watchdog: Watchdog, runner: Runner | None = None) -> None:
         self.host = host
         self.identity = host.machine.identity
         self.runner = runner
@@ -135,9 +136,10 @@ class Calls:
         self._definitions: dict[str, Definition] = {}
         self._has_thread_services = False
         self._attended_at = -math.inf
-        self._watchdog = Watchdog(self._serving, self.identity)
-        self._watchdog_parker: Parker | None = None
-        """Wakes the thread of the watchdog; None if there is no such thread."""
+        self._watchdog = watchdog
+        self._stuck = StuckCalls(self._serving, self.identity)
+        self._is_watched = False
+        self._received_at_check = 0
         self._is_finishing = False
         """Whether the node is about to stop, so that it accepts no more requests."""
         self._stopped = False
@@ -424,7 +426,7 @@ class Calls:
         If the node is stopping or stuck calls block the request, remove it from its queue instead, and return the error
         for its caller. Called with the lock held.
         """
-        why = _STOPPING if self._is_finishing else self._watchdog.why_blocked(job) if job.queue.stuck else ""
+        why = _STOPPING if self._is_finishing else self._stuck.why_blocked(job) if job.queue.stuck else ""
         if why:
             self._serving.done(job)
             return Fault(job.id, Reason.BUSY, text=why)
@@ -432,10 +434,9 @@ class Calls:
             take_call_ids(job)
         if not job.service.in_loop and not self._serving.blockers(job.queue):
             self._call_worker()
-        if self._watchdog_parker is None:
-            self._start_watchdog()
-        elif job.callers and self._serving.blockers(job.queue):
-            self._watchdog_parker.wake()
+        # A nested request that has to wait may be part of a deadlock, which needs more frequent checks.
+        if not self._is_watched or (job.callers and self._serving.blockers(job.queue)):
+            self._is_watched = self._watchdog.watch(self._check)
         return job
 
     def _send_later(self, peer: PeerId, fault: Fault) -> None:
@@ -532,9 +533,8 @@ class Calls:
             idle, self._idle = self._idle, []
             for parker in idle:
                 parker.wake()
-            watchdog, self._watchdog_parker = self._watchdog_parker, None  # a parker may be woken only once
-            if watchdog is not None:
-                watchdog.wake()
+            if self._is_watched:
+                self._watchdog.watch(self._check)  # this check ends the watchdog's thread without delay
         self._cancel(jobs)
         self.streams.on_stopped()
 
@@ -543,7 +543,7 @@ class Calls:
         exist only in the parent process."""
         self._mutex = threading.Lock()
         self._idle.clear()
-        self._watchdog_parker = None
+        self._is_watched = False
         self._stopped = True
         self._defect = ForkedNodeError("request")
         self._asking.stop()
@@ -724,40 +724,31 @@ class Calls:
         if job.queue.waiting and job.queue.service.in_loop and self.runner is not None:
             self.runner.launch(self)
 
-    # -- the thread of the watchdog ------------------------------------------------------------------------------
+    # -- the watchdog --------------------------------------------------------------------------------------------
 
-    def _start_watchdog(self) -> None:
-        """Called with the lock held."""
-        parker = self._watchdog_parker = self.host.new_parker()
-        if not self.host.spawn(lambda: self._watch(parker)):
-            self._watchdog_parker = None
-
-    def _watch(self, parker: Parker) -> None:
-        """The body of the watchdog's thread: run its checks periodically, until there are no more requests."""
-        interval, received = 0.0, 0
-        while True:
-            began = self.host.now()
-            parker.park(interval)
-            with self._mutex:
-                if self._stopped or (not self._serving and self._serving.received == received):
-                    self._watchdog_parker = None
-                    return
-                now, received = self.host.now(), self._serving.received
-                warnings = self._watchdog.find_stuck(now - began)
-                for job, why in self._watchdog.take_hopeless(now):
-                    self.counts["refused"] += 1
-                    self._send_later(job.request.peer, Fault(job.id, Reason.BUSY, text=why))
-                self._call_worker_if_needed()
-                interval = self._watchdog.interval()
-                parker = self._watchdog_parker = self.host.new_parker()
-            _warn(warnings)
+    def _check(self, elapsed: float) -> float | None:
+        """Report stuck calls, and refuse the requests that cannot begin. The watchdog calls this until no request is
+        open, and none has arrived since its last call."""
+        with self._mutex:
+            if self._stopped or (not self._serving and self._serving.received == self._received_at_check):
+                self._is_watched = False
+                return None
+            self._received_at_check = self._serving.received
+            warnings = self._stuck.find_stuck(elapsed)
+            for job, why in self._stuck.take_hopeless(self.host.now()):
+                self.counts["refused"] += 1
+                self._send_later(job.request.peer, Fault(job.id, Reason.BUSY, text=why))
+            self._call_worker_if_needed()
+            interval = self._stuck.interval()
+        _warn(warnings)
+        return interval
 
     def statistics(self) -> Mapping[str, int]:
         """The counters that are not zero. ``Statistics.calls`` explains them."""
         with self._mutex:
             counts = dict(self.counts)
             counts["expired"] = self._serving.expired
-            counts["stuck"] = self._watchdog.stuck
+            counts["stuck"] = self._stuck.stuck
             return {name: count for name, count in counts.items() if count}
 
 

@@ -63,7 +63,7 @@ class Job:
     """A request of a peer for a service. While it runs in an event loop, any thread may call ``cancel``."""
 
     __slots__ = (
-        "accepts_stream", "arrived_at", "callers", "cancel", "id", "number", "size_bytes", "overdue", "queue",
+        "accepts_stream", "arrived_at", "callers", "cancel", "id", "number", "size_bytes", "queue",
         "request", "running", "scope", "service", "stream", "task", "thread", "trace", "waits",
     )  # fmt: skip
 
@@ -94,8 +94,6 @@ class Job:
         self.callers: tuple[str, ...] = ()
         """The ids of the calls further up the chain that are waiting for this request. They are used to detect
         deadlocks; see ``nested_requests``."""
-        self.overdue = 0.0
-        """Seconds for which the function has kept running since its caller timed out or cancelled the request."""
 
     def is_wanted(self) -> bool:
         """Whether the request has not been cancelled. Unlike ``Request.cancelled``, this ignores the request's

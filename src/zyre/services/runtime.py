@@ -16,6 +16,7 @@ from zyre.engine.security.secured_marks import Privacy
 from zyre.errors import UsageError
 from zyre.services.last_messages import LastMessages
 from zyre.valid_names import check_group
+from zyre.waiting.watchdog import Watchdog
 
 if TYPE_CHECKING:
     from zyre.engine.node_host import NodeHost
@@ -51,6 +52,7 @@ class Runtime:
         self.is_async = is_async
         """Whether the program uses the node from an event loop, so that its calls must not block."""
         self.last_messages = LastMessages(host)
+        self.watchdog = Watchdog(host)
         self.services: dict[object, Any] = {}
         self.made_calls: Calls | None = None
         """The value of ``calls``, or None before its first use."""
@@ -76,7 +78,7 @@ class Runtime:
             with self._calls_guard:
                 calls = self.made_calls
                 if calls is None:
-                    calls = Calls(self.host, self.limits, self.runner)
+                    calls = Calls(self.host, self.limits, self.watchdog, self.runner)
                     self.last_messages.add(calls.finish)
                     self.made_calls = calls
         return calls

@@ -39,7 +39,7 @@ Handler = TypeVar("Handler", bound=Callable[..., object])
 
 _log = logging.getLogger("zyre")
 
-#: The handlers that are running now, so that a watchdog can warn about a stuck one. The key is a thread id, or the
+#: The handlers that are running now, so that the watchdog can warn about a stuck one. The key is a thread id, or the
 #: awaitable that an async handler has returned. The value is a new (handler, event) tuple for each call, so its
 #: identity tells two calls apart.
 running: Final[dict[object, tuple[Callable[..., object], Event]]] = {}
@@ -248,11 +248,13 @@ class Handlers:
     remove functions while they run.
     """
 
-    __slots__ = ("_guard", "_has_run", "registered")
+    __slots__ = ("_guard", "_has_run", "_is_notified", "_on_event", "registered")
 
     def __init__(self) -> None:
         self._guard = threading.Lock()
         self._has_run = False
+        self._on_event: Callable[[], object] | None = None
+        self._is_notified = False
         self.registered: tuple[_Registration, ...] = ()
         """All registered functions. They are in a tuple, because the node checks for each event whether there are any,
         and this is fastest for a tuple."""
@@ -293,8 +295,17 @@ class Handlers:
         with self._guard:
             self.registered = tuple(entry for entry in self.registered if entry.handler != handler)
 
+    def notify(self, on_event: Callable[[], object]) -> bool:
+        """Call ``on_event`` once, when the program reads its next event. Returns whether it has read one since the last
+        call of this method."""
+        self._on_event, was_notified, self._is_notified = on_event, self._is_notified, False
+        return was_notified
+
     def matching(self, event: Event) -> list[Callable[..., object]]:
-        self._has_run = True
+        if not self._is_notified:
+            self._is_notified = self._has_run = True
+            if self._on_event is not None:
+                self._on_event()
         found = []
         for handler, kinds, group, is_about, _ in self.registered:  # a plain loop is fastest, and runs for each event
             if (

@@ -1,4 +1,4 @@
-"""Finds the line that a thread or task is executing, for the warning about a user's function that does not return.
+"""Tells that a user's function does not return, and finds the line that its thread or task is executing.
 
 The innermost frame alone is rarely useful, because it is usually in ``socket`` or ``threading``. The description
 therefore names the user's own line first, and then the innermost one: ``fetch (crawl.py, line 12), inside readinto
@@ -10,26 +10,44 @@ from __future__ import annotations
 import os
 import sys
 import threading
+from collections.abc import Hashable, Iterable
 from itertools import dropwhile, takewhile
 from types import FrameType
-from typing import Final
+from typing import Final, Generic, TypeVar
 
-__all__ = ["STUCK_AFTER", "frames_of_task", "frames_of_thread", "is_of_program", "place_of_task", "place_of_thread"]
+__all__ = ["STUCK_AFTER", "Stopwatches", "place_of_task", "place_of_thread"]
+
+K = TypeVar("K", bound=Hashable)
 
 STUCK_AFTER: Final = 5.0
 """A function counts as stuck if it still runs this many seconds after its cancellation."""
 
 _UNKNOWN: Final = "an unknown line"
-#: Maximum length of the chain of awaiting coroutines that ``frames_of_task`` follows.
+#: Maximum length of the chain of awaiting coroutines that ``_frames_of_task`` follows.
 _MAX_DEPTH: Final = 1000
+
+
+class Stopwatches(Generic[K]):
+    """Measures how long calls have been running, from the periodic checks of a watchdog. This spares the calls from
+    reading the clock."""
+
+    def __init__(self) -> None:
+        self._seconds: dict[K, float] = {}
+
+    def advance(self, running: Iterable[K], elapsed: float) -> list[K]:
+        """Add ``elapsed`` seconds to the ``running`` calls that the last check has seen too, and forget the calls that
+        have ended. Returns the calls that have just exceeded ``STUCK_AFTER``."""
+        before = self._seconds
+        self._seconds = {call: before[call] + elapsed if call in before else 0.0 for call in running}
+        return [call for call, seconds in self._seconds.items() if before.get(call, 0.0) <= STUCK_AFTER < seconds]
 
 
 def place_of_thread(thread: int) -> str:
     """Describe where a thread stands. ``thread`` is its ``threading.get_ident()``."""
-    return _describe(frames_of_thread(thread))
+    return _describe(_frames_of_thread(thread))
 
 
-def frames_of_thread(thread: int) -> list[FrameType]:
+def _frames_of_thread(thread: int) -> list[FrameType]:
     """The stack of a thread, which begins with its innermost frame."""
     frames = []
     # For the current thread, skip this function's own frame. It refers to the list, so the two would form a reference
@@ -46,15 +64,15 @@ def place_of_task(task: object, thread: int | None = None) -> str:
     thread that runs its event loop. It is needed if the task is blocking the loop, because then only the thread's stack
     shows the line.
     """
-    return _describe(frames_of_task(task, thread))
+    return _describe(_frames_of_task(task, thread))
 
 
-def frames_of_task(task: object, thread: int | None = None) -> list[FrameType]:
-    """Like ``frames_of_thread``, with the arguments of ``place_of_task``."""
+def _frames_of_task(task: object, thread: int | None = None) -> list[FrameType]:
+    """Like ``_frames_of_thread``, with the arguments of ``place_of_task``."""
     get_coro = getattr(task, "get_coro", None)
     awaited = get_coro() if get_coro is not None else getattr(task, "coro", task)
     if thread is not None and getattr(awaited, "cr_running", False):
-        return frames_of_thread(thread)
+        return _frames_of_thread(thread)
     frames: list[FrameType] = []
     while len(frames) < _MAX_DEPTH:
         frame = getattr(awaited, "cr_frame", None) or getattr(awaited, "gi_frame", None)
@@ -65,7 +83,7 @@ def frames_of_task(task: object, thread: int | None = None) -> list[FrameType]:
     return frames[::-1]
 
 
-def is_of_program(frame: FrameType) -> bool:
+def _is_of_program(frame: FrameType) -> bool:
     """Whether a frame belongs neither to zyre nor to the standard library."""
     return not _is_of_zyre(frame) and not _is_of_python(frame)
 
@@ -76,7 +94,7 @@ def _describe(frames: list[FrameType]) -> str:
         return _UNKNOWN
     # Isolate the frames of the user's function. Going outwards, skip the frames of zyre and the standard library in
     # which the function may be waiting, and stop at the next frame of zyre, which is the function's caller.
-    outer = dropwhile(lambda frame: not is_of_program(frame), frames)
+    outer = dropwhile(lambda frame: not _is_of_program(frame), frames)
     called = list(takewhile(lambda frame: not _is_of_zyre(frame), outer))
     foreign = [frame for frame in called if not _is_of_python(frame)]
     own = [frame for frame in foreign if not _is_installed(frame)]

@@ -1,8 +1,8 @@
 """Finds service calls that are stuck, and waiting requests that can never begin because of them or because of a
 deadlock.
 
-Python cannot kill a running function. So the watchdog logs where a stuck function stands, and sends waiting callers the
-reason why their requests cannot begin. This class starts no thread: ``Calls`` runs its checks while requests are open.
+Python cannot kill a running function. So the node logs where a stuck function stands, and sends waiting callers the
+reason why their requests cannot begin. ``Calls`` lets the watchdog run these checks while requests are open.
 """
 
 from __future__ import annotations
@@ -12,53 +12,49 @@ from typing import Final
 
 from zyre.requests.incoming_requests import Job, ServiceQueue, Serving
 from zyre.requests.nested_requests import call_id_of
-from zyre.support.system.stuck_functions import STUCK_AFTER, place_of_task, place_of_thread
+from zyre.support.system.stuck_functions import STUCK_AFTER, Stopwatches, place_of_task, place_of_thread
+from zyre.waiting.watchdog import CHECK_INTERVAL
 
-__all__ = ["Watchdog"]
+__all__ = ["StuckCalls"]
 
-#: Seconds between two checks.
-_CHECK_INTERVAL: Final = 0.5
 #: If a request is blocked by the very call that caused it, we refuse it as a deadlock after this many seconds. The
 #: delay avoids false alarms: the call may have sent the request from a background task without awaiting it, and then
 #: ends by itself.
 _DEADLOCK_AFTER: Final = 0.1
 #: If stuck calls block a request, the request is refused this many seconds before its timeout. It is not refused
 #: earlier, because a call that seems stuck may only be slow.
-_REFUSAL_LEAD_TIME: Final = 2 * _CHECK_INTERVAL
+_REFUSAL_LEAD_TIME: Final = 2 * CHECK_INTERVAL
 #: The prefix of zyre's own services, such as those for files and shared folders. They are never reported as stuck,
 #: because they are meant to keep running when a disk is slow.
 _OWN_SERVICES_PREFIX: Final = "zyre."
 
 
-class Watchdog:
+class StuckCalls:
     """Watches the requests in ``serving``, which belongs to the node with the UUID ``node``. All methods are called
     with the lock of the calls held."""
 
     def __init__(self, serving: Serving, node: str) -> None:
         self._serving = serving
         self._node = node
+        self._overdue = Stopwatches[Job]()
         self.stuck = 0
         """Number of calls that were found to be stuck."""
 
     def interval(self) -> float:
         """Seconds until the next check."""
-        return _DEADLOCK_AFTER if any(job.callers for job in self._serving.waiting) else _CHECK_INTERVAL
+        return _DEADLOCK_AFTER if any(job.callers for job in self._serving.waiting) else CHECK_INTERVAL
 
     def find_stuck(self, elapsed: float) -> list[str]:
         """Mark the running calls that are stuck. ``elapsed`` is the time in seconds since the last check. Returns
         warnings for the log: one for each service, however many of its calls hang."""
         warnings = []
-        for job in sorted(self._serving.running, key=lambda job: job.number):
-            if not job.request.cancelled or job in job.queue.stuck or job.service.name.startswith(_OWN_SERVICES_PREFIX):
-                continue
-            # If the whole process was paused, ``elapsed`` is large although the function had no chance to run. So add
-            # at most two check intervals to the time for which the call is overdue.
-            job.overdue += min(elapsed, 2 * _CHECK_INTERVAL)
-            if job.overdue > STUCK_AFTER:
-                if not any(other.service is job.service for other in job.queue.stuck):
-                    warnings.append(_warning(job))
-                job.queue.stuck.add(job)
-                self.stuck += 1
+        running = (job for job in self._serving.running if not job.service.name.startswith(_OWN_SERVICES_PREFIX))
+        cancelled = sorted((job for job in running if job.request.cancelled), key=lambda job: job.number)
+        for job in self._overdue.advance(cancelled, elapsed):
+            if not any(other.service is job.service for other in job.queue.stuck):
+                warnings.append(_warning(job))
+            job.queue.stuck.add(job)
+            self.stuck += 1
         return warnings
 
     def take_hopeless(self, now: float) -> list[tuple[Job, str]]:
