@@ -98,9 +98,6 @@ class AsyncNode(BaseNode, AsyncBulk, AsyncCaller, AsyncTopics, AsyncFunctions):
         """
         seconds, drain = stop_times(timeout)
         self._begin_stop()
-        self._finish_reading()
-        if self._host.roster:
-            self._handlers.warn_if_unused(self.name)
         self._node_runtime.last_messages.reason = sys.exc_info()[1]
         await call_in_thread(lambda: self._node_runtime.last_messages.stop_node(seconds, drain))
 

@@ -225,12 +225,15 @@ class BaseNode(Offering, Registering, Sends, Services):
         return stand_in
 
     def _begin_stop(self) -> None:
-        """Note that ``stop`` was called."""
+        """The part of ``stop`` that never waits, and is thus the same for threads and tasks."""
         self._finalizer.detach()
         if not self._is_block_ending and not self._host.lifecycle.over:
             self._host.sending.has_stop_call = True
         if self._unjoined is not None and self._unjoined.is_running:
             self._unjoined.check_at_stop()
+        self._finish_reading()
+        if self._host.roster:
+            self._handlers.warn_if_unused(self.name)
 
     def _watch_handlers(self) -> None:
         if self._host.lifecycle is not Lifecycle.RUNNING:

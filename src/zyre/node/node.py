@@ -134,9 +134,6 @@ class Node(BaseNode, Bulk, Caller, Topics, Functions):
         """
         seconds, drain = stop_times(timeout)
         self._begin_stop()
-        self._finish_reading()
-        if self._host.roster:
-            self._handlers.warn_if_unused(self.name)
         self._node_runtime.last_messages.stop_node(seconds, drain)
 
     def __enter__(self) -> Self:

@@ -33,7 +33,11 @@ _log = logging.getLogger("zyre")
 
 class Publisher:
     """Implements ``publish``. The node's ``shout`` method is passed to each call instead of being stored, because a
-    stored method would prevent garbage collection of the node."""
+    stored method would prevent garbage collection of the node.
+
+    Threads and tasks each have their own method. A shared coroutine would slow down every value that a thread
+    publishes.
+    """
 
     def __init__(self, node: ServiceNode) -> None:
         self._router = router_of(node)
