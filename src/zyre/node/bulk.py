@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import warnings
 from collections.abc import Callable, Iterable, Iterator
 from itertools import chain
 from typing import Any, Final
 
 from zyre.core.host import Host, identify
+from zyre.errors import InvalidType
 from zyre.identity import NOBODY, PeerId
 from zyre.node.sending import Sends
 from zyre.payload import encode_frames
@@ -35,13 +35,11 @@ def batches(
     All messages of a batch have the same number of frames, and the size of a batch is limited. A message with more than
     ``largest`` bytes gets a batch of its own. At most one batch is read ahead from ``messages``.
 
-    A message is a frame, or a tuple or list of frames. If ``messages`` is a single string, each character becomes a
-    message, for compatibility, and a warning is issued. Raises InvalidFrame.
+    A message is a frame, or a tuple or list of frames. Raises InvalidFrame, or InvalidType if ``messages`` is a single
+    string.
     """
     if isinstance(messages, str):
-        warnings.warn(
-            f"each character of {messages[:20]!r} is sent as a message: write [text] to send one", stacklevel=3
-        )
+        raise InvalidType(f"messages is the text {messages[:20]!r}; it must be a list or iterator, such as [text]")
     batch: list[Content] = []
     batch_size = frames = 0
     max_bytes = min(largest, _MAX_BATCH_BYTES)

@@ -26,10 +26,9 @@ def test_invalid_message_is_refused_before_later_ones_are_read():
         list(batches([b"a", 5]))
 
 
-def test_a_single_text_causes_a_warning():
-    """It is one message for each character since the first version, so it cannot be an error."""
-    with pytest.warns(UserWarning, match=r"each character of 'hi' .* write \[text\]"):
-        assert list(batches("hi")) == [[(b"h",), (b"i",)]]
+def test_a_single_text_is_refused():
+    with pytest.raises(zyre.InvalidType, match=r"'hi'.* \[text\]"):
+        list(batches("hi"))
 
 
 @pytest.mark.slow
