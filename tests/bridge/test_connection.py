@@ -4,7 +4,7 @@ import asyncio
 import os
 import socket
 import ssl
-from unittest.mock import AsyncMock, Mock
+from unittest.mock import Mock
 
 import pytest
 
@@ -13,7 +13,6 @@ from tests.support.patience import PATIENCE
 from zyre.bridge.connection import Connection, refusal_of
 from zyre.bridge.keys import BridgeKeys
 from zyre.bridge.outbox import Urgency
-from zyre.bridge.tls import TlsStream, run
 from zyre.bridge.wire import MAX_FRAME_BYTES, MAX_PART_BYTES, Received, Shout, encode, pack
 from zyre.errors import DecodeError
 
@@ -23,8 +22,9 @@ ENDED = asyncio.IncompleteReadError(b"", 1)
 def new_connection():
     """A connection, the bytes that it has written, and the functions that pass it data and its end."""
     written = bytearray()
-    stream = Mock(unsent=b"", is_closed=False, write=written.extend, drain=AsyncMock())
-    return Connection(stream), written, *stream.start.call_args.args
+    connection = Connection(Mock(is_closing=lambda: False))
+    connection._tls = Mock(write=written.extend)
+    return connection, written, connection.data_received, connection.connection_lost
 
 
 async def let_tasks_run():
@@ -39,8 +39,9 @@ async def let_tasks_run():
         (pack(bytes(MAX_FRAME_BYTES + 1))[:4], None, DecodeError),
         (pack(bytes(MAX_FRAME_BYTES))[:-1], None, asyncio.IncompleteReadError),
         (b"", ssl.SSLError(), ssl.SSLError),
+        (b"", ConnectionResetError(), asyncio.IncompleteReadError),
     ],
-    ids=["empty", "too long", "truncated", "refused"],
+    ids=["empty", "too long", "truncated", "refused", "reset"],
 )
 async def test_a_first_message_that_cannot_arrive_is_an_error(data, end, error):
     connection, _, on_data, on_end = new_connection()
@@ -135,49 +136,46 @@ def keys(tmp_path):
     return one, other
 
 
-async def connected(keys):
-    sockets = socket.socketpair()
-    for end in sockets:
-        end.setblocking(False)
-    server = TlsStream(sockets[0], keys[0].context(is_server=True), is_server=True)
-    client = TlsStream(sockets[1], keys[1].context(is_server=False), is_server=False)
-    try:
-        await asyncio.gather(server.shake_hands(), client.shake_hands())
-    except ssl.SSLError:
-        server.close()
-        client.close()
-        raise
-    return server, client
+async def handshake(keys):
+    """A server and a client, and the result of each one's handshake."""
+    loop = asyncio.get_running_loop()
+    ends = [Connection((await loop.create_connection(asyncio.Protocol, sock=end))[0]) for end in socket.socketpair()]
+    steps = [
+        end.start_tls(own.context(is_server=is_server), is_server=is_server)
+        for end, own, is_server in zip(ends, keys, (True, False), strict=True)
+    ]
+    return ends, await asyncio.wait_for(asyncio.gather(*steps, return_exceptions=True), PATIENCE)
 
 
-def test_more_than_the_system_takes_arrives_in_order(keys):
-    async def main():
-        server, client = await connected(keys)
-        data = [os.urandom(size) for size in (1, 3_000_000, 70_000, 1)]
-        received, ended = bytearray(), asyncio.Event()
-        server.start(lambda data: None, lambda error: None)
-        for part in data:
-            server.write(part)
-        while not server.unsent and len(data) < 100:  # the buffers of systems differ
-            data.append(os.urandom(1_000_000))
-            server.write(data[-1])
-        assert server.unsent, "nobody reads yet"
-        client.start(received.extend, lambda error: ended.set())
-        await server.drain()
-        assert not server.unsent
-        server.close()
-        await ended.wait()
-        assert received == b"".join(data)
-        assert client.is_closed
-        client.write(b"too late")
-        await client.drain()
-
-    run(asyncio.wait_for(main(), PATIENCE))
+async def test_a_sender_stops_when_the_system_takes_no_more_and_all_arrives_in_order(keys):
+    (server, client), _ = await handshake(keys)
+    sent, received = [], []
+    while server._has_room.is_set():  # the client does not read meanwhile
+        assert len(sent) < 100_000
+        sent.append(os.urandom(2000))
+        server.send(sent[-1])
+    assert server._tcp.get_write_buffer_size() + server._tls.get_write_buffer_size() < 5000
+    async with asyncio.timeout(PATIENCE):
+        await client.receive_all(lambda message: received.append(message) or len(received) < len(sent))
+        await server.flush()
+    assert received == sent
+    for end in (server, client):
+        end.close()
+        end.send(b"too late")
+    await let_tasks_run()
 
 
-def test_an_unknown_certificate_is_refused(keys, tmp_path):
-    async def main():
-        with pytest.raises(ssl.SSLError):
-            await connected((keys[0], BridgeKeys(tmp_path / "stranger")))
-
-    run(asyncio.wait_for(main(), PATIENCE))
+@pytest.mark.parametrize("refuses", ["server", "client"])
+async def test_an_unknown_certificate_is_refused(keys, tmp_path, refuses):
+    stranger = BridgeKeys(tmp_path / "stranger")
+    stranger.remember("one", keys[0].certificate)
+    (server, client), results = await handshake((keys[0], stranger) if refuses == "server" else (stranger, keys[0]))
+    assert isinstance(results[0], ssl.SSLError)
+    if refuses == "server":  # with TLS 1.3, the client has finished its handshake before the server checks it
+        with pytest.raises((ssl.SSLError, asyncio.IncompleteReadError)):
+            await client.receive()
+    else:
+        assert isinstance(results[1], ssl.SSLError)
+    server.close()
+    client.close()
+    await let_tasks_run()

@@ -161,7 +161,7 @@ def test_a_broken_connection_is_replaced_and_nobody_notices(sites):
     while bob._next("recv") is not None:
         pass
     for connection in list(calling._connections.values()):
-        calling._thread.call(connection._stream._end, None)
+        calling._thread.call(connection._tcp.abort)
     alice.shout("lab-1", "still there")
     while not isinstance(event := bob.recv(PATIENCE), zyre.Shout):
         assert not isinstance(event, zyre.Exit)

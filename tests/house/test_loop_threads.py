@@ -8,12 +8,11 @@ from tests.house.checks import modules
 
 RUNS_A_LOOP = re.compile(
     r"new_event_loop|EventLoop\(|run_forever|run_until_complete|asyncio\.Runner|run_server"
-    r"|(asyncio|trio|anyio|uvicorn)\.run[(,)]|(asyncio|bridge\.tls) import .*\b(run|Runner)\b"
+    r"|(asyncio|trio|anyio|uvicorn)\.run[(,)]|asyncio import .*\b(run|Runner)\b"
 )
 #: These run a loop in their caller's thread, and return when it has ended.
 IN_THE_FOREGROUND = {
     "bridge.check",
-    "bridge.tls",
     "cli.security_and_network.invite_and_enroll",
     "cli.security_and_network.private",
     "compute.process",
@@ -28,7 +27,7 @@ def test_no_other_module_runs_a_loop():
 
 
 @pytest.mark.parametrize(
-    "source", ["Thread(target=asyncio.run, args=[main()])", "loop.run_forever()", "from zyre.bridge.tls import run"]
+    "source", ["Thread(target=asyncio.run, args=[main()])", "loop.run_forever()", "from asyncio import run"]
 )
 def test_a_loop_is_reported(source):
     assert RUNS_A_LOOP.search(source)

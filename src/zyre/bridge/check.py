@@ -9,7 +9,6 @@ from typing import Final
 
 from zyre.bridge.connection import dial, refusal_of
 from zyre.bridge.keys import BridgeKeys
-from zyre.bridge.tls import run
 from zyre.bridge.wire import NO_SESSION, VERSION, Hello, check_hello, decode, encode
 from zyre.errors import ZyreError
 from zyre.identity import PeerId
@@ -23,7 +22,7 @@ _REPLY_TIMEOUT: Final = 5.0
 def check(host: str, port: int, keys: str | os.PathLike[str]) -> tuple[str, Hello | None]:
     """Ask a listening bridge for its name and groups. Returns an empty text and the answer or, if that fails, the
     reason and None. Raises InvalidConfig."""
-    return run(_check(host, port, BridgeKeys(keys)))
+    return asyncio.run(_check(host, port, BridgeKeys(keys)))
 
 
 async def _check(host: str, port: int, keys: BridgeKeys) -> tuple[str, Hello | None]:

@@ -14,7 +14,6 @@ from typing import Final
 from zyre.bridge.flow_control import CongestionWindow
 from zyre.bridge.keys import BridgeKeys
 from zyre.bridge.site import Site
-from zyre.bridge.tls import TlsStream
 from zyre.bridge.wire import MAX_FRAME_BYTES, is_part, pack
 from zyre.engine.listening import is_in_use
 from zyre.engine.network.dns_lookup import is_address, resolve_in_background
@@ -50,11 +49,15 @@ class Preface(Enum):
     TRAFFIC = b"ZYB1T"
 
 
-class Connection:
-    """Sends and receives messages. Each message is preceded by its length in four bytes."""
+class Connection(asyncio.Protocol):
+    """Sends and receives messages, after ``start_tls``. Each message is preceded by its length in four bytes."""
 
-    def __init__(self, stream: TlsStream) -> None:
-        self._stream = stream
+    def __init__(self, tcp: asyncio.Transport) -> None:
+        self._tcp = tcp
+        self._tls: asyncio.WriteTransport
+        self._has_room = asyncio.Event()
+        """Set while the system accepts more bytes, and when the connection has ended."""
+        self._has_room.set()
         self._received = b""
         self._position = 0
         """Number of bytes of ``_received`` that were processed."""
@@ -69,12 +72,34 @@ class Connection:
         self._congestion_window = CongestionWindow(self._loop.time())
         self._confirmation: asyncio.TimerHandle | None = None
         self._last_seen = 0.0
-        stream.start(self._on_data, self._on_end)
+
+    async def start_tls(self, context: ssl.SSLContext, *, is_server: bool) -> None:
+        """Agree on keys with the other side, and check its certificate. Raises OSError."""
+        try:
+            tls = await self._loop.start_tls(self._tcp, self, context, server_side=is_server)
+            if tls is None:
+                raise ConnectionResetError
+        except BaseException as error:
+            self._tcp.abort()
+            if isinstance(error, ConnectionError):  # a bridge that refuses our certificate just disconnects
+                raise ssl.SSLEOFError("the other side has ended the TLS handshake") from error
+            raise
+        # An urgent message cannot overtake bytes in asyncio's buffers, so we stop writing as soon as they have any.
+        self._tcp.set_write_buffer_limits(0)
+        tls.set_write_buffer_limits(1)
+        self._tls = tls
 
     def send(self, encoded: bytes) -> None:
-        self._stream.write(pack(encoded))
+        if not self._tcp.is_closing():
+            self._tls.write(pack(encoded))
 
-    def _on_data(self, data: bytes) -> None:
+    def pause_writing(self) -> None:
+        self._has_room.clear()
+
+    def resume_writing(self) -> None:
+        self._has_room.set()
+
+    def data_received(self, data: bytes) -> None:
         self._last_seen = self._loop.time()
         is_processed = self._position == len(self._received)
         self._received, self._position = data if is_processed else self._received[self._position :] + data, 0
@@ -83,9 +108,10 @@ class Connection:
         else:
             self._process_received(self._process)
 
-    def _on_end(self, error: Exception | None) -> None:
-        self._has_ended, self._error = True, error
+    def connection_lost(self, error: Exception | None) -> None:
+        self._has_ended, self._error = True, None if isinstance(error, ConnectionError) else error
         self._has_input.set()
+        self._has_room.set()
         if not self._end.done():
             self._end.set_result(None)
 
@@ -146,7 +172,7 @@ class Connection:
             self._congestion_window.confirmed(outbox.confirmed, self._loop.time())
             outbox.window, outbox.piece = self._congestion_window.window, self._congestion_window.piece
         if rate is None:
-            while not self._stream.unsent:
+            while self._has_room.is_set():
                 if self._send_next(site) < _BATCH_BYTES:
                     break
             else:
@@ -160,7 +186,7 @@ class Connection:
         """Send some waiting messages together, and return their size in bytes. Returns 0 if no message waits, or if the
         connection has ended."""
         packed, size = [], 0
-        while size < _BATCH_BYTES and not self._stream.is_closed:
+        while size < _BATCH_BYTES and not self._tcp.is_closing():
             encoded = site.confirmation() or site.outbox.next()
             if encoded is None:
                 break
@@ -169,12 +195,12 @@ class Connection:
             if is_part(encoded):
                 self._congestion_window.sent(site.outbox.last_sent, self._loop.time())
         if packed:
-            self._stream.write(b"".join(packed))
+            self._tls.write(b"".join(packed))
         return size
 
     def _confirm(self, site: Site) -> None:
         self._confirmation = None
-        if site.has_unconfirmed and not self._stream.is_closed:
+        if site.has_unconfirmed and not self._tcp.is_closing():
             self.send(site.heartbeat())
 
     async def send_all(self, site: Site, rate: float | None) -> None:
@@ -190,19 +216,20 @@ class Connection:
                 self.send(site.heartbeat())
             self._bell.clear()
             while size := self._send_next(site):
-                await self._stream.drain()
+                await self._has_room.wait()
                 if rate is not None:
                     await asyncio.sleep(size / rate)
 
     async def flush(self) -> None:
-        """Wait until the system has taken everything that was sent."""
-        await self._stream.drain()
+        """Wait until the system accepts more bytes."""
+        await self._has_room.wait()
 
     def close(self) -> None:
         """Close the connection at once. Messages that were not sent stay in the outbox for the next connection."""
         if self._confirmation is not None:
             self._confirmation.cancel()
-        self._stream.close()
+        self._tcp.abort()
+        self.connection_lost(None)  # from now on, messages that have arrived already are not processed
 
 
 def listening_socket(port: int) -> socket.socket:
@@ -223,17 +250,20 @@ def listening_socket(port: int) -> socket.socket:
 
 async def dial(host: str, port: int, context: ssl.SSLContext) -> Connection:
     """Connect to a listening bridge. Raises OSError."""
-    addresses = await _look_up(host)
+    loop, addresses = asyncio.get_running_loop(), await _look_up(host)
     async with asyncio.timeout(_CONNECT_TIMEOUT):
         connected = await _connect(addresses, port, Preface.TRAFFIC)
         try:
             # The other side sends one byte when it is ready for the TLS handshake.
-            if not await asyncio.get_running_loop().sock_recv(connected, 1):
+            if not await loop.sock_recv(connected, 1):
                 raise asyncio.IncompleteReadError(b"", 1)
         except BaseException:
             connected.close()
             raise
-        return await _secure(connected, context, is_server=False)
+        tcp, _ = await loop.create_connection(asyncio.Protocol, sock=connected)
+        connection = Connection(tcp)
+        await connection.start_tls(context, is_server=False)
+        return connection
 
 
 async def dial_to_pair(host: str, port: int) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
@@ -307,18 +337,11 @@ async def welcome(connected: socket.socket, context: ssl.SSLContext) -> Connecti
     """Start TLS on an accepted connection, after ``read_preface``. Raises OSError."""
     async with asyncio.timeout(_CONNECT_TIMEOUT):
         _tune(connected)
-        await asyncio.get_running_loop().sock_sendall(connected, b"\n")
-        return await _secure(connected, context, is_server=True)
-
-
-async def _secure(connected: socket.socket, context: ssl.SSLContext, *, is_server: bool) -> Connection:
-    stream = TlsStream(connected, context, is_server=is_server)
-    try:
-        await stream.shake_hands()
-    except BaseException:
-        stream.close()
-        raise
-    return Connection(stream)
+        tcp, _ = await asyncio.get_running_loop().connect_accepted_socket(asyncio.Protocol, connected)
+        tcp.write(b"\n")
+        connection = Connection(tcp)
+        await connection.start_tls(context, is_server=True)
+        return connection
 
 
 def _tune(connected: socket.socket) -> None:
