@@ -8,7 +8,10 @@ from typing import Final
 from zyre.roster import Peer
 from zyre.version import PROTOCOL
 
-__all__ = ["reported_version", "speaks_other_protocol", "upgrade_advice", "version_lines", "version_of", "versions_of"]
+__all__ = [
+    "other_version", "speaks_other_protocol", "upgrade_advice", "upgrade_notice", "version_lines", "version_of",
+    "versions_of",
+]  # fmt: skip
 
 #: Maximum number of node names that are listed for one version, so that a large cluster does not fill the screen.
 _MAX_NAMES_PER_LINE: Final = 8
@@ -28,26 +31,31 @@ def speaks_other_protocol(peer: Peer) -> bool:
     return peer.protocol not in (0, PROTOCOL)
 
 
-def upgrade_advice(peers: Iterable[Peer]) -> str:
-    """Name those ``peers`` that speak another protocol, and say where to upgrade zyre. Every error that such a peer can
-    cause ends with this text. It begins with a semicolon, or is empty if there is no such peer.
-    """
+def upgrade_notice(peers: Iterable[Peer]) -> str:
+    """Name those ``peers`` that speak another protocol, and say where to upgrade zyre. Empty if there are none."""
     others = [peer for peer in peers if speaks_other_protocol(peer)]
     if not others:
         return ""
     names = _first_of([f"{peer.name!r} ({peer.version})" if peer.version else repr(peer.name) for peer in others])
     is_older = all(peer.protocol < PROTOCOL for peer in others)
     return (
-        f"; {names} {'runs' if len(others) == 1 else 'run'} {'an older' if is_older else 'another'} version of zyre, "
+        f"{names} {'runs' if len(others) == 1 else 'run'} {'an older' if is_older else 'another'} version of zyre, "
         f"with which only whispers and shouts pass: upgrade zyre {'there' if is_older else 'on all computers'}"
     )
 
 
-def reported_version(text: str) -> str:
-    """Turn the version string from a node's report or journal into text for people. All four releases before 1.0 called
-    themselves "0.1.0", so that string is shown as "before 1.0".
+def upgrade_advice(peers: Iterable[Peer]) -> str:
+    """The ``upgrade_notice`` as the end of an error. Every error that a peer with another protocol can cause ends with
+    this text. It begins with a semicolon, or is empty if there is no such peer.
     """
-    return "before 1.0" if text == "0.1.0" else text or "unknown"
+    notice = upgrade_notice(peers)
+    return notice and f"; {notice}"
+
+
+def other_version(subject: str, protocol: int) -> str:
+    """Say where to upgrade zyre, if a program that is no peer, such as another bridge, has another ``protocol``."""
+    age, place = ("an older", "there") if protocol < PROTOCOL else ("a newer", "here")
+    return f"{subject} runs {age} version of zyre: upgrade zyre {place}"
 
 
 def versions_of(peers: Iterable[Peer]) -> tuple[tuple[str, str], ...]:

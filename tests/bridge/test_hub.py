@@ -12,6 +12,7 @@ from zyre.bridge.broker_records import PeerRecord
 from zyre.cli.common.errors_and_exit_codes import SystemFailure
 from zyre.cli.messages.broker_bridge import run_bridge
 from zyre.identity import PeerId
+from zyre.version import PROTOCOL
 
 MQTT, NATS = (pytest.mark.parametrize("hub", [scheme], indirect=True) for scheme in ("mqtt", "nats"))
 FAR, FAR_BRIDGE = PeerId("FA" * 16), "FB" * 16
@@ -43,6 +44,22 @@ def describe(hub, *peers, bridge=FAR_BRIDGE, guest=""):
     for record in records if hub.scheme == "mqtt" else ():
         hub.publish(f"zyre/peer/{record.uuid}", record.encode().encode(), retain=True)
     hub.lan.run_for(0.5)
+
+
+@pytest.mark.parametrize(("told", "place"), [({}, "there"), ({"protocol": PROTOCOL + 1}, "here")])
+def test_the_peers_of_a_bridge_with_another_protocol_are_no_guests(hub, lamp, told, place, monkeypatch, caplog):
+    hub.bridge()
+    fields = {"name": "far", "groups": ["lab-1"], "headers": {}, **told}
+    monkeypatch.setattr(PeerRecord, "fields", lambda record: fields)
+    for _ in range(2):
+        describe(hub, FAR)
+    assert FAR not in lamp.peers
+    (warning,) = caplog.messages
+    assert (warning.startswith("'far'"), warning.endswith(f"upgrade zyre {place}")) == (True, True)
+    if hub.scheme == "mqtt":
+        hub.publish(f"zyre/bridge/{FAR_BRIDGE}", b"offline")
+        hub.lan.run_for(0.5)
+        assert hub.retained[f"zyre/peer/{FAR}"].payload == b"", "its bridge has crashed"
 
 
 def test_peers_of_another_cluster_come_change_and_go(hub, lan, lamp):
@@ -204,7 +221,7 @@ def test_a_list_of_peers_loses_its_headers_if_it_is_too_long(hub, lan, lamp):
         hub.publish("zyre.@peers", b"", reply="inbox")
         lan.run_for(0.1)
         found = json.loads(hub.payloads("inbox")[-1])
-        peer = {"uuid": lamp.uuid, "name": "lamp", "groups": ["lab-1"], "headers": headers, "routes": True}
+        peer = {"uuid": lamp.uuid, "name": "lamp", "groups": ["lab-1"], "headers": headers, "protocol": PROTOCOL}
         assert (found["bridge"], found["peers"]) == (bridge.node.uuid, [peer])
         bridge._connection.longest = len(hub.payloads("inbox")[-1]) - missing
 

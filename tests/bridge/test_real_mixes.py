@@ -1,8 +1,5 @@
-"""Several ways at once, refusals, and bridges of an earlier version, with real brokers."""
+"""Several ways at once, and refusals, with real brokers."""
 
-import os
-import subprocess
-import sys
 from contextlib import closing
 from itertools import permutations
 
@@ -15,7 +12,6 @@ from tests.bridge.nats.server import NatsServer
 from tests.bridge.support import new_node, shouts, wait_for_one_active
 from tests.support.nodes import until
 from tests.support.patience import PATIENCE
-from tests.support.releases import released
 from zyre.bridge.mqtt import MqttBridge
 from zyre.bridge.nats import NatsBridge
 
@@ -27,21 +23,6 @@ RULES = {
     "mqtt": "acl_file RULES",
     "nats": 'no_auth_user: a\nauthorization {users: [{user: a, password: a, permissions: {publish: "zyre.lab-1"}}]}',
 }
-EARLIER_BRIDGE = """
-import sys, zyre, zyre.bridge, zyre.bridge.mqtt, zyre.bridge.nats
-member, keys, *ways = sys.argv[1:]
-assert "0dfd30be" in zyre.__file__
-with zyre.Node("earlier", interface="lo", port=0) as node:
-    node.connect(member)
-    for way in ways:
-        if way.startswith("trunk"):
-            _, port, code = way.split()
-            zyre.bridge.trunk(node, "127.0.0.1", groups=["lab-1"], port=int(port), keys=keys, code=code)
-        else:
-            kind = zyre.bridge.mqtt.MqttBridge if way.startswith("mqtt") else zyre.bridge.nats.NatsBridge
-            kind(node, way, ["lab-1"]).start()
-    sys.stdin.read()
-"""
 
 
 @pytest.fixture
@@ -156,32 +137,3 @@ def test_two_names_are_one_broker_also_if_its_rules_hide_the_bridges(way, start,
     bridges = [connect(stack, one, broker.url)]
     bridges.append(connect(stack, new_node(stack, "two", lamp, one), broker.url.replace("127.0.0.1", "localhost")))
     wait_for_one_active(lamp, "lab-1", *bridges)
-
-
-@pytest.fixture(scope="module")
-def earlier():
-    """The environment of a process with the source of commit 0dfd30be."""
-    return {**os.environ, "PYTHONPATH": str(released("0dfd30be") / "src")}
-
-
-@pytest.mark.full
-@pytest.mark.parametrize("ways", ["trunk", "mqtt", "nats", "trunk mqtt"])
-def test_bridges_of_an_earlier_version_work_with_new_ones(ways, earlier, start, stack, tmp_path):
-    alice, bob = (new_node(stack, name, groups=["lab-1"]) for name in ("alice", "bob"))
-    gateway = new_node(stack, "gateway", alice)
-    addresses = [start(way).url for way in ways.split() if way != "trunk"]
-    for address in addresses:
-        connect(stack, gateway, address)
-    if "trunk" in ways:
-        trunk = stack.enter_context(zyre.bridge.trunk(gateway, groups=["lab-1"], port=0, keys=tmp_path / "a"))
-        addresses.append(f"trunk {trunk.port} {trunk.code}")
-    command = [sys.executable, "-c", EARLIER_BRIDGE, bob.endpoint, tmp_path / "b", *addresses]
-    process = stack.enter_context(subprocess.Popen(command, stdin=subprocess.PIPE, env=earlier))
-    stack.callback(process.kill)
-    until(lambda: "trunk" not in ways or any(site.peers for site in trunk.sites), "the trunk is up")
-    talk(alice, bob)
-    if "trunk" not in ways:
-        successor = new_node(stack, "successor", bob)
-        successor.connect(bob.peers["earlier"].address)
-        successor.wait_for("earlier", timeout=PATIENCE)
-        wait_for_one_active(bob, "lab-1", connect(stack, successor, address))

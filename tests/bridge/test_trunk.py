@@ -272,8 +272,8 @@ def test_the_doctor_explains_why_there_is_no_connection(listening, call, tmp_pat
             assert (reason, hello.name, hello.groups) == ("", "office", ("lab-*", "zyre.share/photos"))
             assert [site.name for site in listening.sites] == ["home"], "the question leaves no trace"
             assert calling.sites[0].patterns == ("lab-*", "zyre.share/photos")
-        monkeypatch.setattr("zyre.bridge.wire.VERSION", 2)
-        assert "update zyre on the other side" in check("localhost", port, keys)[0]
+        monkeypatch.setattr("zyre.bridge.site.PROTOCOL", 1)
+        assert "'office' runs an older version of zyre: upgrade zyre there" in check("localhost", port, keys)[0]
         with monkeypatch.context() as hasty:
             hasty.setattr("zyre.bridge.connection._CONNECT_TIMEOUT", 0.1)
             assert "does not answer" in check("127.0.0.1", silent.getsockname()[1], keys)[0]

@@ -7,7 +7,8 @@ guest, so only one bridge is active: the last one that added the guest. The othe
 
 If several clusters have a bridge to the same broker, the peers of each cluster appear as guests in the others, by the
 rules of ``route``. The guest that stands for the broker has the same UUID in all clusters: each bridge proposes one,
-and the smallest wins.
+and the smallest wins. If another bridge has another protocol number, its peers do not become guests here, because they
+could then use files and shared folders. Their messages arrive like those of any other client of the broker.
 
 Bridges publish heartbeats on the broker. Two bridges know that they share a broker when they receive each other's
 heartbeats; the address doesn't matter. So two brokers that are both called ``localhost`` each get an active bridge, and
@@ -43,10 +44,12 @@ from zyre.core.peers.followers import PATTERNS_HEADER, format_patterns, read_pat
 from zyre.errors import NodeStopped, ZyreError
 from zyre.identity import PeerId
 from zyre.node import Node
+from zyre.peer_versions import other_version
 from zyre.process.forks import abandon_in_child
 from zyre.roster import Peer
 from zyre.services.runtime import runtime_of
 from zyre.valid_names import check_collection, check_group
+from zyre.version import PROTOCOL
 from zyre.wire.guests import BROKER, NO_NODE_HEADER, ROUTE_HEADER, is_far
 
 __all__ = [
@@ -156,6 +159,8 @@ class BrokerBridge(ABC):
         if read_patterns(patterns := format_patterns(sorted(self._groups - self._names))):
             self._headers[PATTERNS_HEADER] = patterns
         self._left_out: list[str] = []
+        self._other_versions: set[str] = set()
+        """The bridges with another protocol that were reported, by the UUID of their node."""
         self._peers = BrokerPeers(self._is_node_here)
         self._talkers: dict[PeerId, Peer] = {}
         """Peers that have sent messages to the broker. We publish their descriptions even if they are in no connected
@@ -377,7 +382,7 @@ class BrokerBridge(ABC):
         known = self._own_node.guest(record.uuid)
         if self.problem or (known is not None and not known.is_at_broker and not known.groups <= record.groups):
             return WEAKEST
-        return None if record.knows_routes else claim_of(())
+        return None
 
     def _joined_groups(self) -> tuple[str, ...]:
         """Return the groups that the broker's guest must join: those given by name, and existing groups that match a
@@ -514,6 +519,12 @@ class BrokerBridge(ABC):
     # -- from the broker to the groups -----------------------------------------------------------------------------
 
     def _on_record(self, record: PeerRecord) -> None:
+        if record.protocol != PROTOCOL:
+            if record.bridge not in self._other_versions and len(self._other_versions) < MAX_PEERS:
+                self._other_versions.add(record.bridge)
+                advice = other_version("its bridge to this broker", record.protocol)
+                _log.warning("%r and its cluster are not visible here, because %s", record.name, advice)
+            return
         if record.uuid == self._uuid and self._is_node_here(record.bridge):
             # A bridge of this cluster published our own guest as a peer, before it knew that we share a broker.
             # Withdraw that description.

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Callable, Collection, Mapping
+from operator import index
 from typing import Any, NamedTuple
 
 from zyre.bridge.route import MAX_HOPS, claim_of, route_of
@@ -12,6 +13,7 @@ from zyre.bridge.wire import FarPeer
 from zyre.errors import ZyreError
 from zyre.identity import PeerId
 from zyre.valid_names import check_group, check_name
+from zyre.version import PROTOCOL
 from zyre.wire.guests import BROKER, NO_NODE_HEADER
 
 __all__ = ["Labels", "PeerRecord", "join_frames", "read_identity", "split_frames"]
@@ -47,9 +49,8 @@ class PeerRecord(NamedTuple):
     has_same_uuid: bool = False
     """Whether the peer keeps its uuid across restarts. This isn't published, so it is always False in descriptions from
     other bridges."""
-    knows_routes: bool = True
-    """False if the publishing bridge runs an earlier version. Those versions don't compare routes: they represent every
-    peer on the broker, even if a trunk of their site reaches it."""
+    protocol: int = PROTOCOL
+    """The number of zyre's protocol at the bridge that has published the description."""
 
     @property
     def route(self) -> tuple[str, ...]:
@@ -67,7 +68,7 @@ class PeerRecord(NamedTuple):
 
     def fields(self) -> dict[str, Any]:
         """Return the description as values for JSON, without the UUIDs of the peer, the bridge and the guest."""
-        return {"name": self.name, "groups": sorted(self.groups), "headers": dict(self.headers), "routes": True}
+        return {"name": self.name, "groups": sorted(self.groups), "headers": dict(self.headers), "protocol": PROTOCOL}
 
     @classmethod
     def read(cls, uuid: object, fields: Any, bridge: object, admits: Callable[[str], bool]) -> PeerRecord | None:
@@ -82,7 +83,7 @@ class PeerRecord(NamedTuple):
             if len([PeerId.parse(step) for step in route_of(headers)]) > 2 * MAX_HOPS:
                 return None
             known = PeerId.parse(uuid), check_name(fields["name"]), groups, headers, PeerId.parse(bridge)
-            return cls(*known, str(fields.get("guest", "")), knows_routes="routes" in fields)
+            return cls(*known, str(fields.get("guest", "")), protocol=index(fields.get("protocol", 0)))
         except (ValueError, TypeError, KeyError, ZyreError):
             return None
 
@@ -102,8 +103,8 @@ class PeerRecord(NamedTuple):
 
 
 def read_identity(text: str) -> tuple[int, str]:
-    """Return the message number and the guest's UUID from the field ``Labels.identity``. Devices and earlier versions
-    don't send this field; the result is then ``(0, "")``."""
+    """Return the message number and the guest's UUID from the field ``Labels.identity``. Devices don't send this
+    field; the result is then ``(0, "")``."""
     found = _IDENTITY.match(text)
     return (int(found[1], 16), found[2]) if found else (0, "")
 

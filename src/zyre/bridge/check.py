@@ -9,9 +9,10 @@ from typing import Final
 
 from zyre.bridge.connection import dial, refusal_of
 from zyre.bridge.keys import BridgeKeys
-from zyre.bridge.wire import NO_SESSION, VERSION, Hello, check_hello, decode, encode
+from zyre.bridge.wire import NO_SESSION, Hello, check_hello, decode, encode
 from zyre.errors import ZyreError
 from zyre.identity import PeerId
+from zyre.version import PROTOCOL
 
 __all__ = ["check"]
 
@@ -30,7 +31,7 @@ async def _check(host: str, port: int, keys: BridgeKeys) -> tuple[str, Hello | N
         connection = await dial(host, port, keys.context(is_server=False))
         try:
             own = PeerId.parse(secrets.token_bytes(16))
-            connection.send(encode(Hello(VERSION, own, NO_SESSION, "doctor", (), NO_SESSION, 0, (), ())))
+            connection.send(encode(Hello(PROTOCOL, own, NO_SESSION, "doctor", (), NO_SESSION, 0, (), ())))
             async with asyncio.timeout(_REPLY_TIMEOUT):
                 answer = decode(await connection.receive())
         finally:

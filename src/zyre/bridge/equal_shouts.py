@@ -1,6 +1,6 @@
 """Detects duplicates of shouts that have no sequence number, by comparing their content.
 
-Shouts from devices and from earlier versions have no number. Neither has a shout if its site has bridges on several
+Shouts from devices and from plain 36/ZRE peers have no number. Neither has a shout if its site has bridges on several
 nodes, and one of these nodes is a member of the group. Without a number, the loss of a shout can't be detected, so it
 causes no ``Gap``.
 """

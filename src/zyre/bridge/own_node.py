@@ -508,8 +508,8 @@ class OwnNode:
                     # along that route.
                     holder._keep([(owner, message)])
                 return True
-            # Earlier versions can't detect duplicates of a shout without a number, and would deliver every copy. The
-            # extra frame with the age makes them ignore the message.
+            # The other node recognises duplicates of a shout without a number by their content, and needs the age of
+            # our connection for that.
             age = [b"%f" % (now - since)] if isinstance(message, Shout) and not message.number else []
             if not self._send_to_bridges(driver, known.peer.via, message, b"", *age):
                 self.dropped += not message.number  # receivers detect the loss of a numbered message
@@ -552,12 +552,8 @@ class OwnNode:
 
 
 def _has_same_broker(known: GuestRecord, route: tuple[str, ...]) -> bool:
-    """Whether a guest may be represented through the same broker as the one at the end of ``route``. Earlier versions
-    give a broker's guests no route; we recognise those guests by their claim, a timestamp that exceeds the claim of any
-    route."""
-    if known.is_at_broker:
-        return route_of(known.headers)[-1:] == route[-1:]
-    return known.claim > claim_of(())
+    """Whether a guest is represented through the same broker as the one at the end of ``route``."""
+    return known.is_at_broker and route_of(known.headers)[-1:] == route[-1:]
 
 
 def _returns(driver: Driver, far: FarPeer) -> bool:
@@ -577,7 +573,7 @@ def _decoded(event: events.Whisper) -> Iterator[PassedOn]:
     frames = large_content.frames_of(event)
     if len(frames) in (3, 4) and frames[0] == _MESSAGE_PREFIX:
         _, encoded, towards, *age = map(bytes, frames)
-        with suppress(DecodeError, InvalidPeer, ValueError):  # the other bridge has another version
+        with suppress(DecodeError, InvalidPeer, ValueError):
             if isinstance(message := decode(encoded), (Whisper, Shout, Complete, FarPeer)):
                 receiver = PeerId.parse(towards) if towards else None
                 yield PassedOn(message, receiver, event.peer, float(age[0]) if age else _MAX_COPY_AGE)

@@ -12,7 +12,6 @@ from zyre.bridge.wire import (
     COMPLETE,
     MAX_MESSAGE_BYTES,
     NO_SESSION,
-    VERSION,
     Bye,
     Complete,
     FarPeer,
@@ -32,6 +31,7 @@ from zyre.core.guests.numbers import KnownNumbers
 from zyre.errors import DecodeError
 from zyre.identity import PeerId
 from zyre.roster import Peer
+from zyre.version import PROTOCOL
 
 __all__ = ["MAX_PEERS", "Site"]
 
@@ -96,7 +96,7 @@ class Site:
         """Return the first message for a new connection."""
         both, incoming, outgoing = self._selection
         counts = self._far_session, self._received
-        return encode(Hello(VERSION, self._own, self.session, self._own_name, both, *counts, incoming, outgoing))
+        return encode(Hello(PROTOCOL, self._own, self.session, self._own_name, both, *counts, incoming, outgoing))
 
     def begin(self, encoded: bytes) -> None:
         """Process the first message of the other bridge on a new connection. Raises DecodeError."""

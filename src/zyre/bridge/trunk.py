@@ -36,10 +36,12 @@ from zyre.core.host import Lifecycle
 from zyre.engine.receiving.loop_reader import READING
 from zyre.errors import DecodeError, InvalidConfig, NodeNotStarted, NodeStopped, StoreError, ZyreError
 from zyre.node.base import BaseNode
+from zyre.peer_versions import other_version
 from zyre.services.runtime import runtime_of
 from zyre.support.closing import Closing
 from zyre.support.system.loop_thread import LoopThread
 from zyre.valid_names import check_collection, check_group
+from zyre.version import PROTOCOL
 
 __all__ = ["PORT", "Crossed", "SiteStatus", "Trunk", "trunk"]
 
@@ -310,6 +312,10 @@ class Trunk(Closing):
                 connection.send(self._relay.new_link().site.hello())
                 await connection.flush()
                 await connection.receive_all(lambda message: False)  # wait until the client disconnects
+                return
+            if hello.protocol != PROTOCOL:
+                self.problem = other_version(f"the bridge {hello.name!r} at {address}", hello.protocol)
+                connection.send(self._relay.new_link().site.hello())  # so that the other bridge can tell its user
                 return
             link = self._relay.link_to(hello)
             if (former := self._connections.get(link)) is not None:

@@ -3,7 +3,7 @@
 Each message begins with its length in four bytes and its kind in one byte. Fields have the types of 36/ZRE; a ``uuid``
 has 16 bytes.
 
-    1 HELLO     version number-1, bridge uuid, session 16 bytes, name string, groups strings, knows 16 bytes,
+    1 HELLO     protocol number-1, bridge uuid, session 16 bytes, name string, groups strings, knows 16 bytes,
                 received number-8, incoming strings, outgoing strings
     2 RECEIVED  total number-8
     3 PEER      edition number-8, peer uuid, name string, headers dictionary, groups strings, route strings
@@ -15,6 +15,9 @@ has 16 bytes.
     9 BYE       (the bridge ends, and its peers are gone)
 
     content     number of frames number-4, then each frame with its length in four bytes
+
+``protocol`` is the number of zyre's protocol. Two bridges connect only if their numbers are equal. Otherwise a node
+could use files and shared folders of the other site, which it would not get from a node in its own network.
 
 PEER describes a peer in the sender's site, and GONE tells that it has left. A PEER overtakes waiting whispers and
 shouts, a GONE does not. So a GONE can arrive after a later PEER about the same peer. The GONE is then ignored, because
@@ -37,18 +40,19 @@ from typing import Annotated, Final, NamedTuple, TypeAlias
 
 from zyre.errors import DecodeError
 from zyre.identity import PeerId
+from zyre.peer_versions import other_version
+from zyre.version import PROTOCOL
 from zyre.wire.codec import Codec, Dictionary, Number1, Number8, Rest, ShortStr, raw
 from zyre.wire.fields import Cursor, pack_string
 from zyre.wire.services import MARK
 
 __all__ = [
-    "BYE", "CODEC", "COMPLETE", "MAX_FRAME_BYTES", "MAX_MESSAGE_BYTES", "NO_SESSION", "MAX_PART_BYTES", "VERSION",
+    "BYE", "CODEC", "COMPLETE", "MAX_FRAME_BYTES", "MAX_MESSAGE_BYTES", "NO_SESSION", "MAX_PART_BYTES",
     "Bye", "Complete", "FarPeer", "Gone", "Hello", "Message", "Part", "Received", "Shout", "Whisper", "check_hello",
     "completes_message", "decode", "encode", "is_counted", "is_message", "is_part", "join", "must_follow", "number_of",
     "pack",
 ]  # fmt: skip
 
-VERSION: Final = 1
 #: Whispers and shouts with more bytes are sent in parts of at most this size, so that urgent messages need not wait for
 #: the end of a long one.
 MAX_PART_BYTES: Final = 64 << 10
@@ -74,7 +78,7 @@ _MAX_ORDERED_BYTES: Final = (1 << 20) + 1024
 
 
 class Hello(NamedTuple):
-    version: Number1
+    protocol: Number1
     bridge: PeerId
     session: _Session
     name: ShortStr
@@ -187,11 +191,8 @@ def check_hello(message: object) -> Hello:
     """Return the first message of another bridge, if it can be understood. Raises DecodeError."""
     if not isinstance(message, Hello):
         raise DecodeError("the other side is no bridge of this package")
-    if message.version != VERSION:
-        older = "the other side" if message.version < VERSION else "this side"
-        raise DecodeError(
-            f"the other bridge speaks version {message.version}, this one version {VERSION}: update zyre on {older}"
-        )
+    if message.protocol != PROTOCOL:
+        raise DecodeError(other_version(f"the bridge {message.name!r}", message.protocol))
     return message
 
 

@@ -22,6 +22,7 @@ from zyre.bridge.broker_records import PeerRecord, join_frames, split_frames
 from zyre.bridge.mqtt import MqttBridge
 from zyre.bridge.mqtt.publisher import Publisher
 from zyre.bridge.mqtt.topics import Topics, check_filter
+from zyre.version import PROTOCOL
 
 
 @pytest.fixture
@@ -260,7 +261,7 @@ def test_what_a_dead_bridge_left_on_the_broker_is_deleted(broker, stack):
     """Regression test: the broker kept one message for each run of a bridge."""
     device = new_device(stack, broker, "unused")
     dead = "A" * 32
-    record = {"name": "lost", "groups": ["SENSORS"], "headers": {}, "bridge": dead, "state": "online"}
+    record = {"name": "lost", "groups": ["SENSORS"], "headers": {}, "bridge": dead, "protocol": PROTOCOL}
     device.publish(f"zyre/peer/{'B' * 32}", json.dumps(record), retain=True)
     device.publish(f"zyre/bridge/{dead}", "offline", retain=True)
     gateway = new_node(stack, "gateway")

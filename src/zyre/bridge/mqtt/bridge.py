@@ -40,6 +40,7 @@ from paho.mqtt.subscribeoptions import SubscribeOptions
 from zyre.bridge.broker import BROKER_RESTART_DELAY, FLUSH_TIMEOUT, BrokerBridge
 from zyre.bridge.broker_address import parse_address, refusal_of, tls_context
 from zyre.bridge.broker_outbox import Message
+from zyre.bridge.broker_peers import MAX_PEERS
 from zyre.bridge.broker_records import Labels, PeerRecord, read_identity
 from zyre.bridge.equal_shouts import EqualShouts
 from zyre.bridge.mqtt.home_assistant import STATUS, HomeAssistant, buttons_of
@@ -52,6 +53,7 @@ from zyre.identity import PeerId
 from zyre.node import Node
 from zyre.services.runtime import runtime_of
 from zyre.valid_names import check_group
+from zyre.version import PROTOCOL
 
 __all__ = ["MqttBridge"]
 
@@ -165,6 +167,9 @@ class MqttBridge(BrokerBridge):
         """The topics of each SUBSCRIBE packet that the broker hasn't acknowledged yet, by packet identifier."""
         self._unseen: set[PeerId] = set()
         """The peers of other clusters that the broker has not described again since it lost this bridge's session."""
+        self._ignored: dict[PeerId, str] = {}
+        """The peers that a bridge with another protocol has described, each with that bridge. If the bridge crashes, we
+        must delete these descriptions, too, or each new bridge would warn of them."""
         self._presses = threading.BoundedSemaphore(_MAX_CONCURRENT_PRESSES)
         self._client = self._new_client(tls_context(parts, "mqtts", ca), parts.username, parts.password)
         self._publisher = Publisher(self._client)
@@ -423,7 +428,7 @@ class MqttBridge(BrokerBridge):
             self._send_heartbeat()
         elif state == OFFLINE:  # delete what that bridge has left on the broker
             self._last_seen.pop(bridge, None)
-            for uuid in self._peers.of(bridge):
+            for uuid in [*self._peers.of(bridge), *(uuid for uuid, by in self._ignored.items() if by == bridge)]:
                 self._say(self._topics.peer(uuid), "", is_kept=True)
                 self._peers.lose(uuid)
                 self._on_description(uuid, b"")
@@ -431,7 +436,10 @@ class MqttBridge(BrokerBridge):
 
     def _on_description(self, uuid: PeerId, payload: bytes) -> None:
         self._unseen.discard(uuid)
+        self._ignored.pop(uuid, None)
         if (record := PeerRecord.decode(uuid, payload, self._admits)) is not None:
+            if record.protocol != PROTOCOL and len(self._ignored) < MAX_PEERS:
+                self._ignored[uuid] = record.bridge
             self._meet(record.guest, record.bridge)
             self._on_record(record)
             return

@@ -77,7 +77,7 @@ class Topics:
     ``zyre/CLUSTER`` for a cluster with a name. Raises InvalidConfig."""
 
     def __init__(self, base: str | None, cluster: str = "") -> None:
-        if base is None:  # leave ``%`` unescaped, so that the topics match those of the first version
+        if base is None:  # ``%`` stays unescaped here, because users have stored these topics in their devices
             base = f"zyre/{_escape(cluster).replace('%25', '%')}" if cluster else "zyre"
         if not base or not is_topic(f"{base}/group/_"):
             raise InvalidConfig(f"{base!r} cannot begin a topic of MQTT; give a text without + and #, such as zyre/lab")

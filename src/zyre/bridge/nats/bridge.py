@@ -96,8 +96,7 @@ class NatsBridge(BrokerBridge):
             self.problem = problem
             if problem:
                 return
-            # The UUID begins with FFFF so that it loses to the UUIDs of earlier versions (the smallest wins). Those
-            # versions can't adopt a UUID from another cluster, so we must adopt theirs.
+            # All bridges to one server derive the same UUID for its guest, before they have heard of each other.
             if self._has_heartbeats is None:
                 self._has_heartbeats = True
                 place = f"{self._connection.server_id} {self._topics.base} {self._user}"
