@@ -13,7 +13,6 @@ from zyre.doctor.report import (
     UNICAST,
     EndReport,
     HostAddress,
-    Packet,
     Reply,
 )
 
@@ -60,18 +59,11 @@ FAR = SINGLE | {"addresses": (HostAddress("eth0", "10.0.7.2", 24),)}
         # datagrams from ann to bob are lost
         ({}, DEAF | {"hears_itself": False}, "incoming-blocked", {"there"}),
         ({}, DEAF, "incoming-blocked", {"there", "between"}),
-        ({}, DEAF | {"packets": frozenset((Packet.PROBE_IN,))}, "incoming-blocked", {"there"}),
-        ({}, DEAF | {"packets": frozenset()}, "incoming-blocked", {"between"}),
         ({"send_error": "firewall"}, DEAF, "outgoing-blocked", {"here"}),
         ({}, DEAF | {"port_taken": True}, "port-taken", {"there"}),
         # connections from ann to bob are lost
         (SILENT, {}, "incoming-blocked", {"there", "between"}),
         ({"tcp": Reply.NOTHING, "tcp_unsent": True}, {}, "outgoing-blocked", {"here"}),
-        (SILENT, {"packets": frozenset((Packet.REQUEST_IN,))}, "incoming-blocked", {"there"}),
-        (SILENT, {"packets": frozenset()}, "incoming-blocked", {"between"}),
-        (SILENT, {"packets": {Packet.REQUEST_IN, Packet.ANSWER_OUT}}, "incoming-blocked", {"here", "between"}),
-        (SILENT | {"packets": frozenset()}, {}, "outgoing-blocked", {"here"}),
-        (SILENT | {"packets": {Packet.REQUEST_OUT, Packet.ANSWER_IN}}, {}, "outgoing-blocked", {"here"}),
         ({"tcp": Reply.REFUSES}, {}, "tcp-refused", {"there"}),
         # settings
         ({}, {"port": 5680}, "other-port", {"here", "there"}),
@@ -85,21 +77,13 @@ FAR = SINGLE | {"addresses": (HostAddress("eth0", "10.0.7.2", 24),)}
         # the network
         (SINGLE, SINGLE, "broadcasts-lost", {"between"}),
         ({}, SINGLE, "broadcasts-lost", {"there", "between"}),
-        ({}, SINGLE | {"packets": {Packet.BROADCAST_IN}}, "broadcasts-lost", {"there"}),
         ({}, {"addresses": (HostAddress("eth0", "10.0.0.2", 28),)}, "paths-open", set()),
         ({}, SINGLE | {"addresses": (HostAddress("eth0", "10.0.7.2", 16),)}, "netmasks-differ", {"here", "there"}),
         ({}, {"heard": ALL - {LARGE}}, "large-lost", {"between"}),
         ({"large_sent": False}, {"heard": ALL - {LARGE}}, "paths-open", set()),
-        (
-            {"owners": ("10.0.0.2 aa", "10.0.0.2 bb", "10.0.0.2 cc")},
-            {"hardware": ("aa", "bb")},
-            "address-twice",
-            {"there"},
-        ),
-        ({"owners": ("10.0.0.2 aa", "10.0.0.2 bb")}, {"hardware": ("aa", "bb")}, "paths-open", set()),
         (SINGLE, SINGLE | {"addresses": (HostAddress("eth0", "10.0.0.2", 28),)}, "netmasks-differ", {"here", "there"}),
         (SINGLE, FAR, "other-network", {"between"}),
-        (DEAF | SILENT | {"packets": frozenset()}, DEAF | SILENT | {"packets": frozenset()}, "isolated", {"between"}),
+        (DEAF | SILENT, DEAF | SILENT, "isolated", {"here", "there", "between"}),
         (DEAF | SILENT, SILENT, "one-direction", {"here", "between"}),
     ],
 )
@@ -137,8 +121,7 @@ def test_a_name_with_an_apostrophe_can_be_copied_into_a_shell():
 
 
 def test_udp_and_tcp_with_one_culprit_are_one_finding():
-    """As with the usual firewall of a desktop computer."""
-    bob = replace(BOB, heard=frozenset(), packets=frozenset((Packet.PROBE_IN, Packet.REQUEST_IN)))
+    bob = replace(BOB, heard=frozenset())
     (finding,) = judge(replace(ANN, tcp=Reply.NOTHING), bob, Contact("bob"))
     assert "UDP port 5670 and TCP port 5672 of bob" in finding.sentence
 
@@ -159,9 +142,6 @@ def test_udp_and_tcp_with_one_culprit_are_one_finding():
         ({"security": "secret"}, Contact("bob", secured=True), "wrong-secret"),
         ({"security": "secret"}, Contact("bob", secured=True, same_secret=True), "peer-blocked"),
         ({"security": "certificate"}, Contact("bob", secured=True), "peer-blocked"),
-        ({"owners": ("10.0.0.2 aa", "10.0.0.2 bb")}, Contact("10.0.0.2"), "two-answers"),
-        ({"owners": ("10.0.0.2 aa", "10.0.0.1 bb", "10.0.0.1 cc")}, Contact("bob"), "peer-unknown"),
-        ({"hardware": ("aa",), "owners": ("10.0.0.1 bb",)}, Contact("10.0.0.2"), "address-twice"),
         ({"hears_itself": False}, Contact("bob"), "incoming-blocked"),
         ({"send_error": "firewall"}, Contact("bob"), "outgoing-blocked"),
         ({"local": True}, Contact("bob"), "loopback-only"),

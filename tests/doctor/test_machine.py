@@ -217,6 +217,6 @@ def test_any_bytes_are_decoded_or_refused(decode, start, rest):
 
 
 def test_a_report_returns_as_it_was():
-    full = replace(REPORT, heard=frozenset(("unicast",)), packets=frozenset(), owners=("10.0.0.1 aa",), tcp="answers")
+    full = replace(REPORT, heard=frozenset(("unicast",)), sources=("10.0.0.1",), tcp="answers")
     assert EndReport.parse(json.loads(json.dumps(full.record()))) == full
     assert EndReport.parse({"later": [1], **full.record()}) == full

@@ -12,7 +12,6 @@ the two reports:
     machine.py       the protocol: requests, replies, and their forwarding by a third node; a state machine
     messages.py      the encoding of these messages
     examination.py   which test datagrams an end sends, and what those that arrive mean
-    capture.py       packet capture on the network's side of the firewall, if the system allows it
     probe_sockets.py the sockets of an examination
     service.py       connects all of this with a node
     consultation.py  the steps of ``zyre doctor``, with and without a peer

@@ -122,7 +122,7 @@ class Examination:
 
     def report(self, **observed: object) -> EndReport:
         """Return this node's report. ``observed`` adds the fields that only the caller knows, such as
-        captured packets.
+        ``port_taken``.
         """
         return replace(
             self.mine,

@@ -14,16 +14,7 @@ from dataclasses import dataclass, field, replace
 from typing import Final, NamedTuple
 
 from zyre.diagnosis import Finding
-from zyre.doctor.report import (
-    BROADCAST,
-    LARGE,
-    MULTICAST,
-    UNICAST,
-    EndReport,
-    HostAddress,
-    Packet,
-    Reply,
-)
+from zyre.doctor.report import BROADCAST, LARGE, MULTICAST, UNICAST, EndReport, HostAddress, Reply
 from zyre.doctor.sentences import BETWEEN, HERE, THERE, WALLS, cause_of, finding_of
 from zyre.doctor.views import Path
 from zyre.doctor.walls import find_wall, with_obstacles
@@ -31,9 +22,9 @@ from zyre.doctor.walls import find_wall, with_obstacles
 __all__ = ["Contact", "judge", "judge_alone"]
 
 _FIREWALL: Final = "firewall"
-#: Codes of the findings about wrong interfaces or addresses. With one of these, packets cannot reach the node even on a
-#: perfect network, so we don't go on to blame a firewall.
-_NOT_THERE: Final = ("loopback-only", "interface-unused", "address-twice")
+#: Codes of the findings about wrong interfaces. With one of these, packets cannot reach the node even on a perfect
+#: network, so we don't go on to blame a firewall.
+_NOT_THERE: Final = ("loopback-only", "interface-unused")
 
 
 @dataclass(frozen=True, slots=True)
@@ -88,11 +79,8 @@ def judge(mine: EndReport, theirs: EndReport, contact: Contact) -> tuple[Finding
     elif has_ipv6 and not (mine.addresses and theirs.addresses):
         found += _ipv6_path(here, there)
         has_ipv6 = False
-    else:
-        if not any(finding.code in _NOT_THERE for finding in found):
-            found += _addresses(here, there)
-        if not any(finding.code in _NOT_THERE for finding in found):
-            found += _paths(here, there, contact)
+    elif not any(finding.code in _NOT_THERE for finding in found):
+        found += [*_addresses(here, there), *_paths(here, there, contact)]
     if not found:
         state = "are connected" if is_connected else "should meet within seconds"
         found.append(finding_of("paths-open", (), there.label, peer=there.label, state=state))
@@ -194,10 +182,6 @@ def _unused_interface(report: EndReport, other: EndReport) -> str | None:
 
 def _addresses(here: _End, there: _End) -> Iterator[Finding]:
     """The findings about addresses and netmasks that do not fit together."""
-    owners = (*here.report.owners, *there.report.owners)
-    for end in (here, there):
-        for address in dict.fromkeys(end.report.stolen(owners)):
-            yield finding_of("address-twice", (end.where,), address, address=address, where=end.place)
     if BROADCAST in here.report.heard and BROADCAST in there.report.heard:
         return
     pair = _nearest(here.report, there.report)
@@ -298,13 +282,9 @@ def _own_trouble(ways: tuple[_Way, ...]) -> bool:
 
 
 def _isolation(ways: tuple[_Way, ...], contact: Contact) -> Finding:
-    culprits = frozenset().union(*(_who_drops_datagrams(way) for way in ways))
-    here, there = ways[0].target, ways[0].source
+    there = ways[0].source
     third = next((one.name for one in contact.path.via), contact.seen_by) or "another node"
-    cause = "the network keeps them apart"
-    if culprits != {BETWEEN}:
-        cause += ", or the firewalls of both drop everything"
-    return finding_of("isolated", culprits, there.label, peer=there.label, end=here.label, third=third, cause=cause)
+    return finding_of("isolated", (HERE, THERE, BETWEEN), there.label, peer=there.label, third=third)
 
 
 def _one_direction(way: _Way) -> Finding:
@@ -325,11 +305,10 @@ def _blocked(way: _Way) -> Iterator[Finding]:
     elif not way.has_udp and not target.report.port_taken and not target.report.local and target.report.port:
         dropped[udp] = _who_drops_datagrams(way)
     if way.is_silent and not target.report.local:
-        culprits = _who_drops_connections(way)
-        if culprits == {source.where}:
+        if source.report.tcp_unsent:
             unsent.append(tcp)
         else:
-            dropped[tcp] = culprits
+            dropped[tcp] = frozenset((target.where, BETWEEN))
     names = {"end": source.label, "other": target.label, "where": source.place}
     if unsent:
         yield finding_of("outgoing-blocked", (source.where,), source.label, what=" and ".join(unsent), **names)
@@ -362,30 +341,9 @@ def _who_drops_datagrams(way: _Way) -> frozenset[str]:
 
     The sender's firewall is ruled out, because the sender would have got an error from ``sendto``.
     """
-    target = way.target.report
-    if target.packets is not None:
-        return frozenset((way.target.where if Packet.PROBE_IN in target.packets else BETWEEN,))
-    if target.hears_itself is False:
+    if way.target.report.hears_itself is False:
         return frozenset((way.target.where,))
     return frozenset((way.target.where, BETWEEN))
-
-
-def _who_drops_connections(way: _Way) -> frozenset[str]:
-    """Return the possible culprits if TCP connection attempts time out. Either the SYN or the SYN-ACK was dropped, and
-    the captured packets of the two nodes, if there are any, show where.
-    """
-    source, target = way.source.report.packets, way.target.report.packets
-    if way.source.report.tcp_unsent or (source is not None and Packet.REQUEST_OUT not in source):
-        return frozenset((way.source.where,))
-    if source is not None and Packet.ANSWER_IN in source:
-        return frozenset((way.source.where,))
-    if target is None:
-        return frozenset((way.target.where, BETWEEN))
-    if Packet.REQUEST_IN in target and Packet.ANSWER_OUT not in target:
-        return frozenset((way.target.where,))
-    if Packet.ANSWER_OUT in target and source is None:
-        return frozenset((way.source.where, BETWEEN))
-    return frozenset((BETWEEN,))
 
 
 def _lost_broadcasts(ways: tuple[_Way, ...]) -> Iterator[Finding]:
@@ -396,13 +354,7 @@ def _lost_broadcasts(ways: tuple[_Way, ...]) -> Iterator[Finding]:
         return  # no broadcast is lost, or the subnets differ, which ``_addresses`` reports
     if pair[0].interface in here.report.tunnels:
         return
-    culprits = {BETWEEN}
-    if len(lost) == 1:
-        target = lost[0].target
-        if target.report.packets is None:
-            culprits.add(target.where)
-        elif Packet.BROADCAST_IN in target.report.packets:
-            culprits = {target.where}
+    culprits = {BETWEEN, lost[0].target.where} if len(lost) == 1 else {BETWEEN}
     yield finding_of(
         "broadcasts-lost",
         culprits,
@@ -440,12 +392,6 @@ def judge_alone(mine: EndReport, contact: Contact) -> tuple[Finding, ...]:
         found.append(finding_of("loopback-only", (HERE,), here.label, **names))
     if mine.port_taken:
         found.append(finding_of("port-taken", (HERE,), here.label, **names))
-    for address in dict.fromkeys(mine.stolen(mine.owners)):
-        found.append(finding_of("address-twice", (HERE,), address, address=address, where="here"))
-    known = {one.address for one in mine.addresses}
-    answers = [owner.partition(" ")[0] for owner in mine.owners]
-    for address in sorted({one for one in answers if answers.count(one) > 1 and one not in known}):
-        found.append(finding_of("two-answers", (THERE,), address, address=address))
     is_stranger = mine.security == "secret" and not contact.same_secret
     if contact.secured and (is_stranger or not mine.security):
         found.append(finding_of("wrong-secret" if is_stranger else "secured-peer", (HERE, THERE), peer, **details))

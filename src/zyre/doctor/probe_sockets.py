@@ -23,7 +23,6 @@ from typing import Final
 
 from zyre.config import DISCOVERY_PORT
 from zyre.core.own_addresses import Interface
-from zyre.doctor.capture import Capture, OwnerSearch, own_hardware, retransmission_failures
 from zyre.doctor.examination import ROUNDS, Examination, Shot
 from zyre.doctor.messages import Probe, decode_small
 from zyre.doctor.report import LARGE, MULTICAST, EndReport, Reply
@@ -76,8 +75,6 @@ class _Run:
     rounds: list[float] = field(default_factory=list)
     ends_at: float = 0.0
     failures: int = 0
-    capture: Capture | None = None
-    owners: OwnerSearch | None = None
     connections: list[socket.socket] = field(default_factory=list)
 
 
@@ -303,20 +300,7 @@ class Station:
         now = time.monotonic()
         run.rounds = [now + share * run.seconds for share in ROUNDS]
         run.ends_at = now + run.seconds
-        run.failures = retransmission_failures()
-        targets, own = run.examination.targets, [one for one in run.examination.mine.addresses if one.used]
-        near = next((one for one in own if targets and one.covers(targets[0])), None)
-        try:  # packet sockets need root or CAP_NET_RAW; without them, the examination goes on without a capture
-            if targets:
-                run.capture = Capture(run.examination.identity, targets)
-                self._selector.register(run.capture, selectors.EVENT_READ, run.capture.read)
-            if own:
-                wanted = (own[0].address,) if near is None else (near.address, targets[0])
-                near = near or own[0]
-                run.owners = OwnerSearch(near.interface, near.address, wanted)
-                self._selector.register(run.owners, selectors.EVENT_READ, run.owners.read)
-        except OSError:
-            pass
+        run.failures = _retransmission_failures()
 
     def _advance(self, run: _Run, now: float) -> None:
         if run.rounds and now >= run.rounds[0]:
@@ -327,8 +311,6 @@ class Station:
                 run.examination.on_sent(shot.kind, _send(shot, run.examination.other.port))
             for link, data in run.examination.ipv6_shots():
                 _send_by_ipv6(data, link, run.examination.other.port)
-            if run.owners is not None:
-                run.owners.ask()
             if not run.examination.tcp:
                 for target in run.examination.targets:
                     self._connect(run, target)
@@ -369,18 +351,29 @@ class Station:
         is_silent = run.examination.tcp == Reply.NOTHING
         return run.examination.report(
             port_taken=self._port_taken,
-            tcp_unsent=is_silent and retransmission_failures() > run.failures,
-            packets=None if run.capture is None else frozenset(run.capture.seen),
-            hardware=own_hardware(),
-            owners=() if run.owners is None else run.owners.found,
+            tcp_unsent=is_silent and _retransmission_failures() > run.failures,
         )
 
     def _close(self, run: _Run) -> None:
-        for one in (run.capture, run.owners, *run.connections):
-            if one is not None:
-                if one.fileno() in self._selector.get_map():
-                    self._selector.unregister(one)
-                one.close()
+        for connection in run.connections:
+            if connection.fileno() in self._selector.get_map():
+                self._selector.unregister(connection)
+            connection.close()
+
+
+def _retransmission_failures() -> int:
+    """Number of TCP packets that the system could not send again, because a packet filter on this computer dropped
+    them. 0 if the system does not count them (proc(5), /proc/net/netstat).
+    """
+    try:
+        with open("/proc/self/net/netstat") as file:
+            lines = [line.split() for line in file]
+    except OSError:
+        return 0
+    for names, values in zip(lines[::2], lines[1::2], strict=False):
+        if "TCPRetransFail" in names:
+            return int(values[names.index("TCPRetransFail")])
+    return 0
 
 
 def _receive(receiver: socket.socket) -> tuple[bytes, tuple[str, int], bool]:

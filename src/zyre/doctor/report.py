@@ -7,14 +7,14 @@ fields, which later versions may add.
 from __future__ import annotations
 
 import ipaddress
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, fields
 from functools import partial
 from typing import Any, Final, NamedTuple
 
 from zyre.errors import DecodeError
 
-__all__ = ["BROADCAST", "LARGE", "MULTICAST", "UNICAST", "EndReport", "HostAddress", "Packet", "Reply", "read_texts"]
+__all__ = ["BROADCAST", "LARGE", "MULTICAST", "UNICAST", "EndReport", "HostAddress", "Reply", "read_texts"]
 
 #: The kinds of test datagrams. A large one fills the interface's largest packet (MTU).
 BROADCAST: Final = "broadcast"
@@ -34,20 +34,6 @@ class Reply:
     ANSWERS = "answers"
     REFUSES = "refuses"
     NOTHING = "nothing"
-
-
-class Packet:
-    """Kinds of packets between the two ends that an end can see at its network interfaces. It sees outgoing packets
-    after its packet filter, and incoming packets before the filter.
-    """
-
-    PROBE_IN = "probe-in"
-    """A test datagram of any kind has arrived."""
-    BROADCAST_IN = "broadcast-in"
-    REQUEST_OUT = "syn-out"
-    REQUEST_IN = "syn-in"
-    ANSWER_OUT = "syn-ack-out"
-    ANSWER_IN = "syn-ack-in"
 
 
 class HostAddress(NamedTuple):
@@ -138,14 +124,6 @@ class EndReport:
     """The result of the attempts to connect to the IPv6 addresses that sent test datagrams: a value of ``Reply``."""
     tcp_unsent: bool = False
     """Whether this computer's own packet filter dropped its TCP connection requests (SYN)."""
-    packets: frozenset[str] | None = None
-    """The kinds of packets that this end saw: values of ``Packet``. None if the system does not let it see packets."""
-    hardware: tuple[str, ...] = ()
-    """The hardware addresses (MAC) of this end's interfaces."""
-    owners: tuple[str, ...] = ()
-    """Texts such as "10.0.0.7 02:00:00:00:00:01": an address of one of the ends, and the hardware address of a computer
-    that uses it. If two computers use one address, there are two texts.
-    """
 
     def record(self) -> dict[str, Any]:
         """This report as JSON values. Fields with their default value are left out."""
@@ -171,20 +149,6 @@ class EndReport:
         """
         near = (one.covers(far.address) for one in self.addresses if one.used for far in other.addresses)
         return self.confined and not any(near)
-
-    def stolen(self, owners: Iterable[str]) -> tuple[str, ...]:
-        """Return those of this node's addresses that another computer claims too, according to the ARP replies in
-        ``owners``.
-
-        Replies from this node's own MAC addresses are ignored, because a computer with two interfaces in one network
-        replies with both.
-        """
-        # our list of MAC addresses is empty or truncated, so we can't recognize our own replies
-        if not 0 < len(self.hardware) < _MAX_LIST_ITEMS:
-            return ()
-        pairs = [tuple(owner.split(" ")) for owner in owners]
-        own = {one.address for one in self.addresses}
-        return tuple(pair[0] for pair in pairs if len(pair) == 2 and pair[0] in own and pair[1] not in self.hardware)
 
     @classmethod
     def parse(cls, record: object) -> EndReport:
@@ -250,8 +214,8 @@ _READERS: Final[dict[str, Callable[[object], Any]]] = {
     **dict.fromkeys(
         ("local", "connected", "port_taken", "hears_itself", "large_sent", "heard_ipv6", "tcp_unsent"), _flag
     ),
-    **dict.fromkeys(("heard", "packets"), lambda value: frozenset(read_texts(value))),
-    **dict.fromkeys(("hardware", "links", "owners", "tunnels", "joins", "hidden", "sources"), read_texts),
+    "heard": lambda value: frozenset(read_texts(value)),
+    **dict.fromkeys(("links", "tunnels", "joins", "hidden", "sources"), read_texts),
     **dict.fromkeys(("computer", "nat", "abstention"), _text),
     **dict.fromkeys(("forwards", "confined"), _flag),
     "addresses": partial(_each, _address),

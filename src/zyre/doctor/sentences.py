@@ -94,8 +94,9 @@ SENTENCES: Final[Mapping[str, Complaint]] = {
     "one-direction": Complaint("error", "{other} hears {end}, but nothing passes from {other} to {end}: {cause}."),
     "isolated": Complaint(
         "error",
-        "Nothing passes between this computer and {peer}, although both reach {third}: {cause}. Wi-Fi routers call "
-        "this client isolation; in a radio mesh, the two are out of range.",
+        "Nothing passes between this computer and {peer}, although both reach {third}: the network keeps them apart, "
+        "or the firewalls of both drop everything. Wi-Fi routers call this client isolation; in a radio mesh, the two "
+        "are out of range.",
         _OPEN_RELAY,
     ),
     "out-of-range": Complaint(
@@ -186,18 +187,6 @@ SENTENCES: Final[Mapping[str, Complaint]] = {
         "error",
         "{peer} is in another network ({theirs}) than this computer ({mine}), and broadcasts do not pass routers.",
         _JOIN,
-    ),
-    "address-twice": Complaint(
-        "error",
-        "Another computer also answers for the address {address}, so packets reach one or the other: it has the same "
-        "address, or is a router with proxy ARP.",
-        "ip -4 address    # {where}, and on the other computer with this address",
-    ),
-    "two-answers": Complaint(
-        "error",
-        "Two network interfaces answer for the address {address}: two computers have it, or one computer is twice in "
-        "this network. So packets may reach the wrong one.",
-        "ip -4 address    # on the computers of this network",
     ),
     "other-port": Complaint(
         "error",

@@ -11,7 +11,7 @@ from dataclasses import replace
 from itertools import pairwise
 
 from zyre.diagnosis import Finding
-from zyre.doctor.report import BROADCAST, MULTICAST, EndReport, HostAddress, Packet, Reply
+from zyre.doctor.report import BROADCAST, MULTICAST, EndReport, HostAddress, Reply
 from zyre.doctor.sentences import BETWEEN, OBSTACLES, finding_of, listed
 from zyre.doctor.views import Obstacle
 
@@ -35,7 +35,7 @@ def find_wall(mine: EndReport, theirs: EndReport, via: Sequence[EndReport], peer
     for end, label, other in ends:
         if _is_translated(end, other):
             return wall("behind-nat", end=label, address=end.addresses[0].address)
-    if not via or any(map(_gets_packets, (mine, theirs))):
+    if not via or mine.heard or theirs.heard:
         return None
     if any(_share_only_tunnels(*pair) for pair in pairwise(row)):
         return wall("vpn-between")
@@ -67,11 +67,6 @@ def _is_translated(end: EndReport, other: EndReport) -> bool:
     """
     is_foreign = bool(other.sources) and {one.address for one in end.addresses}.isdisjoint(other.sources)
     return is_foreign and not {BROADCAST, MULTICAST} & other.heard and not (end.heard and other.tcp == Reply.ANSWERS)
-
-
-def _gets_packets(end: EndReport) -> bool:
-    """Whether packets of the other end have reached this end, or at least its firewall."""
-    return bool(end.heard or {Packet.PROBE_IN, Packet.REQUEST_IN} & (end.packets or frozenset()))
 
 
 def _common(end: EndReport, other: EndReport) -> list[HostAddress]:

@@ -6,7 +6,7 @@ import socket
 import struct
 import sys
 from array import array
-from collections.abc import Collection, Sequence
+from collections.abc import Sequence
 from typing import Final, TypeAlias
 
 from zyre.wire.discovery.beacon import STARTS
@@ -14,7 +14,7 @@ from zyre.wire.discovery.envelope import CLUSTER_START
 from zyre.wire.discovery.knock import KNOCK_START
 from zyre.wire.discovery.sealed_beacon import SEALED_START
 
-__all__ = ["accept_addresses_only", "accept_beacons_only", "drop_everything", "dropped_by_kernel"]
+__all__ = ["accept_beacons_only", "drop_everything", "dropped_by_kernel"]
 
 _SO_ATTACH_FILTER: Final = 26
 _SO_MEMINFO: Final = 55
@@ -27,8 +27,6 @@ _Instruction: TypeAlias = tuple[int, int, int, int]
 _INSTRUCTION: Final = struct.Struct("=HBBI")
 _LOAD_WORD, _JUMP_IF_EQUAL, _RETURN = 0x20, 0x15, 0x06
 _UDP_HEADER: Final = 8
-#: Positions of the sender's and of the receiver's address in an IPv4 packet, in bytes.
-_ADDRESSES: Final = (12, 16)
 _PASS: Final = (_RETURN, 0, 0, 0xFFFFFFFF)
 _DROP: Final = (_RETURN, 0, 0, 0)
 
@@ -41,21 +39,6 @@ def accept_beacons_only(receiver: socket.socket) -> None:
     starts = [int.from_bytes(start, "big") for start in (*STARTS, SEALED_START, CLUSTER_START, KNOCK_START)]
     compare = [(_JUMP_IF_EQUAL, len(starts) - number, 0, start) for number, start in enumerate(starts)]
     _attach(receiver, [(_LOAD_WORD, 0, 0, _UDP_HEADER), *compare, _DROP, _PASS])
-
-
-def accept_addresses_only(receiver: socket.socket, addresses: Collection[str]) -> bool:
-    """Let a packet socket receive only IPv4 packets from or to these addresses. Returns False if the system has no such
-    filters.
-    """
-    wanted = [int.from_bytes(socket.inet_aton(address), "big") for address in addresses]
-    instructions: list[_Instruction] = []
-    for place, offset in enumerate(_ADDRESSES):
-        later = (len(_ADDRESSES) - 1 - place) * (len(wanted) + 1) + 1  # the instructions after this group
-        instructions.append((_LOAD_WORD, 0, 0, offset))
-        instructions += [
-            (_JUMP_IF_EQUAL, len(wanted) - 1 - number + later, 0, address) for number, address in enumerate(wanted)
-        ]
-    return _attach(receiver, [*instructions, _DROP, _PASS])
 
 
 def drop_everything(receiver: socket.socket) -> bool:
