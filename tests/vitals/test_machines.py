@@ -177,13 +177,6 @@ def test_a_node_is_asked_each_second_at_first_and_has_no_rates_after_two_missing
         assert viewer.vitals(NODE).received_rate == rate
 
 
-def test_an_earlier_version_is_asked_less_and_less_often():
-    viewer = viewing()
-    while viewer.next_timeout < 600:
-        viewer.handle_timeout(viewer.next_timeout)
-    assert 10 < len(viewer.outbox) < 20
-
-
 @pytest.mark.parametrize(
     "counters",
     [
@@ -201,7 +194,7 @@ def test_an_earlier_version_is_asked_less_and_less_often():
         b'{"leads": ["' + b"x" * 256 + b'"]}',
         b'{"loss": []}',
         b'{"loss": {"missed": "many"}}',
-        b'{"links": [["zz", null, "direct", 0, 0, 0]]}',
+        b'{"links": [["zz", null, "direct", 0, 0, 0, null]]}',
         b'{"links": [[]]}',
     ],
 )
@@ -248,7 +241,7 @@ def test_any_message_is_accepted_or_ignored(octets):
 
 
 def test_the_largest_report_arrives_as_a_view():
-    links = [[PEER, 0.001, "direct", 1, 2, 3]] * 10_000
+    links = [[PEER, 0.001, "direct", 1, 2, 3, None]] * 10_000
     counters = {"links": links, "losses": dict.fromkeys(map(str, range(10_000)), 1), "leads": ["x" * 255]}
     viewer = viewing()
     viewer.open(NODE, 0.0)

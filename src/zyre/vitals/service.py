@@ -172,7 +172,7 @@ class Watch(Closing):
 
     def vitals(self, peer: PeerId) -> Vitals | None:
         """Return the counters of a peer, or None if it has not reported any. A peer that runs another ZRE
-        implementation or an earlier version of zyre never does.
+        implementation or another major version of zyre never does.
         """
         return self._viewer.vitals(peer)
 

@@ -13,7 +13,6 @@ from typing import Any, Final
 
 from zyre.errors import DecodeError, InvalidPeer
 from zyre.identity import PeerId
-from zyre.roster import SHARED_MEMORY
 from zyre.support.event_json import json_object
 
 __all__ = ["PeerLink", "Vitals", "decode_values", "encode_values"]
@@ -147,13 +146,13 @@ def _peer(value: Any) -> PeerId:
 
 
 def _link(value: Any) -> PeerLink:
-    if len(_list(value)) < 6:
+    if len(_list(value)) < 7:
         raise DecodeError("a connection with missing values")
-    peer, round_trip, link, received, sent, lost = value[:6]
-    relay = _optional(_peer)(value[6]) if len(value) > 6 else None  # earlier versions send six values
+    peer, round_trip, link, received, sent, lost, relay = value[:7]
     trip = _optional(_number)(round_trip)
-    link = SHARED_MEMORY if link == str(SHARED_MEMORY) else _text(link)
-    return PeerLink(_peer(peer), trip, link, _count(received), _count(sent), _count(lost), relay)
+    return PeerLink(
+        _peer(peer), trip, _text(link), _count(received), _count(sent), _count(lost), _optional(_peer)(relay)
+    )
 
 
 #: Key in messages, attribute of Vitals, and the function that checks a received value.

@@ -1,8 +1,4 @@
-"""Collects the counters of all peers for a viewer, as a state machine.
-
-Peers with an earlier version of this package ignore Watch messages. So the viewer backs off exponentially from a peer
-that has never replied.
-"""
+"""Collects the counters of all peers for a viewer, as a state machine."""
 
 from __future__ import annotations
 
@@ -29,8 +25,6 @@ _RENEW_INTERVAL: Final = LEASE / 3
 #: ``_INITIAL_SAMPLE_INTERVAL`` seconds.
 _INITIAL_SAMPLE_INTERVAL: Final = 1.0
 _INITIAL_SAMPLES: Final = 3
-#: Maximum backoff, in seconds, between Watch messages to a peer that has never replied.
-_MAX_RETRY_DELAY: Final = 60.0
 #: If a peer sends no report for this many seconds, its rates are shown as unknown. By then, at least two Watch messages
 #: have gone unanswered.
 _STALE_TIMEOUT: Final = 2.5 * _RENEW_INTERVAL
@@ -59,7 +53,6 @@ class _Peer:
         self.vitals: Vitals | None = None
         self.last_seen = 0.0
         self.ask_at = -NEVER
-        self.pause = _RENEW_INTERVAL
         self.answers: deque[_Answer] = deque(maxlen=_MAX_SAMPLES)
 
 
@@ -127,10 +120,8 @@ class Viewer(ServiceMachine):
             if known.ask_at <= now:
                 flags = DETAILS if peer == self._opened else 0
                 self.send(peer, CODEC.encode(Watch(flags, self._clock())))
-                known.ask_at = now + known.pause
-                if known.vitals is None:
-                    known.pause = min(known.pause * 2, _MAX_RETRY_DELAY)
-                elif known.last_seen + _STALE_TIMEOUT < now:
+                known.ask_at = now + _RENEW_INTERVAL
+                if known.vitals is not None and known.last_seen + _STALE_TIMEOUT < now:
                     known.vitals = replace(known.vitals, **_NO_RATES)
         self._next = min((known.ask_at for known in self._peers.values()), default=NEVER)
 
@@ -144,7 +135,7 @@ class Viewer(ServiceMachine):
             changes = decode_values(message.counters)
         except DecodeError:
             return
-        known.pause, known.last_seen = _RENEW_INTERVAL, now
+        known.last_seen = now
         if message.flags & ANSWER:
             round_trip = now - message.asked - message.held
             if 0 <= round_trip < LEASE and message.held >= 0:
