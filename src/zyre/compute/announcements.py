@@ -19,6 +19,7 @@ from zyre.roster import Peer
 from zyre.support.installation import how_to_install
 from zyre.support.system.command_lines import quote
 from zyre.valid_names import check_cluster
+from zyre.version import PROTOCOL
 
 __all__ = [
     "DASHBOARD_HEADER",
@@ -40,8 +41,10 @@ GROUP: Final = "zyre.dask"
 
 #: Headers of a node that runs `zyre dask`.
 SCHEDULER_HEADER: Final = "dask-scheduler"
-VERSIONS_HEADER: Final = "dask-versions"
 DASHBOARD_HEADER: Final = "dask-dashboard"
+#: A scheduler counts only if its node has this header, too. The name ends with the number of zyre's protocol, so a
+#: machine with another number neither gets our tasks nor gives us any.
+VERSIONS_HEADER: Final = f"dask-versions-{PROTOCOL}"
 
 
 def missing_extra() -> InvalidConfig:

@@ -13,6 +13,7 @@ from zyre.config import DISCOVERY_PORT
 from zyre.errors import RecvTimeout
 from zyre.events import Refused
 from zyre.node.async_node import AsyncNode
+from zyre.peer_versions import upgrade_advice
 from zyre.services.runtime import runtime_of
 from zyre.support.system.command_lines import quote
 
@@ -114,6 +115,8 @@ class Finder:
             )
         if self._refused is not None:
             return f"a node at {self._refused.address} was refused: {self._refused.explanation}"
+        if advice := upgrade_advice(self._node.peers_in(GROUP)):
+            return f"found no scheduler{advice}"
         place, command = self._access.place, "zyre dask"
         if place.cluster:
             command += f" --cluster {quote(place.cluster)}"

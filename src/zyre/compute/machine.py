@@ -43,6 +43,7 @@ from zyre.errors import CallError, NetworkError, NodeStopped
 from zyre.events import Exit, NetworkChanged, Refused
 from zyre.identity import PeerId
 from zyre.node import Node
+from zyre.peer_versions import upgrade_notice
 from zyre.requests.values import Request
 from zyre.services.runtime import runtime_of
 from zyre.support.deadline import take_from
@@ -513,9 +514,12 @@ class Machine:
 
     def _judge_versions(self, peers: Any) -> None:
         """Notify the user if this machine cannot work because its Python or Dask version differs from the scheduler's.
-        If the scheduler runs here, also report the other machines that are left out for this reason.
+        If the scheduler runs here, also report the other machines that are left out for this reason. Every
+        machine reports the members with another protocol, because these form a cluster of their own.
         """
-        reasons: dict[object, tuple[str, str]] = {}
+        reasons: dict[object, tuple[str, str]] = {
+            peer.uuid: (peer.name, notice) for peer in peers if (notice := upgrade_notice([peer]))
+        }
         if self._chosen is not None and (reason := self._versions.reason_against(self._chosen.versions)):
             reasons[self._node.uuid] = ("this machine", reason)
         for peer in peers if self._own is not None else ():
