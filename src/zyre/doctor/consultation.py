@@ -27,7 +27,8 @@ from zyre.engine.doctor.examination import examine
 from zyre.engine.doctor.extra_check import check_extra
 from zyre.engine.network.routes import own_address_toward
 from zyre.errors import UsageError
-from zyre.peer_versions import reported_version, versions_of
+from zyre.peer_versions import speaks_other_protocol, upgrade_notice, versions_of
+from zyre.roster import Peer
 from zyre.services.sending import EXTENSION
 
 __all__ = ["examine_cluster", "examine_with"]
@@ -91,13 +92,20 @@ def examine_with(service: RemoteDiagnosis, peer: str, seconds: float) -> Diagnos
     mine = inquiry.mine
     interfaces = [(one.interface, one.address, "used" if one.used else "not-chosen") for one in mine.addresses]
     interfaces += [(link.partition("%")[2], link.partition("%")[0], "used") for link in mine.links]
-    findings = tuple(dict.fromkeys((*findings, *check_extra())))
     roster, theirs = service.host.roster, inquiry.theirs
-    versions = versions_of(one for one in roster if one.uuid == uuid)
+    examined = [one for one in roster if one.uuid == uuid]
+    findings = tuple(dict.fromkeys((*_other_versions(examined), *findings, *check_extra())))
+    versions = versions_of(examined)
     # the nodes are not connected, so take the version from the other node's report
     if not versions and theirs is not None:
-        versions = ((theirs.name or peer, reported_version(theirs.version)),)
+        versions = ((theirs.name or peer, theirs.version or "unknown"),)
     return Diagnosis(findings, tuple(interfaces), heard=int(bool(mine.heard)), peers=len(roster), versions=versions)
+
+
+def _other_versions(peers: Iterable[Peer]) -> list[Finding]:
+    """Return a finding if some of the ``peers`` are connected, but speak another protocol."""
+    others = [peer for peer in peers if speaks_other_protocol(peer)]
+    return [finding_of("other-version", (), others[0].name, notice=upgrade_notice(others))] if others else []
 
 
 def _begin(service: RemoteDiagnosis) -> None:
@@ -135,9 +143,7 @@ def _judge_path(service: RemoteDiagnosis, inquiry: Inquiry, cluster: ClusterMap)
             mine, theirs = replace(mine, connected=has_met), replace(theirs, connected=has_met)
         else:
             ends = [*map(cluster.end, cluster.residents), replace(theirs, name=inquiry.contact.label)]
-            # a node of an earlier version forwards our requests, but does not report its peers
-            third = inquiry.contact.seen_by
-            path = Path((EndReport(name=third),), (Obstacle("plain", third),)) if third else Path((), _obstacles(ends))
+            path = Path((), _obstacles(ends))
         findings = judge(mine, theirs, replace(inquiry.contact, path=path))
         is_final = mine.connected or path.obstacles or not path.via or findings[0].code not in WALLS
         if is_final or time.monotonic() > deadline:
@@ -187,7 +193,8 @@ def examine_cluster(service: RemoteDiagnosis, seconds: float) -> Diagnosis:
     """
     _begin(service)
     if service.describe().local or EXTENSION not in service.host.machine.extensions:
-        return replace(examine(service.host, seconds), versions=versions_of(service.host.roster))
+        own, roster = examine(service.host, seconds), service.host.roster
+        return replace(own, findings=worst_first([*own, *_other_versions(roster)]), versions=versions_of(roster))
     service.station.keep_open(min(seconds, _MAX_NAT_WATCH_SECONDS))
     own = examine(service.host, seconds)
     cluster = survey(service)
@@ -198,8 +205,8 @@ def examine_cluster(service: RemoteDiagnosis, seconds: float) -> Diagnosis:
         if not found and not own.codes & {*_NO_NETWORK, "beacons-off"}:
             found += [*_solitude(cluster), *_peers_apart(service, cluster)]
     found += [one for one in own if one.code != "no-broadcast" or not _has_peers_on(one.subject, cluster)]
-    findings = worst_first(_without_guesses([*found, *_relayed(service)]))
     nodes = service.host.roster.nodes
+    findings = worst_first(_without_guesses([*found, *_other_versions(nodes), *_relayed(service)]))
     return replace(own, findings=findings, peers=max(own.peers, len(nodes)), versions=versions_of(nodes))
 
 

@@ -47,7 +47,9 @@ OBSTACLES: Final[Mapping[str, Complaint]] = {
         "note", "More than three relays would be needed for {names}: run a router such as babeld.", _BRIDGE
     ),
     "plain": Complaint(
-        "note", "There is no answer from {names}: other implementations and earlier versions use no relays.", _BRIDGE
+        "note",
+        "There is no answer from {names}: relays work only between nodes with the same major version of zyre.",
+        _BRIDGE,
     ),
     "limit": Complaint(
         "note",
@@ -282,9 +284,10 @@ SENTENCES: Final[Mapping[str, Complaint]] = {
     ),
     "plain-peer": Complaint(
         "note",
-        "{peer} accepts connections, but answers no questions: it is another implementation, an earlier version of "
-        "zyre, a node without extensions, or a program that is stopped or hangs. So only this end was examined.",
+        "{peer} accepts connections, but answers no questions: it is another implementation, a node without "
+        "extensions, or a program that is stopped or hangs. So only this end was examined.",
     ),
+    "other-version": Complaint("warning", "{notice}."),
 }
 
 

@@ -23,7 +23,7 @@ __all__ = ["survey"]
 #: those queries must be forwarded, and a node forwards only a few messages per second.
 _MAX_QUERIED_PEERS, _MAX_QUERIED_PER_HOP = 128, 12
 #: Seconds to wait for the replies of all nodes at one distance. A node needs time to import this package for its first
-#: query, and nodes of earlier versions never reply.
+#: query.
 _REPLY_TIMEOUT: Final = 3.0
 #: Seconds until a query is retransmitted, and seconds between two checks for replies.
 _RETRANSMIT_INTERVAL: Final = 1.0

@@ -19,6 +19,7 @@ from zyre.flight.collector import Source
 from zyre.flight.service import recording_of
 from zyre.flight.wire import MAX_PERIOD_SECONDS
 from zyre.identity import PeerId
+from zyre.peer_versions import upgrade_notice
 from zyre.recording.mcap_file import require_mcap, write_mcap
 from zyre.recording.merged_histories import History, is_off, labels_of, merge
 from zyre.recording.records import checked_line, header, iso_time
@@ -103,7 +104,9 @@ def collect(
     service = recording_of(node)
     finish = service.own_history(last) if include_self else None
     cluster = clock_of(node)
-    present = {peer.uuid: (peer.name, peer.private) for peer in node.peers.nodes}
+    peers = node.peers.nodes
+    present = {peer.uuid: (peer.name, peer.private) for peer in peers}
+    notices = {peer.uuid: upgrade_notice([peer]) for peer in peers}
     with service.collecting(last, following, timeout) as collector:
         while not collector.is_over or clock.now() < began + following:
             # does nothing, but raises NodeStopped if the node has stopped
@@ -117,7 +120,7 @@ def collect(
         sources[node.uuid] = _own_source(node.uuid, finish())
     labels = labels_of([(name, uuid) for uuid, (name, _) in present.items()])
     nodes = tuple(
-        _describe(label, uuid, sources.get(uuid), private=private)
+        _describe(label, uuid, sources.get(uuid), notices.get(uuid, ""), private=private)
         for label, (uuid, (_, private)) in zip(labels, present.items(), strict=True)
     )
     histories = [History(one.name, sources[PeerId(one.uuid)]) for one in nodes if one.error is not None]
@@ -135,10 +138,10 @@ def _own_source(uuid: PeerId, data: bytes) -> Source:
     return own
 
 
-def _describe(name: str, uuid: PeerId, source: Source | None, *, private: bool) -> CollectedNode:
+def _describe(name: str, uuid: PeerId, source: Source | None, notice: str, *, private: bool) -> CollectedNode:
     problem, error = "", None
     if source is None:
-        problem = "another implementation, without a flight recorder"
+        problem = notice or "another implementation, without a flight recorder"
     elif not source.has_answered:
         problem = "no answer"
     else:

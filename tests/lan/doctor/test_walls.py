@@ -191,7 +191,7 @@ def test_a_relay_says_why_it_refuses(network, arguments, words):
     output = a.computer.zyre("doctor", "--certificate", certificate, "--access", "*")
     assert words in " ".join(output.split())
     assert "No problems found" not in output
-    assert "earlier versions" not in output
+    assert "major version" not in output
 
 
 @pytest.mark.full

@@ -18,7 +18,7 @@ from zyre.cli.common.options import NodeSettings, node_options, seconds_option
 from zyre.cli.common.output import JsonOutput
 from zyre.cli.common.terminal import say, warn
 from zyre.cli.common.waiting import deadline_after, events_until, let_others_answer, skip_events, wait_for_all_peers
-from zyre.peer_versions import version_lines, version_of, versions_of
+from zyre.peer_versions import upgrade_notice, version_lines, version_of, versions_of
 from zyre.support.event_json import peer_record, relay_name
 from zyre.support.plain_text import safe, safe_join
 
@@ -59,13 +59,14 @@ def peers(settings: NodeSettings, group: str | None, wanted: str, versions: bool
             JsonOutput().result("peer", "", **peer_record(peer, relay_name(peer, roster)), **version)
     elif here:
         _print_table(here, roster, versions)
-        # Print the nodes' versions to standard error. Scripts parse the columns and count the rows of standard output,
-        # so it must stay as it was before version 1.0.
+        # Versions go to standard error, because scripts parse the columns and count the rows of standard output.
         if not versions:
             for line in version_lines(versions_of(here)):
                 warn(line)
         if total > _MAX_WRAPPED_ROWS:
             warn(f"{total:,} nodes" if len(here) == total else f"{len(here):,} of {total:,} nodes")
+    if notice := upgrade_notice(here):
+        warn(f"zyre: {notice}")
     if members and not here:
         raise NoResult(f"no node has {wanted!r} in its name, address, groups or headers")
     if not here:

@@ -8,9 +8,9 @@ from typing import Final
 from rich.cells import cell_len
 
 from zyre.cli.top.entries import UNKNOWN, Entry, duration, short, size
-from zyre.cli.top.lines import Column, Line, Piece, fit, heading, layout, row, sentence
+from zyre.cli.top.lines import Column, Line, Piece, fit, heading, layout, paragraph, row
 from zyre.identity import PeerId
-from zyre.peer_versions import reported_version
+from zyre.peer_versions import upgrade_notice
 from zyre.support.plain_text import safe
 from zyre.vitals import PeerLink, Vitals
 
@@ -26,7 +26,7 @@ def details(entry: Entry, names: Mapping[PeerId, str], width: int) -> list[Line]
         found += _wrapped(Piece(f" {label:<{_LABEL}}", "bold"), text, width)
     found.append(())
     if entry.vitals is None:
-        return [*found, sentence(_reason(entry), width, "dim")]
+        return [*found, *paragraph(_reason(entry), width, "dim")]
     columns = layout(_link_columns(names, entry.vitals.links), width)
     found.append(heading(columns))
     links = sorted(entry.vitals.links, key=lambda link: (names.get(link.peer, ""), link.peer))
@@ -49,9 +49,11 @@ def _wrapped(label: Piece, text: str, width: int) -> Iterator[Line]:
 def _reason(entry: Entry) -> str:
     if entry.peer.via is not None:
         return "This peer is a guest of another node, and has no counters."
+    if notice := upgrade_notice([entry.peer]):
+        return f"No counters: {notice}."
     if "services" not in entry.peer.extensions:
         return "This node uses another implementation of the protocol, which has no counters."
-    return "No counters yet. Nodes with an earlier version of zyre send none."
+    return "No counters yet."
 
 
 def _facts(entry: Entry, names: Mapping[PeerId, str]) -> Iterator[tuple[str, str]]:
@@ -75,7 +77,7 @@ def _facts(entry: Entry, names: Mapping[PeerId, str]) -> Iterator[tuple[str, str
 
 
 def _process(vitals: Vitals) -> str:
-    parts = [f"zyre {reported_version(vitals.version)}"]
+    parts = [f"zyre {vitals.version or UNKNOWN}"]
     if vitals.pid is not None:
         parts.append(f"process {vitals.pid}")
     if vitals.cpu is not None:

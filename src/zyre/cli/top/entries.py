@@ -38,9 +38,7 @@ class Entry:
 
     @property
     def can_answer(self) -> bool:
-        """Whether it is worth asking this node for its counters. Nodes with an earlier version of zyre pass this test
-        too, but never reply.
-        """
+        """Whether this peer can report its counters."""
         return self.peer.via is None and "services" in self.peer.extensions
 
     @cached_property

@@ -6,7 +6,7 @@ import logging
 import math
 import sys
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from json.encoder import encode_basestring
 from typing import Any, Final
 
@@ -20,12 +20,14 @@ from zyre.cli.common.output import Output, make_output
 from zyre.cli.common.privacy import is_private
 from zyre.cli.common.refused_nodes import refusals_explained, refusals_reported
 from zyre.cli.common.sending import forget_events
-from zyre.cli.common.terminal import say, styled, write_data
+from zyre.cli.common.terminal import say, styled, warn, write_data
 from zyre.cli.common.waiting import check_reader, deadline_after
 from zyre.logs.levels import level_number
 from zyre.logs.merging import ClockOff, Entry, Line, Missing, Private
 from zyre.logs.sender import LOWERED
+from zyre.peer_versions import upgrade_notice
 from zyre.support.event_json import json_line, timestamp
+from zyre.support.patterns import matches
 from zyre.support.plain_text import safe_join, safe_json
 from zyre.support.system.dates import local_time, utc_time
 
@@ -109,13 +111,14 @@ def logs(
         with view:
             asked = ", ".join(wanted) or "all nodes"
             output.hint(f"{node.name} asks {asked} for log lines; press Ctrl-C to stop")
-            printed = _print_all(node, view, printer, output, count, deadline_after(seconds), bool(level))
-        _explain(node, view, printed, count, is_over=no_follow)
+            printed = _print_all(node, view, wanted, printer, output, count, deadline_after(seconds), bool(level))
+        _explain(node, view, wanted, printed, count, is_over=no_follow)
 
 
 def _print_all(
     node: zyre.Node,
     view: zyre.logs.View,
+    wanted: Sequence[str],
     printer: _Printer,
     output: Output,
     count: int | None,
@@ -133,7 +136,9 @@ def _print_all(
         if view.is_gathered and not is_asked:
             is_asked = True
             if not view.answered:
-                output.hint(f"{_why_no_answer(node, view)}; waiting")
+                output.hint(f"{_why_no_answer(node, view, wanted)}; waiting")
+            elif notice := _about_other_versions(node, wanted):
+                warn(f"zyre: {notice}")
         if now > levels_end:
             levels_end = math.inf
             output.hint("the nodes log at their own levels again; to lower them for 10 more minutes, start again")
@@ -164,20 +169,29 @@ def _first_lines(entries: list[Entry], most: int) -> list[Entry]:
     return found
 
 
-def _explain(node: zyre.Node, view: zyre.logs.View, printed: int, count: int | None, is_over: bool) -> None:
+def _explain(
+    node: zyre.Node, view: zyre.logs.View, wanted: Sequence[str], printed: int, count: int | None, is_over: bool
+) -> None:
     """Raise NoResult if there are fewer lines than wanted."""
     if is_over and not printed:
         if view.answered:
             raise NoResult("no line of the nodes passes these filters")
-        raise NoResult(_why_no_answer(node, view))
+        raise NoResult(_why_no_answer(node, view, wanted))
     if count is not None and printed < count:
         raise NoResult(f"only {printed} of {count} lines came")
 
 
-def _why_no_answer(node: zyre.Node, view: zyre.logs.View) -> str:
+def _about_other_versions(node: zyre.Node, wanted: Sequence[str]) -> str:
+    patterns = [pattern.casefold() for pattern in wanted] or ["*"]
+    return upgrade_notice(peer for peer in node.peers.nodes if matches(peer.name.casefold(), patterns))
+
+
+def _why_no_answer(node: zyre.Node, view: zyre.logs.View, wanted: Sequence[str]) -> str:
     here = sorted({peer.name for peer in node.peers.nodes})
     if not here:
         return "no nodes found; `zyre doctor` finds out why"
+    if notice := _about_other_versions(node, wanted):
+        return f"no node shows log lines; {notice}"
     if not view.asked:
         return f"no node has this name; here: {', '.join(here[:_MAX_LISTED_NAMES])}"
     limit = ". A member with a limit on groups needs the group LOGS" * is_private(node)

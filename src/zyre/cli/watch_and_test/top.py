@@ -29,6 +29,7 @@ from zyre.cli.top.drawing import Screen
 from zyre.cli.top.lines import heading, layout, natural, row
 from zyre.cli.top.observer import Observer
 from zyre.cli.top.terminal import Terminal
+from zyre.peer_versions import upgrade_notice
 from zyre.support.event_json import peer_record, timestamp
 from zyre.vitals import Vitals, Watch
 from zyre.vitals.selection import MAX_WATCHED_PEERS
@@ -157,7 +158,7 @@ def _print_tables(overview: Overview, observer: Observer, watch: Watch, limit: i
     output = make_output(as_json)
     was_partial = False
     printed = tables = 0
-    refusal = ""
+    refusal = notice = ""
     next_at = time.monotonic()
     while True:
         overview.update(observer.entries())
@@ -175,6 +176,9 @@ def _print_tables(overview: Overview, observer: Observer, watch: Watch, limit: i
         if limit is None and not entries and observer.refusal != refusal:
             refusal = observer.refusal
             warn(f"zyre: {refusal}")
+        before, notice = notice, upgrade_notice(entry.peer for entry in entries)
+        if notice and notice != before:
+            warn(f"zyre: {notice}")
         printed += len(entries)
         tables += 1
         if tables == limit:

@@ -1,33 +1,19 @@
-"""Nodes tell their version, and neither programs nor earlier versions stumble over it."""
+"""Nodes tell their version, and commands show it."""
 
 import json
-import os
-import subprocess
-import sys
 
 import pytest
 from tests.cli.command import run_among
-from tests.compatibility.upgrades.test_verdicts import COMMITS
 from tests.core.overlay.rig import MemberRig, Neighbour, alive
 from tests.core.rig import Rig
 from tests.support.nodes import maker
 from tests.support.patience import PATIENCE
-from tests.support.releases import RELEASES, released
 
 import zyre
 from zyre.core.journal.journal import decode_profile, encode_profile
 from zyre.core.profile import NodeProfile
-from zyre.peer_versions import reported_version, version_lines, version_of
+from zyre.peer_versions import version_lines, version_of
 from zyre.wire.extensions import VERSION_HEADER
-
-#: Prints the headers of its first event, an Enter, and ends when its input closes.
-EARLIER_NODE = """
-import sys, zyre
-config = zyre.NodeConfig(limits=zyre.Limits(headers={headers}))
-with zyre.Node("old", port={port}, interface="lo", config=config) as node:
-    print(sorted(node.recv(timeout={timeout}).headers), flush=True)
-    sys.stdin.read()
-"""
 
 
 @pytest.fixture
@@ -71,31 +57,9 @@ def test_a_journal_keeps_the_version_that_its_node_has_told():
     assert decode_profile(json.loads(encode_profile(profile))).version == "1.2.3"
 
 
-def test_lines_stay_short_and_the_number_of_four_releases_is_not_believed():
-    versions = [("old", reported_version("0.1.0")), *((name, reported_version("1.0.0")) for name in "abcdefghij")]
-    assert version_lines(versions) == ["version 1.0.0: a, b, c, d, e, f, g, h and 2 more", "version before 1.0: old"]
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize(("release", "headers"), [(0, 64), (1, 64), (2, 64), (3, 64), (3, 4)])
-def test_an_earlier_release_is_named_and_sees_no_new_header(release, headers, node, port):
-    ada = node("ada", headers={"A": "1", "B": "2"}, config=zyre.NodeConfig(limits=zyre.Limits(headers=headers)))
-    command = [sys.executable, "-c", EARLIER_NODE.format(port=port, headers=headers, timeout=PATIENCE)]
-    environment = os.environ | {"PYTHONPATH": str(released(RELEASES[release]) / "src")}
-    with subprocess.Popen(command, env=environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as old:
-        assert old.stdout.readline() == "['A', 'B']\n"
-        assert version_of(ada.wait_for("old", timeout=PATIENCE)) == ("0.4" if release == 3 else "probably before 0.4")
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("version", [version for version in COMMITS if not version.startswith("0.")])
-def test_a_numbered_release_tells_its_version_and_sees_no_new_header(version, node, port):
-    ada = node("ada", headers={"A": "1", "B": "2"})
-    command = [sys.executable, "-c", EARLIER_NODE.format(port=port, headers=64, timeout=PATIENCE)]
-    environment = os.environ | {"PYTHONPATH": str(released(COMMITS[version]) / "src")}
-    with subprocess.Popen(command, env=environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as old:
-        assert old.stdout.readline() == "['A', 'B']\n"
-        assert ada.wait_for("old", timeout=PATIENCE).version == version
+def test_lines_stay_short():
+    versions = [("old", "1.1.0"), *((name, "2.0.0") for name in "abcdefghij")]
+    assert version_lines(versions) == ["version 1.1.0: old", "version 2.0.0: a, b, c, d, e, f, g, h and 2 more"]
 
 
 @pytest.mark.slow
