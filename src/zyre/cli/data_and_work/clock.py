@@ -14,6 +14,7 @@ from zyre.cli.common.options import NodeSettings, node_options, seconds_option
 from zyre.cli.common.output import Output, PeopleOutput, make_output
 from zyre.cli.common.refused_nodes import with_refusal
 from zyre.cli.common.waiting import skip_events
+from zyre.peer_versions import upgrade_advice
 from zyre.support.system.dates import utc_time
 
 if TYPE_CHECKING:
@@ -48,7 +49,7 @@ def _wait_for_reference(node: zyre.Node, seconds: float) -> None:
         skip_events(node, 0.05)
     if not node.clock.peers:
         why = f"no node with a clock was found within {seconds:g} s; a program gets one when it first uses node.clock"
-        raise NoResult(with_refusal(node, why))
+        raise NoResult(with_refusal(node, why + upgrade_advice(node.peers)))
 
 
 def _print(node: zyre.Node, output: Output, with_peers: bool) -> None:

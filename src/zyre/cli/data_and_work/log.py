@@ -17,6 +17,7 @@ from zyre.cli.common.refused_nodes import refusals_explained
 from zyre.cli.common.sending import EVENT_DISCARD_INTERVAL, forget_events, messages
 from zyre.cli.common.waiting import check_reader, deadline_after
 from zyre.eventlog import EventLog, Missed, Reading, Receipt, Record
+from zyre.peer_versions import upgrade_advice
 from zyre.support.event_json import content_record, timestamp
 from zyre.support.system.command_lines import quote
 from zyre.support.system.dates import local_time, utc_time
@@ -83,7 +84,7 @@ def log(
             if count is not None and printed < count:
                 raise NoResult(f"timeout: only {printed} of {count} records arrived within {seconds:g} s")
             return
-        _wait_for_records(eventlog, timeout, store)
+        _wait_for_records(node, eventlog, timeout, store)
         printed = _print_all(reading, output)
     if not printed:
         place = "" if since == "beginning" else f" since {since}"
@@ -106,21 +107,22 @@ def _place(text: str) -> str | int | datetime:
         ) from None
 
 
-def _find_members(eventlog: EventLog, timeout: float, store: str | None) -> bool:
+def _find_members(node: zyre.Node, eventlog: EventLog, timeout: float, store: str | None) -> bool:
     """Wait for another node that has this event log, and return whether one was found. Raises NoResult if there is
     neither such a node nor a ``store``."""
     found = eventlog.wait_until(lambda: bool(eventlog.members), timeout)
     if not found and store is None:
+        remedy = f". Keep one with: zyre log {quote(eventlog.group)} --follow"
         raise NoResult(
-            f"no other node has an event log of {eventlog.group!r}; nothing was found within {timeout:g} s. "
-            f"Keep one with: zyre log {quote(eventlog.group)} --follow"
+            f"no other node has an event log of {eventlog.group!r}; nothing was found within {timeout:g} s"
+            f"{upgrade_advice(node.peers_in(eventlog.group)) or remedy}"
         )
     return found
 
 
-def _wait_for_records(eventlog: EventLog, timeout: float, store: str | None) -> None:
+def _wait_for_records(node: zyre.Node, eventlog: EventLog, timeout: float, store: str | None) -> None:
     """Wait until the records of other members have arrived."""
-    if _find_members(eventlog, timeout, store):
+    if _find_members(node, eventlog, timeout, store):
         eventlog.wait_until(lambda: False, _SETTLE_DELAY)
     else:
         timeout = max(timeout, _MIN_COMPLETION_TIMEOUT)
@@ -131,7 +133,7 @@ def _wait_for_records(eventlog: EventLog, timeout: float, store: str | None) -> 
 def _append(
     node: zyre.Node, eventlog: EventLog, texts: tuple[str, ...], output: Output, timeout: float, store: str | None
 ) -> None:
-    has_members = _find_members(eventlog, timeout, store)
+    has_members = _find_members(node, eventlog, timeout, store)
     receipt = None
     appended = 0
     for frames in messages(texts):

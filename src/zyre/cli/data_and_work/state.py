@@ -21,6 +21,7 @@ from zyre.cli.common.refused_nodes import refusals_explained
 from zyre.cli.common.sending import forget_events
 from zyre.cli.common.terminal import write_data
 from zyre.cli.common.waiting import check_reader, deadline_after
+from zyre.peer_versions import upgrade_advice
 from zyre.services.feed import Feed
 from zyre.state import Change, State
 from zyre.support.event_json import read_json
@@ -77,9 +78,10 @@ def state(
             return
         members = shared.sync(timeout)
         if not members and store is None:
+            remedy = f". Keep one with: zyre state {quote(group)} watch --store FILE"
             raise NoResult(
-                f"no program with a shared state is in the group {group!r}; waited {timeout:g} s. "
-                f"Keep one with: zyre state {quote(group)} watch --store FILE"
+                f"no program with a shared state is in the group {group!r}; waited {timeout:g} s"
+                f"{upgrade_advice(node.peers_in(group)) or remedy}"
             )
         if action == "show":
             _show(shared, output, as_json)

@@ -29,6 +29,7 @@ from zyre.conversion import to_frames
 from zyre.functions.directory import offered
 from zyre.functions.providers import Providers, Wanted
 from zyre.groups.gathering import SETTLE
+from zyre.peer_versions import upgrade_advice
 from zyre.services.runtime import runtime_of
 from zyre.support.event_json import content_record
 from zyre.waiting.parkers import in_thread, run
@@ -125,7 +126,8 @@ def _list(node: zyre.Node, choice: _Choice, as_json: bool) -> None:
     _discover_all(node)
     if not print_offers(node, partial(choice.allows, node), as_json):
         which = "the chosen nodes" if choice.peer or choice.group else counted(len(node.peers), "node")
-        raise NoResult(f"no function or service at {which}; a program offers one with @node.function")
+        advice = upgrade_advice(filter(partial(choice.allows, node), node.peers))
+        raise NoResult(f"no function or service at {which}{advice or '; a program offers one with @node.function'}")
     make_output(as_json).hint("call one with: zyre call FUNCTION ARGUMENT NAME=ARGUMENT")
 
 

@@ -50,7 +50,7 @@ class TopicMeter:
     def __init__(self, patterns: Sequence[str], now: float) -> None:
         self._patterns = patterns
         self._traffic: dict[str, _Traffic] = {}
-        self._earlier: deque[tuple[float, dict[str, tuple[int, int]]]] = deque([(now, {})], maxlen=_RATE_WINDOW)
+        self._past_totals: deque[tuple[float, dict[str, tuple[int, int]]]] = deque([(now, {})], maxlen=_RATE_WINDOW)
         """A snapshot from each of the last refreshes: its time, and each topic's total messages and bytes
         at that time.
         """
@@ -72,7 +72,7 @@ class TopicMeter:
         """The topics by name. ``peers`` has each present peer with its patterns."""
         self._forget_senders({peer.uuid for peer in peers}, now)
         subscribers = self._subscribers(peers)
-        began, before = self._earlier[0]
+        began, before = self._past_totals[0]
         seconds = max(now - began, 1e-3)
         topics = []
         for name in sorted(subscribers):
@@ -87,7 +87,7 @@ class TopicMeter:
                 bytes_per_second=(traffic.size - size_before) / seconds,
             )
             topics.append(topic)
-        self._earlier.append((now, {name: (one.messages, one.size) for name, one in self._traffic.items()}))
+        self._past_totals.append((now, {name: (one.messages, one.size) for name, one in self._traffic.items()}))
         return topics
 
     def _subscribers(self, peers: Mapping[Peer, Sequence[str]]) -> dict[str, set[Peer]]:
@@ -121,7 +121,7 @@ class TopicMeter:
                     del traffic.senders[peer]
             if not traffic.senders:
                 del self._traffic[name]
-                for _, totals in self._earlier:
+                for _, totals in self._past_totals:
                     totals.pop(name, None)
 
 
