@@ -24,6 +24,7 @@ from zyre.engine.receiving.event_queue import EventQueue
 from zyre.engine.receiving.held_events import HeldEvents
 from zyre.errors import BarrierBroken, InvalidConfig, NodeStopped, RecvTimeout, UsageError
 from zyre.identity import PeerId
+from zyre.peer_versions import upgrade_advice
 from zyre.services.feed import Feed
 from zyre.services.group_limit import GroupLimit
 from zyre.services.meeting.absence import add_refusal
@@ -401,7 +402,7 @@ class Clock:
         missing = tuple(sorted(peer.name for peer in members if peer.uuid not in wait.arrivals))
         if len(wait.arrivals) >= wait.size:  # all nodes have arrived, but one gave up before it knew of all arrivals
             missing = ()
-        error = BarrierBroken(*key, len(wait.arrivals), wait.size, missing)
+        error = BarrierBroken(*key, len(wait.arrivals), wait.size, missing, upgrade_advice(members))
         if len(wait.arrivals) + len(missing) < wait.size:  # a node is not in the group, or not in the cluster
             add_refusal(error, self._host.statistics().violations)
         return error

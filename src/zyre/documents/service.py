@@ -258,6 +258,7 @@ class Documents:
                 document._initial_sync = InitialSync(self._host, subject, opening, answers)
                 self._jobs.put(lambda: self._machine.open(name, replica, self._host.unadjusted_time()))
                 self._documents[name] = document
+                self._runner.other_versions.watch(CLUSTER, subject)
                 self._replicas[name] = replica
         return document
 

@@ -80,6 +80,7 @@ class EventLogs:
             if log is None:
                 self._require_opening(group)
                 log = self._open_agreed(group, limits, votes) if order else self._open(group, limits)
+                self._runner.other_versions.watch(group, f"the event log of {group!r}")
             elif isinstance(log, AgreedLog) != bool(order):
                 raise InvalidConfig(f"this node has opened the event log of {group!r} with another order= before")
             elif group not in self._node.groups:  # the program has left the group since it opened the log
@@ -188,6 +189,7 @@ class EventLogs:
                 log.wake_readers(is_over=True)
                 machine.close(log.group, self._host.unadjusted_time())
                 del self._logs[log.group]
+                self._runner.other_versions.unwatch(log.group)
                 # If the program opens this log again, its records are numbered from 1 again. So they need a new writer
                 # id.
                 self._own = machine.own = self._node.uuid, new_incarnation(self._own[1])

@@ -188,6 +188,9 @@ class Outgoing(Tracked):
     # -- offers ---------------------------------------------------------------------------------------------------
 
     def _offer(self, receiver: _Receiver) -> None:
+        if advice := self._own_node.upgrade_advice(receiver.peer):
+            self._end(receiver, "refused", f"{receiver.name} cannot get files from this node{advice}")
+            return
         entries = self._source.listing()
         tops = tuple(dict.fromkeys(entry.name.partition("/")[0] for entry in entries))
         files = sum(entry.size >= 0 for entry in entries)

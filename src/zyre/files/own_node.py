@@ -19,6 +19,7 @@ from zyre.engine.node_host import NodeHost
 from zyre.errors import InvalidPeer, NodeNotStarted, ZyreError
 from zyre.files.thread_priority import ThreadPriority
 from zyre.files.wire import SERVICE, Message, encode
+from zyre.peer_versions import speaks_other_protocol, upgrade_advice
 from zyre.requests import outgoing_requests
 from zyre.services.circles import circles_of
 from zyre.services.meeting.absence import add_refusal
@@ -137,7 +138,16 @@ class OwnNode:
 
     def is_member(self, peer: PeerId, group: str) -> bool:
         known = self.peers.get(peer)
-        return known is not None and group in known.groups and circles_of(self._node).admits(group, peer)
+        return known is not None and group in known.groups and self.admits(known, group)
+
+    def admits(self, peer: Peer, group: str) -> bool:
+        """Whether a member of a shared folder's group may exchange files with this node."""
+        return not speaks_other_protocol(peer) and circles_of(self._node).admits(group, peer.uuid)
+
+    def upgrade_advice(self, peer: PeerId) -> str:
+        """The end of an error if a peer has another protocol, and otherwise an empty text."""
+        known = self.peers.get(peer)
+        return "" if known is None else upgrade_advice([known])
 
     def is_near(self, peer: PeerId) -> bool:
         """Whether a peer runs on this computer."""

@@ -12,6 +12,7 @@ from zyre.errors import LockTimeout, RecvTimeout, WouldBlock
 from zyre.events import Leader
 from zyre.groups.waiting import Attention
 from zyre.identity import LeaderId
+from zyre.peer_versions import upgrade_advice
 from zyre.roster import Leadership
 
 __all__ = ["LeaderWatch", "leader_watch"]
@@ -59,6 +60,7 @@ def leader_watch(host: Host, group: str, timeout: float | None) -> Iterator[Lead
     try:
         yield watch
     except RecvTimeout:
-        raise LockTimeout(group, LEADER, timeout or 0.0) from None
+        advice = upgrade_advice(host.roster.in_group(group))
+        raise LockTimeout(group, LEADER, timeout or 0.0, advice=advice) from None
     finally:
         host.unsubscribe(watch)

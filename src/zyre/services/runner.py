@@ -25,6 +25,7 @@ from zyre.identity import PeerId
 from zyre.large_content import frames_of
 from zyre.roster import Peer, Roster
 from zyre.services.machine import REPLY_TIMEOUT, Frames, ServiceMachine, changed_groups
+from zyre.services.meeting.other_versions import OtherVersions
 from zyre.services.sending import EXTENSION, send_to, send_to_all
 from zyre.support.signals import ShieldedLock
 from zyre.wire.services import MARK, is_service_message
@@ -80,6 +81,7 @@ class Runner(Generic[M]):
         self._lock = ShieldedLock()
         self._arrived: deque[tuple[float, Any]] = deque()
         self._members: dict[PeerId, frozenset[str]] = {}
+        self.other_versions = OtherVersions(host)
         self._backlogs: dict[PeerId, _Backlog] = {}
         self._overtakable: dict[PeerId, None] = {}
         """The peers for which a large message or a backlog is still waiting to be sent, so that a delivery report would
@@ -368,6 +370,7 @@ class Runner(Generic[M]):
         if isinstance(event, Exit):
             self._backlogs.pop(event.peer, None)
             self._defective.discard(event.peer)
+            self.other_versions.on_exit(event.peer)
             machine.transit.forget(event.peer)
             if members.pop(event.peer, None) is not None:
                 if event.reason != "left":
@@ -381,6 +384,8 @@ class Runner(Generic[M]):
         elif isinstance(event, (Join, Leave)):
             groups = members.get(event.peer)
             if groups is None:
+                if isinstance(event, Join):
+                    self.other_versions.on_join(event.peer, event.group)
                 return
             if isinstance(event, Join) and event.group not in groups:
                 members[event.peer] = changed_groups(groups, event.group, True)
@@ -393,6 +398,8 @@ class Runner(Generic[M]):
             if peer is not None and EXTENSION in peer.extensions:
                 members[peer.uuid] = peer.groups
                 machine.peer_entered(peer.uuid, peer.name, peer.groups, now)
+            elif peer is not None:
+                self.other_versions.on_enter(peer)
 
     def _find(self, peer: PeerId) -> Peer | None:
         """Look up a peer. Try the directory's listed peers first, because ``roster`` makes a new copy after each

@@ -128,6 +128,7 @@ class Running(Generic[S]):
                 self._bell.ring()
                 is_needed = bool(machine.protocols(group))
             if not is_needed:
+                services.runner.other_versions.unwatch(group)
                 services.host.release_group(group, _USER)
 
     def _check(self, condition: Callable[[S], bool]) -> bool:
@@ -161,4 +162,5 @@ def start(node: ServiceNode, service: S, group: str) -> Running[S]:
         running = Running(services, service, exchange)
         services.running.append(running._started)
         services.host.join(group, _USER)
+        services.runner.other_versions.watch(group, f"the service {exchange.name!r} of {group!r}")
     return running

@@ -154,6 +154,7 @@ class SharedFolder(Closing):
         self._shares.folders[name] = self
         self._files.folders[self._members.group] = self._serve_part
         self._members.open()
+        self._shares.other_versions.watch(self._members.group, f"the folder {name!r}")
         if self._members.is_open_to_network:
             _log.warning(
                 "the folder %s is open: any computer in this network can read, change and delete its files. 'zyre "
@@ -271,6 +272,7 @@ class SharedFolder(Closing):
                 del self._shares.folders[self.name]
         if is_first:
             self._files.folders.pop(self._members.group, None)
+            self._shares.other_versions.unwatch(self._members.group)
             self._members.close()
         self._watcher.close()
         for thread in self._threads:

@@ -100,13 +100,14 @@ class Members:
         """The other nodes that share the folder. ``first`` comes first, and the rest are shuffled to spread
         the load.
         """
-        peers = [peer for peer in self._node.peers.in_group(self.group) if self._circles.admits(self.group, peer.uuid)]
+        admits = self._node.files.own_node.admits
+        peers = [peer for peer in self._node.peers.in_group(self.group) if admits(peer, self.group)]
         random.shuffle(peers)
         return sorted(peers, key=lambda peer: peer.uuid != self.first)
 
     def includes(self, peer: PeerId) -> bool:
-        """Whether a peer is in the folder's group, and is admitted to it. Its certificate, or the list of peers to
-        which the group is limited, may exclude it.
+        """Whether a peer is in the folder's group, and is admitted to it. Its version, its certificate, or the list of
+        peers to which the group is limited may exclude it.
         """
         return self._node.files.own_node.is_member(peer, self.group)
 

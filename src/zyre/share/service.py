@@ -32,7 +32,7 @@ class Shares(ServiceMachine):
         self.folders: dict[str, SharedFolder] = {}
         self._compressor = Compressor()
         node.service(SERVICE)(self._serve)
-        Runner(runtime_of(node).host, self)
+        self.other_versions = Runner(runtime_of(node).host, self).other_versions
         runtime_of(node).last_messages.after_stop.append(self._await_release)
 
     def _await_release(self, timeout: float) -> None:

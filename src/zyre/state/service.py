@@ -87,6 +87,7 @@ class States:
                         self._handover,
                     )
                     self._contents[group] = content
+                    self._runner.other_versions.watch(group, f"the state of {group!r}")
         if store is not None:
             content.keep(store)
         return content
@@ -101,6 +102,7 @@ class States:
                 machine.close(group, self._host.unadjusted_time())
                 content.removed()
                 del self._contents[group]
+                self._runner.other_versions.unwatch(group)
             with suppress(NodeStopped):
                 self._host.release_group(group, _USER)
 

@@ -45,6 +45,7 @@ class Timelines:
         self._machine.attach(node, "node.timeline")
         self._machine.require_opening(CLUSTER)
         self._runner = Runner(host, self._machine)
+        self._runner.other_versions.watch(CLUSTER, "a timeline")
         runtime_of(node).last_messages.add(self._send_rest)
         self.initial_sync = InitialSync(host, "a timeline", "node.timeline(name)", self._answers)
         self._is_player = False

@@ -21,6 +21,7 @@ from zyre.engine.security.secured_marks import FOLDER_MARKER
 from zyre.errors import CallError, NodeStopped
 from zyre.events import Exit, Join, Leave
 from zyre.files.link.adaptive_timeout import AdaptiveTimeout
+from zyre.peer_versions import speaks_other_protocol
 from zyre.requests import outgoing_requests
 from zyre.services.circles import circles_of
 from zyre.services.runtime import ServiceNode, runtime_of
@@ -152,7 +153,7 @@ class Acquaintances:
             while (visit := waiting.get()) is not None:
                 peer = self._node.peers.get(visit.peer)
                 try:
-                    if peer is not None and self._visits.get(visit.peer) is visit:
+                    if peer is not None and self._visits.get(visit.peer) is visit and not speaks_other_protocol(peer):
                         step(visit, peer)
                 except CallError:
                     time.sleep(_RETRY_DELAY)
