@@ -33,6 +33,7 @@ from zyre.services.runtime import ServiceNode, runtime_of, service_of
 from zyre.services.tree.uses import uses_of
 from zyre.support.deadline import deadline_of, seconds_until
 from zyre.valid_names import check_group, check_text
+from zyre.waiting.parkers import NewParker, blocking, run
 from zyre.waiting.waits import SILENCE, checkpoint, explain_wait, new_async_parker, take_in_task, take_in_thread
 
 if TYPE_CHECKING:
@@ -314,53 +315,43 @@ class Clock:
 
     def barrier(self, group: str, name: str, size: int, timeout: float | None = None) -> float:
         """Wait until ``size`` nodes wait at this barrier, and return a common start time; see ``Group.barrier``."""
-        deadline = deadline_of(self._host.now, timeout)
-        key = self._approach(group, name, size)
-        try:
-            self.wait(timeout)
-        except RecvTimeout:
-            raise self._broken(key, self._machine.barriers.alone(size)) from None
-        with self._barrier(key, size) as (place, wait):
-            if timeout is None:
-                with suppress(RecvTimeout):
-                    return take_in_thread(place.get_nowait, place, self._host, SILENCE)
-                self._explain(key, wait)
-            try:
-                return take_in_thread(place.get_nowait, place, self._host, seconds_until(self._host.now, deadline))
-            except RecvTimeout:
-                if wait.start == NEVER:
-                    raise
-            # The timeout has expired, but the start is already decided, and other nodes may rely on it. So do not break
-            # the barrier, and wait for the result, which takes at most 0.2 s more.
-            return take_in_thread(place.get_nowait, place, self._host, None)
+        return run(self._barrier_for(None, group, name, size, timeout, blocking(self._host)))
 
     async def barrier_async(self, group: str, name: str, size: int, timeout: float | None = None) -> float:
         """Like ``barrier``, for a task of asyncio or trio."""
+        await checkpoint()
         return await self._barrier_for(None, group, name, size, timeout)
 
     async def _barrier_for(
-        self, guest: PeerId | None, group: str, name: str, size: int, timeout: float | None
+        self,
+        guest: PeerId | None,
+        group: str,
+        name: str,
+        size: int,
+        timeout: float | None,
+        new_parker: NewParker = new_async_parker,
     ) -> float:
         """Wait at a barrier as this node, or in the name of one of its guests."""
-        deadline = deadline_of(self._host.now, timeout)
+        now = self._host.now
+        deadline = deadline_of(now, timeout)
         key = self._approach(group, name, size)
         try:
-            await self.wait_async(timeout)
+            await self._settle(timeout, new_parker)
         except RecvTimeout:
             raise self._broken(key, self._machine.barriers.alone(size)) from None
         with self._barrier(key, size, guest) as (place, wait):
             if timeout is None and guest is None:
                 with suppress(RecvTimeout):
-                    return await take_in_task(place.get_nowait, place, self._host.now, SILENCE)
+                    return await take_in_task(place.get_nowait, place, now, SILENCE, new_parker)
                 self._explain(key, wait)
             try:
-                return await take_in_task(
-                    place.get_nowait, place, self._host.now, seconds_until(self._host.now, deadline)
-                )
+                return await take_in_task(place.get_nowait, place, now, seconds_until(now, deadline), new_parker)
             except RecvTimeout:
                 if wait.start == NEVER:
                     raise
-            return await take_in_task(place.get_nowait, place, self._host.now, None)  # as in ``barrier``
+            # The timeout has expired, but the start is already decided, and other nodes may rely on it. So do not break
+            # the barrier, and wait for the result, which takes at most 0.2 s more.
+            return await take_in_task(place.get_nowait, place, now, None, new_parker)
 
     def _approach(self, group: str, name: str, size: int) -> tuple[str, str]:
         if isinstance(size, bool) or not isinstance(size, int) or not 1 <= size <= _MAX_BARRIER_NODES:
@@ -412,15 +403,16 @@ class Clock:
     def wait(self, timeout: float | None = None) -> float:
         """Wait until the clock is ``settled``, and return the time. Raises RecvTimeout, NodeNotStarted,
         NodeStopped."""
-        with self._place(lambda: self.settled or None) as place:
-            take_in_thread(place.get_nowait, place, self._host, timeout)
-        return self.now()
+        return run(self._settle(timeout, blocking(self._host)))
 
     async def wait_async(self, timeout: float | None = None) -> float:
         """Like ``wait``, for a task of asyncio or trio."""
         await checkpoint()
+        return await self._settle(timeout, new_async_parker)
+
+    async def _settle(self, timeout: float | None, new_parker: NewParker) -> float:
         with self._place(lambda: self.settled or None) as place:
-            await take_in_task(place.get_nowait, place, self._host.now, timeout)
+            await take_in_task(place.get_nowait, place, self._host.now, timeout, new_parker)
         return self.now()
 
     @contextmanager

@@ -19,6 +19,7 @@ from zyre.eventlog.replica import Replica
 from zyre.eventlog.wire import MAX_FRAMES, Content
 from zyre.identity import PeerId
 from zyre.payload import Codec, encode_content
+from zyre.peer_versions import upgrade_advice
 from zyre.services.bell import Bell
 from zyre.services.group_limit import GroupLimit
 from zyre.services.machine import REPLY_TIMEOUT
@@ -26,7 +27,8 @@ from zyre.services.meeting.answers import SyncProgress
 from zyre.services.meeting.handover import Handover, Writes
 from zyre.services.meeting.initial_sync import InitialSync, SharedData
 from zyre.support.signals import ShieldedLock
-from zyre.waiting.waits import SILENCE
+from zyre.waiting.parkers import NewParker, blocking, run
+from zyre.waiting.waits import SILENCE, new_async_parker
 
 if TYPE_CHECKING:
     from zyre.eventlog.agreed.disk import AgreedDisk
@@ -391,19 +393,21 @@ class EventLog(SharedData):
         """Wait until ``condition`` returns True, and check it after each change of an event log. Returns False after
         ``timeout`` seconds. If a wait without a timeout takes long, log a warning with the text that ``cause``
         returns."""
-        check = self._or_over(condition)
-        if timeout is None and cause is not None and not self._bell.wait(check, SILENCE):
-            _log.warning("still waiting for %s: %s", self._subject, cause())
-        return self._bell.wait(check, timeout)
+        return run(self.wait_until_async(condition, timeout, cause, blocking(self._bell.host)))
 
     async def wait_until_async(
-        self, condition: Callable[[], bool], timeout: float | None, cause: Callable[[], str] | None = None
+        self,
+        condition: Callable[[], bool],
+        timeout: float | None,
+        cause: Callable[[], str] | None = None,
+        new_parker: NewParker = new_async_parker,
     ) -> bool:
         """Like ``wait_until``, for a task of asyncio or trio."""
         check = self._or_over(condition)
-        if timeout is None and cause is not None and not await self._bell.wait_async(check, SILENCE):
-            _log.warning("still waiting for %s: %s", self._subject, cause())
-        return await self._bell.wait_async(check, timeout)
+        if timeout is None and cause is not None and not await self._bell.wait_async(check, SILENCE, new_parker):
+            advice = upgrade_advice(self._bell.host.roster.in_group(self.group))
+            _log.warning("still waiting for %s: %s%s", self._subject, cause(), advice)
+        return await self._bell.wait_async(check, timeout, new_parker)
 
     def wake_readers(self, is_over: bool) -> None:
         """Wake the readers if there are new records, or if the node has just caught up with the other members. With

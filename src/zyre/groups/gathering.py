@@ -13,6 +13,7 @@ from zyre.core.host import require_started
 from zyre.services.meeting.search import is_connecting
 from zyre.services.runtime import ServiceNode, runtime_of
 from zyre.support.deadline import deadline_of
+from zyre.waiting.parkers import NewParker, blocking, run
 from zyre.waiting.waits import new_async_parker
 
 if TYPE_CHECKING:
@@ -53,14 +54,12 @@ class Gathering:
 
     def wait(self) -> list[str]:
         """Wait in this thread. Raises NodeStopped."""
-        while not self._is_over():
-            self._host.new_parker().park(_POLL_INTERVAL)
-        return self._missing
+        return run(self.wait_async(blocking(self._host)))
 
-    async def wait_async(self) -> list[str]:
+    async def wait_async(self, new_parker: NewParker = new_async_parker) -> list[str]:
         """Like ``wait``, for a task of asyncio or trio."""
         while not self._is_over():
-            await new_async_parker().park(_POLL_INTERVAL)
+            await new_parker().park(_POLL_INTERVAL)
         return self._missing
 
     def _is_over(self) -> bool:

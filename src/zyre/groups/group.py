@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar
 from zyre.core.elections.lease_voting import FEATURE, LEADER
 from zyre.core.host import require_own_process
 from zyre.errors import GroupTimeout, InvalidConfig, InvalidType, LockTimeout, RecvTimeout
-from zyre.groups.changes import AsyncChanges, Changes
+from zyre.groups.changes import AsyncChanges, BaseChanges, Changes
 from zyre.groups.leaders import leader_watch
 from zyre.groups.lock_table import LockTable
 from zyre.groups.locks import NO_VOTE, AsyncLock, Lock
@@ -20,12 +20,12 @@ from zyre.roster import Leadership, Peer, Roster
 from zyre.services.runtime import runtime_of, service_of
 from zyre.support.deadline import deadline_of, seconds_until
 from zyre.valid_names import check_group
+from zyre.waiting.parkers import NewParker, blocking, run
 from zyre.waiting.receipts import Receipts
-from zyre.waiting.waits import SILENCE, explain_wait, take_in_task, take_in_thread
+from zyre.waiting.waits import SILENCE, explain_wait, new_async_parker, take_in_task
 
 if TYPE_CHECKING:
     from zyre.clock import Clock
-    from zyre.groups.gathering import Gathering
     from zyre.groups.nodes import AsyncMember, BlockingMember, Member
     from zyre.payload import Codec
     from zyre.requests.async_requests import AsyncAnswers
@@ -48,7 +48,7 @@ _log = logging.getLogger("zyre")
 
 
 class BaseGroup:
-    """The methods that Group and AsyncGroup have in common. None of them waits."""
+    """The methods that Group and AsyncGroup have in common. None of the public ones waits."""
 
     def __init__(self, node: Member, name: str, *, include_self: bool = False) -> None:
         self.name = check_group(name)
@@ -119,21 +119,47 @@ class BaseGroup:
             peers[node.uuid] = Peer(node.uuid, node.name, node.endpoint, headers, node.groups, "self")
         return runtime_of(node).last_messages.seen(Roster(peers))
 
-    def _gathering(self, deadline: float | None) -> Gathering:
+    async def _wait_for(self, members: int, timeout: float | None, new_parker: NewParker) -> Roster:
+        _check_members(members)
+        runtime_of(self._node).last_messages.on_wait()
+        if timeout is None:
+            try:
+                return await self._wait_for(members, SILENCE, new_parker)
+            except GroupTimeout as cause:
+                explain_wait(cause)
+        host = require_own_process(runtime_of(self._node).host, "group")
+        deadline = deadline_of(host.now, timeout)
+        with BaseChanges(host, self.name, self.include_self) as changes:
+            while len(changes.members) < members:
+                try:
+                    left = seconds_until(host.now, deadline)
+                    await take_in_task(changes.get_nowait, changes, host.now, left, new_parker)
+                except RecvTimeout:
+                    raise GroupTimeout(self.name, members, len(changes.members)) from None
+        return self.members
+
+    async def _wait_for_all(self, timeout: float | None, new_parker: NewParker) -> Roster:
         from zyre.groups.gathering import Gathering
 
-        return Gathering(self._node, self.name, seconds_until(runtime_of(self._node).host.now, deadline))
-
-    @property
-    def _with_one_other(self) -> int:
-        """The number of ``members`` if there is one besides this node."""
-        return 1 + (self.include_self and self.name in self._node.groups)
-
-    def _all_members(self, missing: list[str]) -> Roster:
+        now = runtime_of(self._node).host.now
+        deadline = deadline_of(now, timeout)
+        counts_self = self.include_self and self.name in self._node.groups
+        await self._wait_for(1 + counts_self, timeout, new_parker)
+        missing = await Gathering(self._node, self.name, seconds_until(now, deadline)).wait_async(new_parker)
         members = self.members
         if missing:
             raise GroupTimeout(self.name, len(members) + len(missing), len(members), tuple(missing))
         return members
+
+    async def _wait_for_leader(self, timeout: float | None, new_parker: NewParker) -> Leadership:
+        if timeout is None:
+            try:
+                return await self._wait_for_leader(_LEADER_WARNING_DELAY, new_parker)
+            except LockTimeout as cause:
+                explain_wait(cause)
+        host = runtime_of(self._node).host
+        with leader_watch(host, self.name, timeout) as watch:
+            return await take_in_task(watch.get_nowait, watch, host.now, timeout, new_parker)
 
     @property
     def leader_now(self) -> PeerId | None:
@@ -179,6 +205,10 @@ class Group(BaseGroup):
 
     _node: BlockingMember
 
+    @property
+    def _blocking(self) -> NewParker:
+        return blocking(runtime_of(self._node).host)
+
     def shout(
         self,
         *frames: Any,
@@ -210,14 +240,7 @@ class Group(BaseGroup):
     def leader(self, timeout: float | None = None) -> Leadership:
         """Wait until the group has a leader, and return it. ``leader == node.uuid`` tells whether it is this node.
         Raises LockTimeout, NodeStopped."""
-        if timeout is None:
-            try:
-                return self.leader(_LEADER_WARNING_DELAY)
-            except LockTimeout as cause:
-                explain_wait(cause)
-        host = runtime_of(self._node).host
-        with leader_watch(host, self.name, timeout) as watch:
-            return take_in_thread(watch.get_nowait, watch, host, timeout)
+        return run(self._wait_for_leader(timeout, self._blocking))
 
     def lock(self, name: str, *, size: int | None = None, lease: float = 10.0) -> Lock:
         """A lock that at most one member of the group holds, for ``lease`` seconds. The node renews it automatically.
@@ -244,29 +267,12 @@ class Group(BaseGroup):
     def wait_for(self, members: int, timeout: float | None = None) -> Roster:
         """Wait until the group has at least ``members`` members, and return all members. Raises GroupTimeout,
         NodeStopped."""
-        _check_members(members)
-        runtime_of(self._node).last_messages.on_wait()
-        if timeout is None:
-            try:
-                return self.wait_for(members, SILENCE)
-            except GroupTimeout as cause:
-                explain_wait(cause)
-        clock = runtime_of(self._node).host.now
-        deadline = deadline_of(clock, timeout)
-        with self.changes() as changes:
-            while len(changes.members) < members:
-                try:
-                    changes.get(seconds_until(clock, deadline))
-                except RecvTimeout:
-                    raise GroupTimeout(self.name, members, len(changes.members)) from None
-        return self.members
+        return run(self._wait_for(members, timeout, self._blocking))
 
     def wait_for_all(self, timeout: float | None = 10.0) -> Roster:
         """Wait until the group has another member, and then until this node has discovered all members that its peers
         know. Returns the members. Raises GroupTimeout, which names the missing members, and NodeStopped."""
-        deadline = deadline_of(runtime_of(self._node).host.now, timeout)
-        self.wait_for(self._with_one_other, timeout)
-        return self._all_members(self._gathering(deadline).wait())
+        return run(self._wait_for_all(timeout, self._blocking))
 
     def barrier(self, name: str, size: int, timeout: float | None = None) -> float:
         """Wait until ``size`` nodes, including this one, have called this method with the same ``name``. Returns a
@@ -314,14 +320,7 @@ class AsyncGroup(BaseGroup):
     async def leader(self, timeout: float | None = None) -> Leadership:
         """Wait until the group has a leader, and return it. ``leader == node.uuid`` tells whether it is this node.
         Raises LockTimeout, NodeStopped."""
-        if timeout is None:
-            try:
-                return await self.leader(_LEADER_WARNING_DELAY)
-            except LockTimeout as cause:
-                explain_wait(cause)
-        host = runtime_of(self._node).host
-        with leader_watch(host, self.name, timeout) as watch:
-            return await take_in_task(watch.get_nowait, watch, host.now, timeout)
+        return await self._wait_for_leader(timeout, new_async_parker)
 
     def lock(self, name: str, *, size: int | None = None, lease: float = 10.0) -> AsyncLock:
         """A lock that at most one member of the group holds at a time. ``Group.lock`` explains the arguments."""
@@ -331,28 +330,11 @@ class AsyncGroup(BaseGroup):
     async def wait_for(self, members: int, timeout: float | None = None) -> Roster:
         """Wait until the group has at least ``members`` members, and return all members. Raises GroupTimeout,
         NodeStopped."""
-        _check_members(members)
-        runtime_of(self._node).last_messages.on_wait()
-        if timeout is None:
-            try:
-                return await self.wait_for(members, SILENCE)
-            except GroupTimeout as cause:
-                explain_wait(cause)
-        clock = runtime_of(self._node).host.now
-        deadline = deadline_of(clock, timeout)
-        with self.changes() as changes:
-            while len(changes.members) < members:
-                try:
-                    await changes.get(seconds_until(clock, deadline))
-                except RecvTimeout:
-                    raise GroupTimeout(self.name, members, len(changes.members)) from None
-        return self.members
+        return await self._wait_for(members, timeout, new_async_parker)
 
     async def wait_for_all(self, timeout: float | None = 10.0) -> Roster:
         """Wait for all members that the peers know; see ``Group.wait_for_all``."""
-        deadline = deadline_of(runtime_of(self._node).host.now, timeout)
-        await self.wait_for(self._with_one_other, timeout)
-        return self._all_members(await self._gathering(deadline).wait_async())
+        return await self._wait_for_all(timeout, new_async_parker)
 
     async def barrier(self, name: str, size: int, timeout: float | None = None) -> float:
         """Wait until ``size`` nodes have called this method with the same ``name``. Returns their common start time.

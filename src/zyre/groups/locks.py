@@ -13,6 +13,7 @@ from zyre.groups.votes import VoteLimit
 from zyre.services.runtime import ServiceNode, runtime_of
 from zyre.support.system.callers import Caller, current_caller, task_behind_wait_for, work_of_thread
 from zyre.valid_names import check_group
+from zyre.waiting.parkers import NewParker, blocking, run
 from zyre.waiting.waits import new_async_parker
 
 __all__ = ["NO_VOTE", "AsyncLock", "BaseLock", "Lock"]
@@ -25,7 +26,7 @@ NO_VOTE: Final = (
 
 
 class BaseLock:
-    """The methods that Lock and AsyncLock have in common. None of them waits."""
+    """The methods that Lock and AsyncLock have in common. None of the public ones waits."""
 
     def __init__(self, node: ServiceNode, requests: LockTable, group: str, name: str, lease: float, size: int) -> None:
         self.group, self.name, self.lease, self.size = group, check_group(name), lease, size
@@ -84,6 +85,23 @@ class BaseLock:
             is_block=is_block,
         )
 
+    async def _acquire(self, timeout: float | None, new_parker: NewParker, *, is_block: bool) -> int:
+        wait = self._begin_wait(timeout, is_block=is_block)
+        try:
+            while (token := wait.poll()) is None:
+                seconds, parker = wait.next_sleep(), new_parker()
+                if wait.turn.park(parker.wake):
+                    try:
+                        await parker.park(seconds)
+                    finally:
+                        wait.turn.unpark(parker.wake)
+        except BaseException:
+            wait.give_up()
+            raise
+        if is_block:
+            self._blocks.append(wait.turn)
+        return token
+
     def _exit_block(self) -> None:
         # A block may end in another thread or task than it began in, as in a generator or an ExitStack.
         caller, blocks = self._caller(), self._blocks[::-1]
@@ -101,33 +119,16 @@ class Lock(BaseLock):
 
     def acquire(self, timeout: float | None = None) -> int:
         """Wait for the lock, and return its fencing token (see ``token``). Raises LockTimeout, NodeStopped."""
-        return self._wait(self._begin_wait(timeout, is_block=False))
+        return run(self._acquire(timeout, blocking(self._host), is_block=False))
 
     def __enter__(self) -> int:
-        wait = self._begin_wait(None, is_block=True)
-        token = self._wait(wait)
-        self._blocks.append(wait.turn)
-        return token
+        return run(self._acquire(None, blocking(self._host), is_block=True))
 
     def __exit__(self, *error: object) -> None:
         self._exit_block()
 
     def _caller(self) -> Caller:
         return work_of_thread()
-
-    def _wait(self, wait: LockWait) -> int:
-        try:
-            while (token := wait.poll()) is None:
-                seconds, parker = wait.next_sleep(), self._host.new_parker()
-                if wait.turn.park(parker.wake):
-                    try:
-                        parker.park(seconds)
-                    finally:
-                        wait.turn.unpark(parker.wake)
-        except BaseException:
-            wait.give_up()
-            raise
-        return token
 
 
 class AsyncLock(BaseLock):
@@ -136,13 +137,10 @@ class AsyncLock(BaseLock):
 
     async def acquire(self, timeout: float | None = None) -> int:
         """Wait for the lock, and return its fencing token (see ``token``). Raises LockTimeout, NodeStopped."""
-        return await self._wait(self._begin_wait(timeout, is_block=False))
+        return await self._acquire(timeout, new_async_parker, is_block=False)
 
     async def __aenter__(self) -> int:
-        wait = self._begin_wait(None, is_block=True)
-        token = await self._wait(wait)
-        self._blocks.append(wait.turn)
-        return token
+        return await self._acquire(None, new_async_parker, is_block=True)
 
     async def __aexit__(self, *error: object) -> None:
         self._exit_block()
@@ -153,20 +151,6 @@ class AsyncLock(BaseLock):
         # the task that called ``wait_for``.
         is_only_for_acquire = hasattr(task, "get_coro") and getattr(task.get_coro(), "cr_code", None) is _ACQUIRE
         return task_behind_wait_for(task) if is_only_for_acquire else task
-
-    async def _wait(self, wait: LockWait) -> int:
-        try:
-            while (token := wait.poll()) is None:
-                seconds, parker = wait.next_sleep(), new_async_parker()
-                if wait.turn.park(parker.wake):
-                    try:
-                        await parker.park(seconds)
-                    finally:
-                        wait.turn.unpark(parker.wake)
-        except BaseException:
-            wait.give_up()
-            raise
-        return token
 
 
 _ACQUIRE: Final = AsyncLock.acquire.__code__

@@ -7,7 +7,8 @@ from collections.abc import Callable
 from zyre.core.host import Host, Waker
 from zyre.errors import RecvTimeout, WouldBlock
 from zyre.support.signals import ShieldedLock
-from zyre.waiting.waits import take_in_task, take_in_thread
+from zyre.waiting.parkers import NewParker, blocking, run
+from zyre.waiting.waits import new_async_parker, take_in_task
 
 __all__ = ["Bell", "BellWait"]
 
@@ -37,18 +38,15 @@ class Bell:
     def wait(self, condition: Callable[[], bool], timeout: float | None) -> bool:
         """Wait in the calling thread until ``condition`` returns True. Returns False after ``timeout`` seconds. If
         ``condition`` raises an exception, this call raises it."""
-        wait = BellWait(self, condition)
-        try:
-            take_in_thread(wait.check, wait, self.host, timeout)
-        except RecvTimeout:
-            return False
-        return True
+        return run(self.wait_async(condition, timeout, blocking(self.host)))
 
-    async def wait_async(self, condition: Callable[[], bool], timeout: float | None) -> bool:
-        """Like ``wait``, for a task of asyncio or trio."""
+    async def wait_async(
+        self, condition: Callable[[], bool], timeout: float | None, new_parker: NewParker = new_async_parker
+    ) -> bool:
+        """Like ``wait``, for a task of asyncio or trio, or for a coroutine that threads and tasks share."""
         wait = BellWait(self, condition)
         try:
-            await take_in_task(wait.check, wait, self.host.now, timeout)
+            await take_in_task(wait.check, wait, self.host.now, timeout, new_parker)
         except RecvTimeout:
             return False
         return True
