@@ -3,7 +3,6 @@
 import errno
 import os
 import shutil
-from dataclasses import replace
 from types import SimpleNamespace
 from unittest.mock import Mock
 
@@ -17,7 +16,6 @@ from tests.systems.left_out import only_on_linux
 from zyre.cli.data_and_work.job_results import ResultFiles
 from zyre.filemq.inbox import Inbox
 from zyre.files import Trash
-from zyre.files.outgoing import Outgoing
 from zyre.files.partial import PartialFile
 from zyre.files.trash.trash_bin import TrashBin
 from zyre.files.wire import Entry
@@ -164,14 +162,6 @@ def test_sending_a_closed_file_again_closes_its_copy(a, inbox, home):
         (home / "open").chmod(bits)
         deliver(a, "b", home / "open")
         assert mode(inbox.folder / "open") == bits
-
-
-def test_a_receiver_that_asks_for_no_modes_gets_none_and_the_sender_warns(a, inbox, home, monkeypatch, caplog):
-    serve = Outgoing.serve
-    monkeypatch.setattr(Outgoing, "serve", lambda self, peer, message: serve(self, peer, replace(message, modes=0)))
-    deliver(a, "b", home / "key")
-    assert mode(inbox.folder / "key") == 0o644
-    assert "may be able to read its copy of key" in caplog.text
 
 
 def replace_by_filemq(path):

@@ -121,6 +121,12 @@ def test_a_node_that_receives_no_files_is_named_with_a_remedy(a, b, note, monkey
     assert (state, len(a.requests), "another implementation" in why) == ("refused", offers, not is_ours)
 
 
+def test_a_node_with_another_protocol_gets_no_offer_and_is_named(a, b, note):
+    b.peer = replace(b.peer, extensions=frozenset(), protocol=1)
+    state, why = offer(a, "b", note).progress[3:]
+    assert (state, a.requests, why.endswith("upgrade zyre there")) == ("refused", [], True)
+
+
 def test_only_receivers_learn_of_each_other_and_of_the_digests_of_sent_pieces(site, trip):
     a, b, c = site
     transfer = offer(a, "LAB", trip / "film")

@@ -5,8 +5,9 @@ from unittest.mock import Mock
 
 import pytest
 
-from zyre.errors import NoSuchService, RequestTimeout
+from zyre.errors import RequestTimeout
 from zyre.files import landing
+from zyre.files.wire import ENDED
 from zyre.share import fetching
 from zyre.share.fetching_pieces import PieceFetcher
 from zyre.share.versions import Version
@@ -86,12 +87,11 @@ def test_the_rest_of_a_film_must_leave_a_tenth_of_a_small_disk_free(fetcher, mon
     assert fetcher.take()[0] == ready
 
 
-def test_a_request_for_a_piece_is_sent_four_times_and_a_wrong_piece_is_refused():
-    members = Mock(request=Mock(return_value=(piece_digest(b"right"), b"wrong")))
-    pieces = PieceFetcher(members, Mock(has_messages=lambda: False))
+def test_a_request_for_a_piece_is_sent_four_times_and_a_closed_folder_has_no_piece():
+    pieces = PieceFetcher(Mock(), Mock(has_messages=lambda: False))
     exchange = pieces._connections.exchange = Mock(side_effect=RequestTimeout("share", "a", 1.0))
     with pytest.raises(RequestTimeout):
         pieces.fetch("a", FILM._replace(size=5), 0)
     assert exchange.call_count == 4
-    exchange.side_effect = NoSuchService("share", "a")
+    exchange.side_effect = [(ENDED, b"")]
     assert pieces.fetch("a", FILM._replace(size=5), 0) is None
