@@ -255,13 +255,13 @@ def _first_page(pages: list[Page]) -> Iterator[str]:
     yield _heading("API reference") + _directive("automodule", "zyre")
     yield _heading("The names that most programs need", "-") + _summary("zyre", LAYOUT["first"])
     for part in dict.fromkeys(page.part for page in pages):
-        files = [page.file for page in pages if page.part == part] + ["lowlevel"] * (part == "Operate and test")
+        files = [page.file for page in pages if page.part == part] + ["simulator"] * (part == "Operate and test")
         yield _heading(part, "-") + _directive("toctree", "", ":titlesonly:", body="\n".join(files) + "\n")
     yield "The :ref:`index <genindex>` lists all names in alphabetical order.\n"
 
 
 def _page_of_names() -> Iterator[str]:
-    yield _heading("Parts of the protocol and the simulator")
+    yield _heading("Parts of the simulator")
     yield "Later versions keep the names in these modules, but may change the methods of their classes.\n\n"
     for module in LAYOUT["names_only"]:
         names = ", ".join(f"``{name}``" for name in import_module(module).__all__)
@@ -272,7 +272,7 @@ def write_reference(folder: Path) -> None:
     """Write the pages into a new folder. The first is ``index``."""
     pages = lay_out()
     texts = {page.file: (_heading(page.title), *_directives_of(page)) for page in pages}
-    texts |= {"index": tuple(_first_page(pages)), "lowlevel": tuple(_page_of_names())}
+    texts |= {"index": tuple(_first_page(pages)), "simulator": tuple(_page_of_names())}
     folder.mkdir(parents=True)
     for file, parts in texts.items():
         (folder / f"{file}.rst").write_text("".join(parts), encoding="utf-8")

@@ -714,7 +714,7 @@ class NodeConfig:
             raise InvalidEndpoint(self.advertise, "is a wildcard, but peers need a host and a port to connect to")
 
 
-#: Number of headers that the protocol and its extensions add to those of the program.
+#: Number of headers that are reserved for those that zyre adds to the program's, such as X-PUBLICKEY.
 _PROTOCOL_HEADERS: Final = 8
 
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, field
-from enum import StrEnum
 from typing import Final, NamedTuple
 
 from zyre.config import PRIVATE
@@ -17,31 +16,8 @@ __all__ = ["SHARED_MEMORY", "Leadership", "Peer", "Roster"]
 
 #: Largest number of peer names in an error message.
 _MAX_NAMES_IN_ERROR: Final = 8
-
-
-class _DirectLink(StrEnum):
-    """The value "shared memory" of ``Peer.link``.
-
-    A link with shared memory is a kind of direct link, and programs may compare ``link`` with either text, so this
-    value equals both "shared memory" and "direct". It is an enum because msgspec cannot encode other subclasses of str.
-    """
-
-    SHARED_MEMORY = "shared memory"
-
-    def __eq__(self, other: object) -> bool:
-        return str(other) in (str(self), "direct") if isinstance(other, str) else NotImplemented
-
-    def __ne__(self, other: object) -> bool:
-        return not self == other
-
-    def __hash__(self) -> int:
-        return hash("direct")  # only one of the two texts can match as a dict key, and dicts of links have "direct"
-
-    def __repr__(self) -> str:
-        return repr(str(self))
-
-
-SHARED_MEMORY: Final[str] = _DirectLink.SHARED_MEMORY
+#: The value of ``Peer.link`` for a direct connection that passes large frames through shared memory.
+SHARED_MEMORY: Final = "shared memory"
 
 
 @dataclass(frozen=True, slots=True)
@@ -68,15 +44,15 @@ class Peer:
     ``direct`` is a single connection without ZeroMQ, which is possible if both nodes use this package. ``zeromq`` is
     the standard transport of ZRE. ``on demand`` means that the first message will open a connection, as for most peers
     in a large cluster. ``relayed`` means that another node forwards the traffic. ``shared memory`` is a direct
-    connection that passes large frames through shared memory; this value also compares equal to ``direct``.
+    connection that passes large frames through shared memory.
     """
     relay: PeerId | None = field(default=None, compare=False)
     """The peer that forwards the traffic if the link is relayed, otherwise None. If the traffic passes several relays,
     this is the one next to this node.
     """
     version: str = field(default="", compare=False)
-    """The version of zyre that the peer has announced, such as ``1.0.0``. It is empty for versions before 1.0, other
-    implementations, guests and simulated nodes.
+    """The version of zyre that the peer has announced, such as ``2.0.0``. It is empty if the peer announces none, as
+    other implementations, guests and simulated nodes do.
     """
     protocol: int = field(default=0, compare=False)
     """The number of the peer's protocol: 1 up to zyre 1.1, and 2 since. If it differs from this node's, the two nodes

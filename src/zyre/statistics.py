@@ -37,7 +37,7 @@ class Statistics:
     peer reads too slowly), ``absent`` (the peer was not present).
     """
     violations: Mapping[str, int]
-    """Malformed or unexpected input from peers, by kind. ``zyre.lowlevel.Violation`` lists the kinds."""
+    """Malformed or unexpected input from peers, by kind. ``Violation`` in ``zyre/core/states.py`` lists the kinds."""
     failures: Mapping[str, int]
     """Failures of the operating system, by kind: ``beacon`` (a broadcast could not be sent), ``link`` (a connection
     could not be opened), ``descriptors`` (too few are left to open a connection), ``datagram`` (received, but dropped,

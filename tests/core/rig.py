@@ -11,7 +11,7 @@ from zyre.core.effects import Broadcast, CloseLink, Effect, OpenLink, Report, Se
 from zyre.core.node import NodeMachine
 from zyre.core.own_addresses import Interface, Locality
 from zyre.core.peers.peer import PeerRecord
-from zyre.core.profile import CURRENT_RULES, NodeProfile
+from zyre.core.profile import NodeProfile
 from zyre.core.states import PeerState
 from zyre.endpoint import Endpoint
 from zyre.events import Enter, Event, Exit, Refused
@@ -20,6 +20,7 @@ from zyre.wire import circuits, delivery_reports, incarnations, state_sync, zre
 from zyre.wire.discovery import introductions
 from zyre.wire.discovery.beacon import Beacon, encode_beacon
 from zyre.wire.elections import leases, terms
+from zyre.wire.extensions import EXTENSION_HEADER
 from zyre.wire.security import key_rotation, revocations
 
 OWN = PeerId("5" * 32)
@@ -27,6 +28,8 @@ ADDRESS = "10.0.0.1"
 PORT = 49152
 BEACON_PORT = 5670
 LOCALITY = Locality(Endpoint("tcp", ADDRESS, PORT), (Interface("eth0", ADDRESS, 24, "10.0.0.255"),))
+#: The headers of a peer with the base set of extensions, and without options.
+EXTENDED = {EXTENSION_HEADER: ""}
 
 
 class Sent(NamedTuple):
@@ -84,7 +87,6 @@ class Rig:
         certificate: str = "",
         votes_to_all: bool = False,
         start: bool = True,
-        rules: int = CURRENT_RULES,
     ) -> None:
         profile = NodeProfile(
             identity=OWN,
@@ -98,7 +100,6 @@ class Rig:
             proven=proven,
             incarnation=incarnation,
             certificate=certificate,
-            rules=rules,
         )
         self.machine = NodeMachine(profile)
         self.now = 100.0
@@ -161,9 +162,9 @@ class Rig:
     def state(self, peer: PeerId) -> PeerState:
         return self.machine.directory.state_of(peer)
 
-    def ready(self, number: int = 1, **said: object) -> Foreign:
+    def ready(self, number: int = 1, *, address: str | None = None, **said: object) -> Foreign:
         """Return a simulated peer that has entered. Its events and effects are already consumed."""
-        peer = Foreign(self, number)
+        peer = Foreign(self, number, address=address, port=PORT + number if address == ADDRESS else PORT)
         peer.hello(**said)  # type: ignore[arg-type]
         self.events()
         self.effects()

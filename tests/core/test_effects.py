@@ -19,7 +19,7 @@ def test_an_effect_is_a_small_immutable_tuple(kind):
 
 
 def test_the_unions_hold_every_kind_and_all_names_them():
-    assert {kind.__name__ for kind in KINDS} | {"Effect", "Hasten", "StoredMessage", "Report"} == set(effects.__all__)
+    assert {kind.__name__ for kind in KINDS} | {"Effect", "StoredMessage", "Report"} == set(effects.__all__)
 
 
 def test_the_first_field_of_link_messages_is_the_link():

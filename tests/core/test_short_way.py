@@ -2,22 +2,20 @@
 
 import pytest
 
-from tests.core.rig import Rig, peer_id
+from tests.core.rig import ADDRESS, Rig, peer_id
 from zyre.config import Limits
 from zyre.core.effects import Send
 from zyre.core.membership.direct_links import DirectLink
 from zyre.core.messaging.outcome import Outcome
 from zyre.core.peers.outqueue import MAX_SMALL_BYTES
-from zyre.core.profile import RULES_OF_0_1
 from zyre.wire import zre
 
 HEADERS = {"X-ZYRE-EXT-2": "tally chunk direct"}
 
 
 def meet():
-    # without congestion control, which adds its own probes
-    rig = Rig(extensions=("tally", "chunk", "direct"), rules=RULES_OF_0_1)
-    return rig, rig.ready(headers=HEADERS)
+    rig = Rig(extensions=("tally", "chunk", "direct"))
+    return rig, rig.ready(address=ADDRESS, headers=HEADERS)  # on this computer, because congestion control adds probes
 
 
 def state(rig, peer):

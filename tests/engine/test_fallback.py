@@ -25,7 +25,6 @@ CONNECTING = (
     "direct.opening._Attempt.read",
     "direct.links.new_connection",
     "direct.factory.stream_of",
-    "direct.readiness.Readiness.await_peer",
 )
 OFFERING = ("direct.opening.listen_unix", "direct.handshakes.Offering.offer", "direct.handshakes.Offering.answer")
 DIALLING = ("direct.opening.ways_to", *(f"direct.handshakes.Accepting.{one}" for one in ("take", "greeting", "check")))

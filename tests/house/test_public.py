@@ -11,7 +11,6 @@ from types import ModuleType
 import pytest
 
 import zyre
-import zyre.lowlevel
 from tests.house.checks import LAYERS, ROOT
 
 PUBLIC = {
@@ -50,22 +49,6 @@ PUBLIC = {
     "TransportNotSupported", "UnexpectedMessage", "WrongState", "WrongUse",
 }  # fmt: skip
 
-LOWLEVEL = {
-    # the machine and what drives it
-    "Machine", "NodeMachine", "NodeProfile", "Driver", "Tap", "Links", "Transport", "Clock", "Alarm", "Store",
-    "Outcome",
-    # effects and reports
-    "Effect", "OpenLink", "Send", "AskRoom", "CloseLink", "Broadcast", "Probe", "Hasten", "Keep", "Discard", "Mark",
-    "Report", "LinkBlocked", "LinkWritable", "LinkFailed", "LinkLost", "LinkRefused", "LinkAnswered", "LocalityChanged",
-    "Persisted", "NotPersisted", "Restored", "Taken",
-    # where a node is
-    "Endpoint", "Interface", "Locality",
-    # the protocol as tables
-    "TRANSITIONS", "PeerState", "Input", "Action", "Phase", "Violation",
-    # codecs, by module
-    "beacon", "extension", "primitives", "zre",
-}  # fmt: skip
-
 
 def visible(module):
     """The public names of a module, without the submodules that happen to be loaded."""
@@ -77,9 +60,8 @@ def visible(module):
     )
 
 
-@pytest.mark.parametrize(("module", "meant"), [(zyre, PUBLIC), (zyre.lowlevel, LOWLEVEL)])
-def test_a_module_has_exactly_the_public_names_of_its_list(module, meant):
-    assert sorted(visible(module)) == sorted(meant)
+def test_the_package_has_exactly_the_public_names_of_its_list():
+    assert sorted(visible(zyre)) == sorted(PUBLIC)
 
 
 def test_an_accidental_public_name_is_reported(monkeypatch):
@@ -99,7 +81,7 @@ def imported_by_the_docs():
 def documented():
     """The classes and functions of the documented interface, by name."""
     names = {*imported_by_the_docs()}
-    names |= {("zyre", name) for name in PUBLIC} | {("zyre.lowlevel", name) for name in LOWLEVEL}
+    names |= {("zyre", name) for name in PUBLIC}
     found = {f"{module}.{name}": getattr(importlib.import_module(module), name) for module, name in names}
     return {name: value for name, value in found.items() if inspect.isclass(value) or inspect.isfunction(value)}
 
@@ -124,7 +106,7 @@ def _methods(kind):
 
 def test_the_documented_interface_has_docstrings():
     shown = documented()
-    assert {"zyre.Node", "zyre.lowlevel.Driver", "zyre.sockets.Socket"} <= set(shown)
+    assert {"zyre.Node", "zyre.sockets.Socket"} <= set(shown)
     assert [missing for name, value in shown.items() for missing in without_docstring(name, value)] == []
 
 

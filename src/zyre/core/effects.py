@@ -34,7 +34,6 @@ __all__ = [
     "Dropped",
     "Effect",
     "ExpectDirect",
-    "Hasten",
     "FewDescriptors",
     "HelloFrom",
     "Keep",
@@ -123,12 +122,6 @@ class Probe(NamedTuple):
 
     link: int
     endpoint: str
-
-
-class Hasten(NamedTuple):
-    """No longer used. Kept because ``zyre.lowlevel`` exports the name."""
-
-    link: int
 
 
 class Keep(NamedTuple):
@@ -531,10 +524,8 @@ class Dropped(NamedTuple):
 
 
 class StoredMessage(NamedTuple):
-    """A durable message that was read from disk. ``left`` is its remaining time to live in seconds.
-
-    ``number`` is its sequence number. In journals of earlier versions it can be 0, and the message is then given a new
-    one.
+    """A durable message that was read from disk. ``left`` is its remaining time to live in seconds, and ``number`` is
+    its sequence number.
     """
 
     peer: PeerId

@@ -57,7 +57,7 @@ from zyre.core.peers.groups import Groups
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.peers.reach import Reach
 from zyre.core.peers.sequence import missed_before
-from zyre.core.profile import RULES_OF_1_0, NodeProfile
+from zyre.core.profile import NodeProfile
 from zyre.core.security.key_rotation import KeyRotation
 from zyre.core.security.revocations import Revocations
 from zyre.core.states import ALIVE, PENDING, READY, Violation
@@ -121,9 +121,7 @@ class NodeMachine:
         self.deadlines = self._timers = Deadlines[object]()
         self.directory = Directory(profile.config.limits.peers, proven=profile.proven)
         self._own_hello = OwnHello(profile, groups)
-        self._delivery = Delivery(
-            profile.config.limits, self.counters, self.asides, has_congestion_control=profile.rules >= RULES_OF_1_0
-        )
+        self._delivery = Delivery(profile.config.limits, self.counters, self.asides)
         shared = Shared(
             profile,
             self._own_hello,
@@ -143,8 +141,8 @@ class NodeMachine:
         self._handlers: dict[int, Handler] = {}
         self._parts = self._make_parts(shared, signer)
         self._membership.set_parts(self._parts, large=self.overlay, detours=self.circuits)
-        if "news" not in profile.extensions:
-            self.ignore_patterns()
+        if not profile.extensions:
+            self._ignore_patterns()
         self._exits = self.circuits.exits
         self._report_handlers: dict[type, ReportHandler] = {}
         self._timer_handlers: dict[type, ReportHandler] = {}
@@ -239,8 +237,8 @@ class NodeMachine:
             self.transfers,
         )
 
-    def ignore_patterns(self) -> None:
-        """Disable subscriptions by pattern: treat the header X-PATTERNS like any other header, as version 1.0 does."""
+    def _ignore_patterns(self) -> None:
+        """Treat X-PATTERNS like any other header, as a plain 36/ZRE node does."""
         of_peers = self._groups.followers, self.directory.listed_followers, self.guests.table.followers
         for followers in (self._groups.own_patterns, *of_peers):
             followers.is_enabled = False

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Iterable, Mapping
 from typing import Final, NamedTuple
 
 from zyre.config import (
@@ -21,16 +21,7 @@ from zyre.errors import InvalidConfig
 from zyre.identity import PeerId
 from zyre.valid_names import check_collection, check_group, check_headers, check_name
 
-__all__ = ["CURRENT_RULES", "RULES_OF_0_1", "RULES_OF_1_0", "RULES_OF_1_1", "NodeProfile", "rules_before_numbering"]
-
-# A journal must replay to the same events in every later version. So a change that makes the core react differently to
-# the same inputs must add a number here, and keep the old behaviour for nodes with a lower ``NodeProfile.rules``.
-RULES_OF_0_1: Final = 1
-RULES_OF_1_0: Final = 2
-"""Adds congestion control on links to other computers, and refuses a circuit that may lead to a restarted peer."""
-RULES_OF_1_1: Final = 3
-"""Adds subscriptions by pattern, and gives each key rotation its own timeout."""
-CURRENT_RULES: Final = RULES_OF_1_1
+__all__ = ["NodeProfile"]
 
 #: The extensions that the extension ``roster`` requires.
 _ROSTER_REQUIRES: Final = frozenset({"bundle", "empty", "goodbye", "incarnation", "news", "tally"})
@@ -40,15 +31,6 @@ _GAPS_REQUIRES: Final = frozenset({"incarnation", "tally"})
 _CIRCUITS_REQUIRES: Final = frozenset({"goodbye", "incarnation", "renewal"})
 #: The extensions that the extension ``ways`` requires.
 _WAYS_REQUIRES: Final = frozenset({"direct", "incarnation", "renewal"})
-
-
-def rules_before_numbering(extensions: Collection[str]) -> int:
-    """Return the version of the protocol rules for an old journal that does not record it.
-
-    It follows from the recorded extensions: version 1.0 applied its new rules if the extension ``live`` was enabled,
-    and no earlier version has that extension.
-    """
-    return RULES_OF_1_0 if "live" in extensions else RULES_OF_0_1
 
 
 class NodeProfile(NamedTuple):
@@ -71,12 +53,8 @@ class NodeProfile(NamedTuple):
     proven: bool = False
     """Whether received messages include the CURVE key with which their sender has encrypted them."""
     version: str = ""
-    """The version of this package that the node announces to its peers. It is empty in journals from before 1.0, and
-    for a plain 36/ZRE node. It is also empty in simulations, so that the result of a seed does not change with each
-    release."""
-    rules: int = CURRENT_RULES
-    """Which version of the core's behaviour applies. It is below ``CURRENT_RULES`` only when an older journal is
-    replayed."""
+    """The version of this package that the node announces to its peers. It is empty for a plain 36/ZRE node. It is
+    also empty in simulations, so that the result of a seed does not change with each release."""
 
     @classmethod
     def make(

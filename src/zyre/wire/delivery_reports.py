@@ -29,8 +29,7 @@ TALLIED: Final = 69
 #: all messages to that node, including those still in flight.
 FINAL: Final = (1 << 64) - 1
 #: If the field ``link`` of a report has this value, the report says that ``got`` more messages were dropped after they
-#: had arrived, by a full event queue. Older nodes take the value for the number of an unknown connection, and so ignore
-#: the report.
+#: had arrived, by a full event queue.
 DROPS: Final = (1 << 32) - 1
 
 _TALLY: Final = struct.Struct(">IQ")

@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.core.rig import Foreign, Rig, names
+from tests.core.rig import ADDRESS, Foreign, Rig, names
 from zyre.core.effects import (
     AcceptDirect,
     CloseDirect,
@@ -26,7 +26,6 @@ from zyre.core.effects import (
     Send,
     SwitchToDirect,
 )
-from zyre.core.profile import RULES_OF_0_1
 from zyre.wire import delivery_reports, zre
 from zyre.wire.direct import LINK, LinkMessage, Step, decode_link, encode_link, is_link
 from zyre.wire.extensions import encode_extension
@@ -38,9 +37,9 @@ class Pair:
 
     def __init__(self, *more):
         extensions = ["direct", "tally", *more]
-        # without congestion control, which adds its own probes
-        self.rig = Rig(extensions=extensions, rules=RULES_OF_0_1)
-        self.peer = self.rig.ready(headers={"X-ZYRE-EXT-2": " ".join(extensions)})
+        self.rig = Rig(extensions=extensions)
+        # on this computer, because congestion control adds probes
+        self.peer = self.rig.ready(address=ADDRESS, headers={"X-ZYRE-EXT-2": " ".join(extensions)})
         self.link = self.peer.link
 
     def report(self, report):

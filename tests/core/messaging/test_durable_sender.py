@@ -8,7 +8,7 @@ import pytest
 from tests.core.rig import LOCALITY, Foreign, Rig, fates, peer_id
 from tests.support.seeds import seeds
 from zyre.config import Limits, NodeConfig, Timing
-from zyre.core.effects import Discard, Keep, NotPersisted, Persisted, Restored, Send, StoredMessage, Taken
+from zyre.core.effects import Discard, NotPersisted, Persisted, Restored, Send, StoredMessage, Taken
 from zyre.core.host import Empty
 from zyre.core.journal.checkpoint import freeze, thaw
 from zyre.core.messaging.durable_stream import DurableOutbox
@@ -482,15 +482,6 @@ def test_messages_that_expired_before_a_restart_are_not_sent():
     sent = [zre.unpack_header(effect.frames[0])[0] for effect in rig.effects() if isinstance(effect, Send)]
     assert durable.LETTERS not in sent
     assert rig.machine.transfers.fates(peer.id) == Fates(offered=1, expired=1)
-
-
-def test_a_message_that_had_not_expired_after_all_gets_a_new_number(rig):
-    peer = entered(rig)
-    rig.machine.durable.keep(peer.id, 1, "", (b"new",), 60.0, rig.now)
-    rig.machine.take_effects()
-    rig.machine.receive_report(Restored((StoredMessage(peer.id, 0, "G", (b"old",), 30.0),), (), ()), rig.now)
-    (kept,) = (effect for effect in rig.machine.take_effects() if isinstance(effect, Keep))
-    assert kept[2:] == (STREAM, 2, "G", (b"old",), 30.0)
 
 
 def test_messages_of_unknown_streams_or_after_a_gap_are_ignored(rig):

@@ -380,7 +380,7 @@ def test_sending_to_all_sends_the_same_frames_as_sending_to_each(described, cont
 
 
 def test_a_held_question_does_not_count_messages_that_are_sent_again_after_it():
-    delivery, record = Delivery(Limits(), Counters(), [], has_congestion_control=True), Desk().record
+    delivery, record = Delivery(Limits(), Counters(), []), Desk().record
     record.overlay = Link(record, 0.0)
     for text in (b"arrives", b"is lost with a direct connection"):
         delivery.offer(record, zre.WHISPER, b"", (text,))

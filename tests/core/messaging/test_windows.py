@@ -4,11 +4,10 @@ from unittest.mock import Mock
 
 import pytest
 
-from tests.core.rig import Rig, names
+from tests.core.rig import ADDRESS, EXTENDED, Rig, names
 from zyre.config import Limits
 from zyre.core.effects import LinkBlocked, LinkWritable, Pressure
 from zyre.core.messaging.outcome import Outcome
-from zyre.core.profile import RULES_OF_0_1
 from zyre.fates import Fates
 from zyre.wire import bundle, chunk, zre
 from zyre.wire.delivery_reports import TALLIED, TALLY, Tallied, decode_tally, encode_tallied, encode_tally
@@ -28,13 +27,12 @@ def rig():
         kept_bytes=20_000,
         unfinished_bytes=10,
     )
-    # without congestion control, which adds its own probes
-    return Rig(extensions=["tally", "bundle", "chunk"], limits=limits, rules=RULES_OF_0_1)
+    return Rig(extensions=["tally", "bundle", "chunk"], limits=limits)
 
 
 @pytest.fixture
 def peer(rig):
-    return rig.ready(headers={"X-ZYRE-EXT-2": "tally bundle chunk"})
+    return rig.ready(address=ADDRESS, headers=EXTENDED)  # on this computer, because congestion control adds probes
 
 
 def whisper(peer, *frames):

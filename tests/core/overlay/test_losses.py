@@ -9,7 +9,6 @@ import pytest
 from tests.sim.recorded import record
 from zyre.config import SUPPORTED_EXTENSIONS, Limits, NodeConfig
 from zyre.core.journal.checkpoint import freeze
-from zyre.core.journal.journal import encode_profile
 from zyre.core.messaging.absences import Absences
 from zyre.core.messaging.send_queue import MessagesLost
 from zyre.events import Exit, Gap, Shout
@@ -235,16 +234,9 @@ def test_shouts_during_a_long_cut_arrive_or_are_counted_once(size):
     assert missed(receiver, sender) + len(events(receiver, Shout)) == 40
 
 
-@pytest.mark.parametrize("is_earlier", [False, True])
-def test_the_journal_of_a_long_cut_is_replayed_as_its_version_told_it(is_earlier, tmp_path, monkeypatch):
-    if is_earlier:
-        monkeypatch.setattr(
-            "zyre.engine.storage.journal_file.encode_profile",
-            lambda *profile, **about: encode_profile(*profile, **about).replace(b"gaps_across_exits", b"unknown"),
-        )
+def test_the_journal_of_a_long_cut_is_replayed_with_its_gap(tmp_path):
     cluster = Cluster(1)
     sender, receiver = cluster.nodes[0], record(cluster.world, "recorded", tmp_path / "journal", groups=["all"])
-    receiver.machine.gaps.counts_across_exits = not is_earlier
     cluster.world.run_for(3.0)
     cluster.world.partition([sender], [receiver])
     shout_slowly(cluster, sender, 40 * ["text"], 1.0)
@@ -252,4 +244,4 @@ def test_the_journal_of_a_long_cut_is_replayed_as_its_version_told_it(is_earlier
     cluster.world.run_for(30.0)
     receiver.recorder.close()
     replayed = [event for moment in Replay(tmp_path / "journal") for event in moment.events]
-    assert [event.missed for event in replayed if isinstance(event, Gap)] == ([] if is_earlier else [40])
+    assert [event.missed for event in replayed if isinstance(event, Gap)] == [40]

@@ -19,7 +19,7 @@ from zyre.support.frozen_dict import FrozenDict
 from zyre.valid_names import check_group
 from zyre.wire import zre
 from zyre.wire.discovery.envelope import CLUSTER_HEADER
-from zyre.wire.extensions import VERSION_HEADER, application_headers, offered_extensions, told_protocol, told_version
+from zyre.wire.extensions import application_headers, offered_extensions, told_protocol, told_version
 from zyre.wire.incarnations import read_dialled, read_incarnation
 
 __all__ = [
@@ -66,7 +66,6 @@ class HelloFields:
     """If this HELLO replies to a connection that this node's application has requested: the endpoint that was dialled.
     Otherwise empty."""
     group_count: int
-    header_count: int
     longest_header: int
     has_reachable_address: bool = False
     """Whether the endpoint has an IP address that is valid on other computers, too, so that it needs no correction."""
@@ -122,7 +121,7 @@ def judge_hello(frames: Sequence[bytes], limits: Limits) -> ReceivedHello | Viol
     hello_fields = hello.hello_fields
     if (
         hello_fields.group_count > limits.groups
-        or hello_fields.header_count > limits.headers
+        or len(hello_fields.headers) > limits.headers
         or hello_fields.longest_header > limits.header_value
     ):
         return Violation.HELLO_REFUSED
@@ -164,9 +163,6 @@ def decode_fields(frame: bytes) -> HelloFields | Violation:
         dialled="" if is_answer else dialled,
         answered=dialled if is_answer else "",
         group_count=len(hello.groups),
-        # The header with the sender's version does not count towards the limit on headers. Version 1.0 added it, and a
-        # limit that a program chose for earlier versions must still be high enough.
-        header_count=len(hello.headers) - (VERSION_HEADER in hello.headers),
         longest_header=max((len(value.encode()) for value in hello.headers.values()), default=0),
         has_reachable_address=endpoint.is_tcp and not endpoint.any_host and is_reachable_address(endpoint.host),
         subscriptions=hello.headers.get(SUBSCRIPTIONS_HEADER, ""),

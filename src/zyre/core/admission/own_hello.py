@@ -46,7 +46,6 @@ class OwnHello:
         "_groups",
         "_hellos",
         "_incarnation",
-        "_max_headers",
         "_name",
         "_package_version",
         "_common_endpoint",
@@ -70,7 +69,6 @@ class OwnHello:
         """The program's conflated subscriptions: the messages of which it wants only the newest."""
         self._name = profile.name
         self._package_version = profile.version
-        self._max_headers = profile.config.limits.headers
         self._cluster = profile.cluster.name
         self._certificate = profile.certificate
         self._extensions = profile.extensions
@@ -174,7 +172,7 @@ class OwnHello:
         return hello
 
     def _encode(self, endpoint: str, answer: bool, dialled: str) -> bytes:
-        headers = dict(self.headers)
+        headers = with_version(self.headers, self._package_version)
         if self._extensions:
             headers[EXTENSION_HEADER] = format_extensions(self._extensions)
         if self.subscriptions:
@@ -185,10 +183,6 @@ class OwnHello:
             headers[CERTIFICATE_HEADER] = self._certificate
         if self._incarnation:
             headers[INCARNATION_HEADER] = format_incarnation(self._incarnation, answer=answer, dialled=dialled)
-        # Leave out the header with our version if the HELLO would then exceed the limit on the number of headers. Peers
-        # with a version before 1.0 count that header too, and would refuse this node.
-        if len(headers) < self._max_headers:
-            headers = with_version(headers, self._package_version)
         return zre.encode_hello(
             zre.Hello(
                 endpoint=endpoint,

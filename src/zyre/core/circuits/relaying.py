@@ -20,7 +20,6 @@ from zyre.core.membership.membership import Membership
 from zyre.core.own_addresses import is_reachable_address
 from zyre.core.part import Component, Shared
 from zyre.core.peers.peer import PeerRecord
-from zyre.core.profile import RULES_OF_1_0
 from zyre.core.security.key_rotation import KeyRotation
 from zyre.core.states import READY
 from zyre.endpoint import Endpoint
@@ -67,7 +66,6 @@ class Relaying(Component):
         self._max_relayed_pairs = shared.profile.config.limits.relayed_pairs
         self._membership, self._rules, self._table, self._search = membership, rules, table, search
         self._renewal = renewal
-        self._minds_restarts = shared.profile.rules >= RULES_OF_1_0
 
     @property
     def is_full(self) -> bool:
@@ -118,7 +116,7 @@ class Relaying(Component):
         old peer.
         """
         other = self._directory.at_endpoint(Endpoint.parse(circuit.contact))
-        if other is None or other.peer == circuit.peer or not self._minds_restarts:
+        if other is None or other.peer == circuit.peer:
             return False
         return other.received == other.received_at_doubt
 

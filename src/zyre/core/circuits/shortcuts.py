@@ -140,8 +140,8 @@ class Shortcuts(Component):
             self._renewal.retransmit_pause(record)
         elif other is not None and other.relay is None and other.began_at > circuit.began_at:
             self._leave(record, trial, endpoint, now)
-        elif endpoint.is_tcp and (reached := trial.reached or trial.last_reached) is not None:
-            self._leave(record, trial, reached, now)  # checkpoints from version 0.4 lack ``last_reached``
+        elif endpoint.is_tcp and trial.last_reached is not None:
+            self._leave(record, trial, trial.last_reached, now)
 
     def release_left(self, record: PeerRecord, endpoint: Endpoint) -> None:
         """Stop keeping old circuits open for a peer, because its new HELLO shows that it now uses ``endpoint``

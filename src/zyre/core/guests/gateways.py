@@ -24,6 +24,7 @@ from zyre.core.peers.peer import PeerRecord
 from zyre.core.states import READY, Violation
 from zyre.core.timers import NEVER
 from zyre.identity import PeerId
+from zyre.support.token_bucket import TokenBucket
 from zyre.wire.extensions import application_headers
 from zyre.wire.guests import (
     CHANGE,
@@ -52,28 +53,23 @@ class _Gateway:
     """The state for another node that represents guests: the number of the last change that it has reported, and a
     token bucket that limits the rate of its changes."""
 
-    __slots__ = ("tokens", "edition", "listed", "lost", "refilled_at")
+    __slots__ = ("_changes", "edition", "listed", "lost")
 
-    def __init__(self, now: float) -> None:
+    def __init__(self) -> None:
         self.edition = 0
         """Number of the last change to the node's guests that was applied here."""
         self.listed: set[PeerId] | None = None
         """The guests in those parts of the node's guest list that have arrived so far; None while no list is
         arriving."""
-        self.tokens = float(MAX_BURST_CHANGES)
-        """The tokens in the bucket: the number of changes that the node may report right now. See
-        ``limits.MAX_CHANGES_PER_SECOND``."""
-        self.refilled_at = now
+        self._changes = TokenBucket(MAX_CHANGES_PER_SECOND, MAX_BURST_CHANGES)
         self.lost = False
         """Whether the node has left, but its guests are not marked as lost yet."""
 
     def takes_change(self, now: float) -> bool:
         """Count one change that the node has reported about its guests. Returns False if it exceeds the rate limit."""
-        self.tokens = min(float(MAX_BURST_CHANGES), self.tokens + MAX_CHANGES_PER_SECOND * (now - self.refilled_at))
-        self.refilled_at = now
-        if self.tokens < 1:
+        if self._changes.pause(now):
             return False
-        self.tokens -= 1
+        self._changes.take()
         return True
 
 
@@ -114,7 +110,7 @@ class Gateways(Component):
         """
         gateway = self._known.get(record.peer)
         if gateway is None:
-            gateway = self._known[record.peer] = _Gateway(now)
+            gateway = self._known[record.peer] = _Gateway()
         states = [decode_guest(frame, MAX_DESCRIPTION_BYTES) for frame in frames]
         if message.flags & CHANGE:
             if message.edition > gateway.edition + 1:

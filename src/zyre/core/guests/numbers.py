@@ -5,8 +5,7 @@ bits:
     1 bit set | 19 bits for the sender's process | 32 bits that count its messages | 12 bits for the place
 
 A *stream* is the messages from one sender to one group or peer. The *place* is a message's sequence number within its
-stream, which lets a receiver notice a missing message. Numbers from earlier versions have no place: their first bit is
-clear, and 31 bits identify the process.
+stream, which lets a receiver notice a missing message.
 """
 
 from __future__ import annotations
@@ -24,11 +23,11 @@ MAX_STREAMS: Final = 10_000
 #: Size of the window for detecting duplicates: this many recent message numbers are remembered for each stream. A
 #: number that is older than the window counts as a duplicate.
 _DUPLICATE_WINDOW_MESSAGES: Final = 4096
-#: Bridges of earlier versions let short messages overtake messages with more than this many bytes, which would look
-#: like a loss. So these long messages get no sequence number within their stream (their place is 0), and receivers do
-#: not check their order.
+#: Short messages may overtake long ones, which travel in pieces. That would look like a loss. So messages with more
+#: than this many bytes get no sequence number within their stream (their place is 0), and receivers do not check their
+#: order.
 _MAX_ORDERED_BYTES: Final = 63 << 10
-_HAS_PLACE: Final = 1 << 63
+_FIRST_BIT: Final = 1 << 63
 _PROCESSES, _PROCESS_SHIFT = (1 << 19) - 1, 44
 _PLACES, _PLACE_BITS = (1 << 12) - 1, 12
 
@@ -39,12 +38,12 @@ Stream: TypeAlias = tuple[PeerId, str]
 def process_of(number: int) -> int:
     """Return the part of a message number that identifies the sending process. Numbers of different processes cannot be
     compared, because a restarted sender may use smaller numbers than before."""
-    return number >> (_PROCESS_SHIFT if number >= _HAS_PLACE else 32)
+    return number >> _PROCESS_SHIFT
 
 
 def place_of(number: int) -> int:
     """Return a message's sequence number within its stream (its place), or 0 if it has none."""
-    return number & _PLACES if number >= _HAS_PLACE else 0
+    return number & _PLACES
 
 
 def missed_between(earlier: int, later: int) -> int:
@@ -80,7 +79,7 @@ class Numbers:
         self._begin(process)
 
     def _begin(self, process: int) -> None:
-        self._last = _HAS_PLACE | process % _PROCESSES << _PROCESS_SHIFT
+        self._last = _FIRST_BIT | process % _PROCESSES << _PROCESS_SHIFT
         self._places: dict[Hashable, int] = {}
 
     def next(self, stream: Hashable, content: Sequence[bytes | memoryview]) -> int:

@@ -23,8 +23,7 @@ _REORDER_TIMEOUT: Final = 5
 #: Maximum number of messages of one stream that are held back. It must stay below 4,095, where the sequence numbers
 #: within a stream wrap around.
 _MAX_HELD_MESSAGES: Final = 4000
-#: Seconds after a stream's first message at which the query about earlier, lost messages is retried. There are only two
-#: retries, because senders of earlier versions never reply.
+#: Seconds after a stream's first message at which the query about earlier, lost messages is retried.
 _QUERY_RETRY_SECONDS: Final = (10, 30)
 
 
@@ -77,8 +76,8 @@ class ReorderBuffer:
             self._deliver(stream, content)
         elif progress is None or process_of(number) != process_of(progress.last):
             # Begin a new stream: this is the sender's first message, or the sender has restarted. A message without a
-            # number also ends the old stream. A bridge of an earlier version may have stripped the number, which would
-            # look like a gap later.
+            # number also ends the old stream. Its gateway may have left the number out, which would look like a gap
+            # later.
             self._end(stream)
             if number and len(self._streams) >= MAX_STREAMS:
                 self._end(next(iter(self._streams)))

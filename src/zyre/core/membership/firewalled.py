@@ -17,8 +17,7 @@ from zyre.wire import zre
 
 __all__ = ["FirewalledPeers"]
 
-#: The challenge is a HELLO with this text in place of a dialled endpoint. All versions of this package echo that field
-#: in their reply, so the challenge also works with older peers.
+#: The challenge is a HELLO with this text in place of a dialled endpoint. A peer echoes that field in its reply.
 _CHALLENGE: Final = "challenge"
 
 

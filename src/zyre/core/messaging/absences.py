@@ -42,8 +42,6 @@ class CutOff:
     ``buffered`` is the number of reliable shouts that this node stores for the peer until then.
     """
 
-    # Keep ``__slots__``. A fresh node has no CutOff objects, so loading a checkpoint creates them without calling
-    # ``__init__``, and the loader reads ``__slots__`` to learn which attributes to restore.
     __slots__ = ("buffered", "modes", "since")
 
     def __init__(self, peer: Peer, since: float) -> None:

@@ -129,7 +129,7 @@ class DurableSender(Part):
         return any(outbox.has_unsent and self._connected(outbox.peer) for outbox in self._outboxes.values())
 
     def _on_restored(self, report: Restored, now: float) -> None:
-        earliest = {stored.peer: stored.stream for stored in reversed(report.letters) if stored.number}
+        earliest = {stored.peer: stored.stream for stored in reversed(report.letters)}
         for peer, stream, number in report.streams:
             self._outboxes[peer] = DurableOutbox(peer, earliest.get(peer) or stream, number)
             self._await_entries(self)
@@ -137,9 +137,6 @@ class DurableSender(Part):
                 # The clock was set back since an earlier run. New streams must still get higher numbers.
                 self._epoch = self._stream_after(stream)
         for stored in report.letters:
-            if not stored.number:
-                self._accept(stored.peer, 0, stored.group, stored.content, stored.left, now)
-                continue
             size_bytes, outbox = sum(map(len, stored.content)), self._outboxes[stored.peer]
             if stored.stream:
                 outbox.begin(stored.stream, stored.number)

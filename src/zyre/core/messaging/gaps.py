@@ -71,8 +71,6 @@ class Gaps(Part, LossCounter):
         self._await_entries = await_entries
         self._recover = recover
         self.absences = Absences(shared.profile.config.limits.peers)
-        self.counts_across_exits = True
-        """False only when replaying the journal of an old version, which reported no losses after an Exit event."""
         self._pairs: dict[PeerId, Pair] = {}
         self._forgotten: dict[PeerId, int] = {}
         """The peers for which the counts were deleted most recently, each with its incarnation."""
@@ -128,7 +126,7 @@ class Gaps(Part, LossCounter):
 
     def entered(self, record: PeerRecord, now: float) -> None:
         if (absence := self.absences.peers.get(record.peer)) is not None:
-            if absence.incarnation == record.incarnation and self.counts_across_exits:
+            if absence.incarnation == record.incarnation:
                 record.is_first_link = False
             self.on_return(record.to_public(), record.incarnation)
         self.doubt(record)
@@ -248,7 +246,7 @@ class Gaps(Part, LossCounter):
         self._delivery.send_past(record, TOTAL_OK, encode_extension(TotalOk(total.serial)))
         if not _counts(record) or not self._is_new_total(total, pair := self._pair_of(record)):
             return
-        was_forgotten = self._forgotten.get(record.peer) == record.incarnation or not self.counts_across_exits
+        was_forgotten = self._forgotten.get(record.peer) == record.incarnation
         if was_forgotten and record.is_first_link and not _received(record):
             # This node has deleted its counts for the peer, so the messages in this total may well have arrived
             # earlier. Accept the total as the new starting point instead of reporting a Gap.

@@ -194,7 +194,6 @@ class Delivery:
         "_hello_frames",
         "_max_round_bytes",
         "_hello",
-        "_has_congestion_control",
         "_limits",
         "_links",
         "_window_bytes",
@@ -215,12 +214,7 @@ class Delivery:
         "want_direct",
     )
 
-    def __init__(
-        self, limits: Limits, counters: Counters, asides: list[object], *, has_congestion_control: bool = False
-    ) -> None:
-        self._has_congestion_control = has_congestion_control
-        """Whether to use congestion control and to watch slow peers. False when replaying the journal of an earlier
-        version, which lacks the report requests and timers for that."""
+    def __init__(self, limits: Limits, counters: Counters, asides: list[object]) -> None:
         self.asides = asides
         self._limits = limits
         self._backlog_limit = limits.backlog
@@ -428,7 +422,7 @@ class Delivery:
         # In a large cluster, even an urgent shout must not overtake other messages. If the shout is lost, the receiver
         # recovers it by its position among the sender's messages, so that position must not change.
         may_pass = message_id == zre.WHISPER or (message_id == zre.SHOUT and record.overlay is None)
-        passes = may_pass and self._has_congestion_control and is_urgent(content)
+        passes = may_pass and is_urgent(content)
         return _new(Waiting, (message_id, fields, content, messages, weight_of(fields, content), passes))
 
     def _offer_in_chunks(self, record: PeerRecord, message_id: int, fields: bytes, content: Sequence[bytes]) -> Outcome:
@@ -445,8 +439,6 @@ class Delivery:
     ) -> None:
         """Record that a message to a peer has to wait, so that ``slow_peers`` starts to watch the peer. ``size_bytes``
         is the size of the message, or 0 if it is urgent."""
-        if not self._has_congestion_control:
-            return
         lag = record.lag = record.lag or Lag()
         if not lag.is_watched:
             self.effects.append(TimeLink(record.link))
@@ -648,20 +640,13 @@ class Delivery:
             # With shared memory, request a report after each quarter of the window. The receiver stops reporting when
             # its event queue is half full, and a burst can then go on for only one window beyond the last report.
             # Frequent reports keep that allowance from being partly used up already.
-            requests_per_window = (
-                4 if record.direct is not None and record.direct.shares and self._has_congestion_control else 2
-            )
+            requests_per_window = 4 if record.direct is not None and record.direct.shares else 2
             if counters.offered and counters.bytes_since_request >= self._byte_window(record) / requests_per_window:
                 self._request_report(record)
             counters.sent_bytes += size_bytes
 
     def _request_report(self, record: PeerRecord) -> None:
-        if (
-            self._has_congestion_control
-            and not record.counters.opened
-            and record.congestion_window is None
-            and record.is_remote
-        ):
+        if not record.counters.opened and record.congestion_window is None and record.is_remote:
             record.congestion_window = CongestionWindow()
         if record.direct is None or record.direct.is_new:
             self.want_direct(record)
@@ -810,7 +795,7 @@ class Delivery:
             self._requeue(record, message_id, frames)
         elif message_id == delivery_reports.TALLY:
             record.counters.opened = delivery_reports.decode_tally(frames[0])[1] > 0
-            record.owes_report_request = self._has_congestion_control and record.counters.opened
+            record.owes_report_request = record.counters.opened
         elif message_id in self.on_refused:
             self.on_refused[message_id](record, frames)
         else:
@@ -871,7 +856,7 @@ class Delivery:
         self._stop_dropping(record)
         backlog, record.backlog = record.backlog, ()
         for message_id, fields in backlog:
-            if self._has_congestion_control and _asks_too_early(record, message_id, fields):
+            if _asks_too_early(record, message_id, fields):
                 record.owes_report_request = True
             else:
                 self.send(record, message_id, fields)

@@ -112,7 +112,7 @@ class Followers:
         """The subscription of each follower. This dict is never replaced, so the sending code can keep a reference and
         cheaply check whether it is empty."""
         self.is_enabled = True
-        """False in a node without the extension ``news``, and in the replay of a journal of version 1.0 or earlier."""
+        """False in a node without extensions."""
         self._by_group: dict[str, tuple[PeerId, ...]] = {}
 
     def put(self, peer: PeerId, text: str, permitted: tuple[str, ...] | None) -> bool:

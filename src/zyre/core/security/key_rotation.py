@@ -25,7 +25,6 @@ from zyre.core.membership.link_state import Links
 from zyre.core.membership.membership import Membership
 from zyre.core.part import Handler, Part, ReportHandler, Shared
 from zyre.core.peers.peer import PeerRecord
-from zyre.core.profile import RULES_OF_1_1
 from zyre.core.states import PeerState
 from zyre.endpoint import Endpoint
 from zyre.identity import PeerId
@@ -69,7 +68,6 @@ class KeyRotation(Part):
         self._tokens = 0
         self._rotations = 0
         """Number of the latest key rotation, which its timer carries."""
-        self._counts_rotations = shared.profile.rules >= RULES_OF_1_1
         self._unanswered: dict[PeerId, int] = {}
         """Peers that have not replied to PAUSE yet, each with the token that the reply must echo."""
         self._paused_by: set[PeerId] = set()
@@ -135,7 +133,7 @@ class KeyRotation(Part):
     def _on_pause_timeout(self, timer: SilenceDeadline, now: float) -> None:
         # Ignore the timer of an earlier key rotation. If it ended the wait of the current one, the listening socket
         # would be reopened while peers are still sending, and their messages would be lost.
-        if self._asked_to_pause and (timer.number == self._rotations or not self._counts_rotations):
+        if self._asked_to_pause and timer.number == self._rotations:
             self._asked_to_pause.clear()
             self._delivery.effects.append(Rebind())
 

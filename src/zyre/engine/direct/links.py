@@ -11,7 +11,6 @@ import socket
 import threading
 import time
 from collections.abc import Callable, Collection, Sequence
-from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple
 
@@ -41,7 +40,6 @@ from zyre.engine.direct.factory import new_connection
 from zyre.engine.direct.handshakes import Accepting, Keys, Offering, Parties, SecuredAccepting, SecuredOffering
 from zyre.engine.direct.lingering import await_ends
 from zyre.engine.direct.opening import FEATURE, Opener
-from zyre.engine.direct.readiness import Readiness
 from zyre.engine.direct.states import ACKNOWLEDGE, ALTERED, INTACT, REFUSED, WATCHED
 from zyre.engine.direct.streams import IS_LINUX, is_own_user, is_unix, may_be_stalled
 from zyre.engine.direct.watchers import Found, Watcher, new_watcher
@@ -98,8 +96,6 @@ class OtherEnd(NamedTuple):
     parties: Parties
     shares_memory: bool = False
     """Whether both nodes have the extension ``memory``."""
-    has_switched: bool = False
-    """Whether the peer has announced that it sends on the new connection."""
 
 
 def _load_encryption() -> tuple[type[EncryptedConnection], ...]:
@@ -115,7 +111,7 @@ def other_end_of(machine: NodeMachine, link: int) -> OtherEnd | None:
         return None
     parties = Parties(machine.identity.octets, record.peer.octets, record.direct.attempt)
     shares_memory = "memory" in record.extensions
-    return OtherEnd(record.name, machine.directory.frame_of(record), parties, shares_memory, record.direct.announced)
+    return OtherEnd(record.name, machine.directory.frame_of(record), parties, shares_memory)
 
 
 class DirectLinks:
@@ -176,15 +172,13 @@ class DirectLinks:
         self._on_window_open = on_window_open
         self._is_paused = is_paused
         self._opener = Opener(lock, hosts, 0 if config.peer_port else port, self._on_failed)
-        self._readiness = Readiness(self._has_switched, self._on_peer_ready)
         self._check_alarm = EngineAlarm(self._check_records)
         self.memory: SharedMemory | None = None
         """The node's shared memory. It is created for the first connection that can use it."""
         self.limits = config.limits
         self._memory_alarm = EngineAlarm(self._check_memory)
         self.corking = Corking(lock, self._on_unsent)
-        timed = self._opener, self._readiness, self.corking
-        self.alarms = self._check_alarm, self._memory_alarm, *(part.alarm for part in timed)
+        self.alarms = self._check_alarm, self._memory_alarm, self._opener.alarm, self.corking.alarm
         self._engine: Engine
         self._watcher: Watcher | None = None
         self._inbox = -1
@@ -203,7 +197,7 @@ class DirectLinks:
     def prepare(self, engine: Engine) -> None:
         """Open the descriptors that watch connections, before the node starts. Raises OSError if the process has none
         left."""
-        self._engine = self._opener.engine = self._readiness.engine = engine
+        self._engine = self._opener.engine = engine
         self._watcher = new_watcher(engine, self._on_writable)
 
     def open(self, inbox: int, on_readable: Callable[[], bool]) -> int:
@@ -219,7 +213,6 @@ class DirectLinks:
         if self._watcher is not None:
             self._watcher.unwatch()
         self._opener.close()
-        self._readiness.close()
 
     def linger(self) -> Callable[[float], None]:
         """Keep the TCP connections half open when they are closed, so that peers can still read our last messages. Call
@@ -249,7 +242,6 @@ class DirectLinks:
         self._last_sender = None
         self._dealers.direct.clear()
         self._opener.abandon()
-        self._readiness.abandon()
         self.corking.abandon()
         watcher, self._watcher = self._watcher, None
         if watcher is not None:
@@ -469,28 +461,12 @@ class DirectLinks:
             if (peer := self._other_end(link)) is None or self._watcher is None or is_taken:
                 self._give_descriptor()
                 return
-            may_share = peer.shares_memory and keys is None and is_unix(connected)
-            if may_share:
-                self._readiness.await_peer(made)
+            if peer.shares_memory and keys is None and is_unix(connected):
                 with optional("shared memory"):
                     if is_own_user(connected):
                         self._allow_memory(made, identity)
             self.connections[link] = made
-            if not may_share:
-                self._report(DirectReady(link))
-
-    def _has_switched(self, link: int) -> bool:
-        with self._lock:
-            return (peer := self._other_end(link)) is not None and peer.has_switched
-
-    def _on_peer_ready(self, connection: Connection) -> None:
-        with self._lock:
-            if connection.is_open:
-                # The peer shows that it is ready by acknowledging zero messages. Read that acknowledgement now: if it
-                # stayed in the socket, we would later mistake it for an unread message.
-                with suppress(OSError):
-                    connection.reader.take_ack()
-                self._report(DirectReady(connection.link))
+            self._report(DirectReady(link))
 
     def _allow_memory(self, connection: Connection, identity: bytes) -> None:
         with delaying_forks():

@@ -121,7 +121,8 @@ def load_one_file(path: Pathname, remedy: str = _REMEDY) -> Certificate:
         certificate = _certificate_in(settings, path)
     except InvalidKey as error:
         raise InvalidKey(f"{error.what} in {path}", error.why) from None
-    # Files of CZMQ and of earlier versions have no checksum, so detect damage by checking that the two keys match.
+    # Files that CZMQ or earlier versions have stored have no checksum, so detect damage by checking that the two keys
+    # match.
     secret = certificate.secret_key
     if secret is not None and pair_from(decode_key(secret)).public != certificate.public_key:
         raise DamagedSettings(path, "its two keys do not belong together", _LOSS, remedy)

@@ -11,7 +11,7 @@ both exchange these messages:
                                   <- encrypted: its name, and its new public keys
     encrypted: the signed certificate, the authority's key, the list of revoked keys   ->
                                   <- encrypted: done
-    encrypted: done (a receipt, which versions up to 0.4 do not send)   ->
+    encrypted: done (a receipt)   ->
 
 The key exchange SPAKE2 (library ``spake2``) derives a key from the code. An eavesdropper learns nothing that would help
 to try codes offline, and an impostor can try only one code in each exchange. The enrolling side must prove first that

@@ -5,7 +5,7 @@ A generated secret has a prefix, 160 random bits and a checksum, so that damage 
     zsec1-abcd-efgh-ijkl-mnop-qrst-uvwx-yz23-4567-0123abcd
 
 The checksum is part of the secret itself, so the file needs no special format: it has one secret on each line. People
-can add lines of their own, and earlier versions and ``ZYRE_SECRET=$(cat FILE)`` read the same secret from it.
+can add lines of their own, and ``ZYRE_SECRET=$(cat FILE)`` reads the same secret from it.
 """
 
 from __future__ import annotations
@@ -28,14 +28,13 @@ __all__ = [
     "other_than_secret",
 ]
 
-#: If this comment precedes a line, that line is accepted as a secret even if it looks like a title or a remark. Earlier
-#: versions ignore it like any other comment.
+#: If this comment precedes a line, that line is accepted as a secret even if it looks like a title or a remark.
 SECRET_FOLLOWS: Final = "# the next line is a secret"
 _PREFIX: Final = "zsec1-"
 #: Size of a secret in bytes. 160 bits are too many to guess, and few enough to read out over a telephone.
 _SECRET_BYTES: Final = 20
 _GROUP_CHARS: Final = 4
-#: Matches a truncated secret in the format of earlier versions, which had eight groups and no prefix.
+#: Matches a truncated secret in a file that an earlier version has stored, with eight groups and no prefix.
 _EARLIER_BEGINNING: Final = re.compile(r"([a-z2-7]{4}-){1,7}[a-z2-7]{0,3}|([a-z2-7]{4}-){1,6}[a-z2-7]{4}")
 #: The characters that begin a comment in common languages. The last one is the "#" of East Asian keyboards.
 _REMARK_SIGN: Final = r"(?i:rem\b|//|/\*|\*|;|--|::|%|!|>|<!--|\uff03)"
@@ -112,7 +111,7 @@ def damage_in(text: str) -> str:
 
 
 def may_be_cut(text: str) -> bool:
-    """Whether the file seems to end in the middle of a secret in the format of earlier versions. That format has no
+    """Whether the file seems to end in the middle of a secret that an earlier version has stored. That format has no
     checksum, so the text could also be a complete secret that a person has chosen.
     """
     return _EARLIER_BEGINNING.fullmatch(text.rpartition("\n")[2]) is not None

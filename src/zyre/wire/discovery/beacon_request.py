@@ -1,8 +1,8 @@
 """A datagram that asks a node for its beacon. A node behind a NAT uses it to learn the TCP port and the key of a node
 outside.
 
-The request has the format of a goodbye beacon (port 0) from a node that does not exist, so other implementations and
-earlier versions ignore it. It is exactly as long as the beacon that is sent in reply.
+The request has the format of a goodbye beacon (port 0) from a node that does not exist, so other implementations
+ignore it. It is exactly as long as the beacon that is sent in reply.
 
 Specified in docs/reference/protocol/formats.md.
 """

@@ -117,8 +117,6 @@ class Topic:
 class Polls(Component):
     """Forwards polls and merges their replies. A subclass starts polls, and decides this node's reply."""
 
-    # Keep ``__slots__``. A new node has no Polls objects, so loading a checkpoint creates them without calling
-    # ``__init__``, and the loader reads ``__slots__`` to learn which attributes to restore.
     __slots__ = ("_large", "_max_members", "_number", "_own", "_reach", "_topics")
 
     message_id: ClassVar[int]
