@@ -13,19 +13,24 @@ import random
 import time
 from pathlib import Path
 from typing import Final
+from unittest import mock
 
 import zyre
 from bench.harness.children import python
 from bench.harness.network import enter, unused_port
+from zyre.config import SUPPORTED_EXTENSIONS
+from zyre.core.discovery.introductions import Introductions
 
-#: The nodes of the crowd know no others, because they do not support introductions.
-_EXTENSIONS: Final = ("bundle", "direct", "goodbye", "probe", "services", "tally")
+#: Relays and the list of members of a large cluster would connect the nodes of the crowd with each other.
+_EXTENSIONS: Final = SUPPORTED_EXTENSIONS - {"circuits", "roster"}
 _TICK: Final = 0.1
 _SETTLE: Final = 8.0
 
 
 def crowd(count: int, endpoint: str) -> None:
     """Run nodes with changing rates until the process is killed."""
+    # The nodes ask for no introductions, so each knows only its neighbours and ``zyre top``.
+    mock.patch.object(Introductions, "entered").start()
     nodes = [
         zyre.Node(f"node{number:03}", port=0, interface="lo", groups=["ROOM"], extensions=_EXTENSIONS)
         for number in range(count)

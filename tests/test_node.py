@@ -71,7 +71,7 @@ class TestArguments:
             ({"port": 70000}, zyre.InvalidConfig, "from 0 to 65535"),
             ({"port": "5670"}, zyre.InvalidConfig, "from 0 to 65535"),
             ({"config": {}}, zyre.InvalidConfig, "zyre.NodeConfig"),
-            ({"extensions": "empty"}, zyre.InvalidConfig, "('empty',)"),
+            ({"extensions": "empty"}, zyre.InvalidConfig, "collection of names"),
             ({"extensions": ["warp"]}, zyre.InvalidConfig, "choose from: bulletin, bundle"),
         ],
     )

@@ -20,9 +20,12 @@ from zyre.support.sizes import read_size
 from zyre.valid_names import check_cluster
 
 __all__ = [
+    "BASE_EXTENSIONS",
     "DISCOVERY_PORT",
+    "IN_ORDER",
     "PEER_PORTS",
     "NOTICES",
+    "OPTIONAL_EXTENSIONS",
     "PRIVATE",
     "SAME_UUID",
     "SUPPORTED_EXTENSIONS",
@@ -65,51 +68,57 @@ CLOCKS: Final = ("cluster", "system")
 #: firewall opens these ports, up to 64 nodes on one computer can be reached.
 PEER_PORTS: Final = 64
 
-#: Extensions of the protocol 36/ZRE that this version supports. Nodes list theirs in the HELLO header X-ZYRE-EXT-2, and
-#: use an extension only with peers that list it.
+#: The base set of extensions of the protocol 36/ZRE. A node has all of them, or is a plain 36/ZRE node without any.
 #: ``bulletin``     members of a cluster with an authority exchange the latest list of revoked keys
 #: ``bundle``       several small messages are sent as one
 #: ``calm``         most neighbours in a large cluster send rare signs of life while all is well
 #: ``chunk``        large messages are sent in pieces, with other messages between them
-#: ``circuits``     neighbours forward for peers that cannot reach each other; see docs/reference/protocol/relays.md
-#: ``crowd``        a node may represent more than 1,000 guests
-#: ``direct``       two nodes use one connection without ZeroMQ; see core/membership/direct_links.py
-#: ``durable``      messages stay on disk until the peer's program has processed them; only nodes with a store offer it
+#: ``crowd``        a node may represent up to 2,048 guests
 #: ``empty``        a message without frames arrives without frames (others get one empty frame, which libzyre needs)
-#: ``newest``       a sender skips messages for a reader that wants only the newest
 #: ``gaps``         a node tells a peer of messages that were lost between two connections
 #: ``goodbye``      a node that leaves says so over TCP, too, because the UDP beacon may get lost
 #: ``incarnation``  peers distinguish a restarted node from an unreachable one, and from a second node with its identity
 #: ``introduce``    peers introduce a new node to all peers that they know, if it could not find them by broadcast
 #: ``leases``       locks, and leaders with a term, by majority vote
 #: ``live``         a sender tells a reader to keep only the newest shout of a group
-#: ``memory``       large frames pass through shared memory, between processes of one user on Linux
+#: ``newest``       a sender skips messages for a reader that wants only the newest
 #: ``news``         header changes are sent to peers, and peers confirm a node's groups and headers
 #: ``polls``        the members of a large group pass votes on, for its leaders and locks
 #: ``probe``        a node asks other peers about a peer that has become silent
 #: ``reliable``     messages are kept and sent again until the peer's node confirms them
 #: ``renewal``      connections are replaced when keys change, without losing messages
 #: ``roll``         a new node can ask for the members of a group, and so knows when it has met them all
-#: ``roster``       in a large cluster, nodes tell each other about all members, and connect only to a few
 #: ``services``     messages of built-in services never reach a program whose node does not run the service
 #: ``tally``        peers report how many messages arrived, for the sender's delivery statistics
 #: ``terms``        elected leaders announce the number of their election (term)
 #: ``tree``         in a large group, shared data pass along a tree; see docs/reference/protocol/wire-tree.md
 #: ``ways``         a pair with several networks uses the best one that works; see docs/reference/protocol/ways.md
-SUPPORTED_EXTENSIONS: Final = frozenset(
+BASE_EXTENSIONS: Final = frozenset(
     {
-        *("bulletin", "bundle", "chunk", "direct", "durable", "empty", "goodbye", "incarnation", "introduce", "leases"),
-        *("circuits", "gaps", "news", "probe", "reliable", "renewal", "roster", "services", "tally", "terms"),
-        *("memory", "newest", "roll", "ways", "live", "calm", "crowd", "polls", "tree"),
+        *("bulletin", "bundle", "calm", "chunk", "crowd", "empty", "gaps", "goodbye", "incarnation", "introduce"),
+        *("leases", "live", "newest", "news", "polls", "probe", "reliable", "renewal", "roll", "services", "tally"),
+        *("terms", "tree", "ways"),
     }
 )
+#: The extensions that depend on a node's settings or on its computer. A node lists its options in the HELLO header
+#: X-ZYRE-EXT-2, and uses an option only with peers that list it, too.
+#: ``circuits``     neighbours forward for peers that cannot reach each other; see docs/reference/protocol/relays.md
+#: ``direct``       two nodes use one connection without ZeroMQ; see core/membership/direct_links.py
+#: ``durable``      messages stay on disk until the peer's program has processed them; only nodes with a store offer it
+#: ``memory``       large frames pass through shared memory, between processes of one user on Linux
+#: ``roster``       in a large cluster, nodes tell each other about all members, and connect only to a few
+OPTIONAL_EXTENSIONS: Final = frozenset({"circuits", "direct", "durable", "memory", "roster"})
+SUPPORTED_EXTENSIONS: Final = BASE_EXTENSIONS | OPTIONAL_EXTENSIONS
 #: A node that was created with ``Node(private=True)`` adds this name to the list of extensions in its HELLO. The name
 #: is only a notice about the node, not a feature that both sides must support, so every peer takes note of it.
 PRIVATE: Final = "private"
 #: A node that keeps its uuid across restarts adds this name to its list of extensions. Like PRIVATE, it is only a
 #: notice.
 SAME_UUID: Final = "same-uuid"
-NOTICES: Final = frozenset({PRIVATE, SAME_UUID})
+#: The notice of a node whose program relies on the order of messages, as programs for pyre do. Messages from and to it
+#: are never sent in pieces, because a small message could then overtake a large one.
+IN_ORDER: Final = "in-order"
+NOTICES: Final = frozenset({PRIVATE, SAME_UUID, IN_ORDER})
 
 
 @dataclass(frozen=True, slots=True)
@@ -581,7 +590,8 @@ def chosen_relay(wanted: bool | None, config: NodeConfig) -> NodeConfig:
 def chosen_extensions(wanted: object = None) -> frozenset[str]:
     """The protocol extensions to use: ``wanted``, or else the value of ZYRE_EXTENSIONS, or else all.
 
-    ``()`` and ``ZYRE_EXTENSIONS=none`` create a node without extensions. Raises InvalidConfig for an unknown extension.
+    ``()`` and ``ZYRE_EXTENSIONS=none`` create a node without extensions. Raises InvalidConfig for an unknown extension,
+    and if only a part of the base set is wanted.
     """
     if wanted is None:
         text = from_environment("ZYRE_EXTENSIONS") if "ZYRE_EXTENSIONS" in os.environ else "all"
@@ -589,13 +599,19 @@ def chosen_extensions(wanted: object = None) -> frozenset[str]:
             return SUPPORTED_EXTENSIONS
         wanted = () if text in ("none", "") else text.replace(",", " ").split()
     if isinstance(wanted, str) or not hasattr(wanted, "__iter__"):
-        raise InvalidConfig(f"extensions must be a collection of names such as ('empty',), not {wanted!r}")
+        raise InvalidConfig(f"extensions must be a collection of names, or () for none, not {wanted!r}")
     names = frozenset(wanted)
-    unknown = names - SUPPORTED_EXTENSIONS
+    unknown = names - SUPPORTED_EXTENSIONS - {IN_ORDER}
     if unknown:
         raise InvalidConfig(
             f"unknown extension {sorted(map(str, unknown))[0]!r}; choose from: "
             + ", ".join(sorted(SUPPORTED_EXTENSIONS))
+        )
+    if names and (missing := BASE_EXTENSIONS - names):
+        raise InvalidConfig(
+            f"extensions= or ZYRE_EXTENSIONS lacks {min(missing)!r}, but only these extensions can be left out one by "
+            f"one: {', '.join(sorted(OPTIONAL_EXTENSIONS))}. Write extensions=zyre.config.SUPPORTED_EXTENSIONS - "
+            "{'memory'} to leave one out, or extensions=() or ZYRE_EXTENSIONS=none for a plain 36/ZRE node"
         )
     return names
 

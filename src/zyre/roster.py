@@ -37,7 +37,10 @@ class Peer:
     or ``gateway`` (the peer is a guest of another node).
     """
     extensions: frozenset[str] = frozenset()
-    """The extensions of the protocol 36/ZRE that the peer supports."""
+    """The extensions of the protocol 36/ZRE that this node can use with the peer. It is empty if the two are plain
+    peers to each other. Otherwise it has the whole base set, and those of the options ``circuits``, ``direct``,
+    ``durable``, ``memory`` and ``roster`` that both nodes have.
+    """
     link: str = field(default="zeromq", compare=False)
     """How messages reach the peer:
 

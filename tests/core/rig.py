@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
-from zyre.config import ClusterConfig, Limits, NodeConfig, Timing
+from zyre.config import BASE_EXTENSIONS, ClusterConfig, Limits, NodeConfig, Timing
 from zyre.core.dispatch import ForGuests
 from zyre.core.effects import Broadcast, CloseLink, Effect, OpenLink, Report, Send
 from zyre.core.node import NodeMachine
@@ -16,7 +16,7 @@ from zyre.core.states import PeerState
 from zyre.endpoint import Endpoint
 from zyre.events import Enter, Event, Exit, Refused
 from zyre.identity import PeerId
-from zyre.wire import circuits, delivery_reports, incarnations, state_sync, zre
+from zyre.wire import circuits, delivery_reports, incarnations, indirect_probe, state_sync, zre
 from zyre.wire.discovery import introductions
 from zyre.wire.discovery.beacon import Beacon, encode_beacon
 from zyre.wire.elections import leases, terms
@@ -54,6 +54,7 @@ def read(effect: Send) -> Sent:
         **revocations.MESSAGE_NAMES,
         **key_rotation.MESSAGE_NAMES,
         delivery_reports.TALLY: "TALLY",
+        indirect_probe.ENQUIRE: "ENQUIRE",
     }
     return Sent(names[message_id], sequence, effect.frames[0][6:], tuple(effect.frames[1:]))
 
@@ -69,7 +70,10 @@ def peer_record(number: int = 1, host: str = "") -> PeerRecord:
 
 
 class Rig:
-    """A started machine with a simulated clock. Records all events and open links."""
+    """A started machine with a simulated clock. Records all events and open links.
+
+    Without ``extensions`` the machine is a plain 36/ZRE node. Otherwise it also has the whole base set.
+    """
 
     def __init__(
         self,
@@ -95,7 +99,7 @@ class Rig:
             groups=tuple(groups),
             cluster=ClusterConfig(port),
             config=NodeConfig(timing=timing or Timing(), limits=limits or Limits(), votes_to_all=votes_to_all),
-            extensions=frozenset(extensions),
+            extensions=BASE_EXTENSIONS.union(extensions) if extensions else frozenset(),
             public_key=public_key,
             proven=proven,
             incarnation=incarnation,

@@ -7,7 +7,7 @@ import pytest
 
 from tests.core.invariants import check_machine
 from tests.core.rig import ADDRESS, LOCALITY, OWN, PORT, Foreign, Rig, names, peer_id, read
-from zyre.config import Limits, Timing
+from zyre.config import BASE_EXTENSIONS, Limits, Timing
 from zyre.core.effects import Broadcast, CloseLink, LinkBlocked, LinkFailed, LinkWritable, LocalityChanged, Send
 from zyre.core.messaging.outcome import Outcome
 from zyre.core.own_addresses import Interface, Locality
@@ -105,7 +105,7 @@ def test_a_hello_has_the_name_groups_and_headers():
 
 
 @pytest.mark.parametrize(
-    ("extensions", "header"), [((), None), (("empty",), "empty"), (("goodbye", "empty"), "empty goodbye")]
+    ("extensions", "header"), [((), None), (BASE_EXTENSIONS, ""), (("memory", "direct"), "direct memory")]
 )
 def test_extensions_are_a_header_and_a_plain_node_has_none(extensions, header):
     rig = Rig(extensions=extensions)
@@ -212,7 +212,8 @@ def test_no_frames_stay_none_between_our_own_nodes_and_become_one_for_others(own
     peer = rig.ready(groups=("G",), headers={EXTENSION_HEADER: "empty"} if own_kind else {})
     rig.machine.outgoing.whisper(peer.id, ())
     rig.machine.outgoing.shout("G", ())
-    assert [message.content for message in rig.sent()] == [() if own_kind else (b"",)] * 2
+    contents = [message.content for message in rig.sent() if message.command != "TALLY"]
+    assert contents == [() if own_kind else (b"",)] * 2
 
 
 # -- what is wrong is counted and hurts nobody ------------------------------------------------------------------------
@@ -425,11 +426,11 @@ def test_a_node_ignores_messages_before_its_start():
     assert rig.machine.endpoint == ""
 
 
-@pytest.mark.parametrize(("extensions", "plain"), [("goodbye", False), ("", True)])
-def test_a_host_can_tell_whether_a_peer_needs_the_last_beacon(extensions, plain):
+@pytest.mark.parametrize(("headers", "plain"), [({EXTENSION_HEADER: ""}, False), ({}, True)])
+def test_a_host_can_tell_whether_a_peer_needs_the_last_beacon(headers, plain):
     rig = Rig(extensions=["goodbye"])
     assert not rig.machine.has_plain_peers
-    rig.ready(headers={EXTENSION_HEADER: extensions})
+    rig.ready(headers=headers)
     assert rig.machine.has_plain_peers is plain
 
 

@@ -2,7 +2,7 @@ import pytest
 
 from tests.core.rig import OWN
 from zyre.config import SUPPORTED_EXTENSIONS, Limits, NodeConfig
-from zyre.core.profile import _GAPS_REQUIRES, _ROSTER_REQUIRES, NodeProfile
+from zyre.core.profile import NodeProfile
 from zyre.errors import InvalidConfig, InvalidName
 
 
@@ -43,12 +43,6 @@ def test_invalid_arguments_are_refused():
         NodeProfile.make(OWN, config={"timing": 1})
     with pytest.raises(InvalidName, match="255"):
         NodeProfile.make(OWN, "n" * 256)
-
-
-@pytest.mark.parametrize(("extension", "needed"), [("roster", _ROSTER_REQUIRES), ("gaps", _GAPS_REQUIRES)])
-def test_an_extension_is_offered_only_with_all_that_it_needs(extension, needed):
-    assert extension in NodeProfile.make(OWN, extensions={extension, *needed}).extensions
-    assert extension not in NodeProfile.make(OWN, extensions={extension}).extensions
 
 
 @pytest.mark.parametrize("peers", [20, 21])

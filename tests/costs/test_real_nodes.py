@@ -42,7 +42,7 @@ class Room(Hall):
             return send(dealers, link, frames)
 
         monkeypatch.setattr(Dealers, "send_by_zeromq", counted_send)
-        monkeypatch.setenv("ZYRE_EXTENSIONS", ",".join(chosen_extensions() - {"direct", "memory", "bundle"}))
+        monkeypatch.setenv("ZYRE_EXTENSIONS", ",".join(chosen_extensions() - {"direct", "memory"}))
 
     def new_path(self):
         return self._root / str(next(self._numbers))

@@ -51,10 +51,11 @@ def test_a_call_crosses_a_bridge(tmp_path):
 
 @pytest.fixture
 def plain_pair(lan):
-    """A caller without the extension ``reliable``, and a provider of ``lines``."""
+    """A caller without extensions, and a provider of ``lines``."""
     provider = lan.node("provider")
-    caller = lan.node("caller", extensions=set(provider._host.machine.extensions) - {"reliable", "durable"})
+    caller = lan.node("caller", extensions=())
     provider.function(lines)
+    caller.function(lines, name="back")  # a plain node tells its functions only in HELLO
     lan.settle()
     return caller, provider
 
@@ -63,7 +64,6 @@ def test_a_stream_needs_no_reliable_messages(plain_pair):
     caller, provider = plain_pair
     sizes = [1, 3 << 20, *range(2000)]
     assert [len(line) for line in caller.call("lines", sizes)] == sizes
-    caller.function(lines, name="back")
     assert list(provider.call("back", [1, 2])) == ["x", "xx"]
 
 

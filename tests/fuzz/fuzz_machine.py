@@ -7,7 +7,7 @@ from tests.fuzz.seeds import BEACONS, MESSAGES
 with instrumented():
     from tests.core.invariants import check_machine
     from tests.core.rig import LOCALITY, OWN
-    from zyre.config import Limits, NodeConfig
+    from zyre.config import BASE_EXTENSIONS, Limits, NodeConfig
     from zyre.core.effects import HelloFrom, LinkBlocked, LinkFailed, LinkWritable, Send
     from zyre.core.node import NodeMachine
     from zyre.core.profile import NodeProfile
@@ -43,7 +43,7 @@ class Script:
 
 def one_input(data):
     script = Script(data)
-    extensions = ["goodbye"] if script.byte() % 2 else []
+    extensions = BASE_EXTENSIONS if script.byte() % 2 else []
     machine = NodeMachine(NodeProfile.make(OWN, "own", groups=["G"], extensions=extensions, config=CONFIG))
     now = 100.0
     machine.start(LOCALITY, now)

@@ -64,11 +64,11 @@ def test_a_task_waits_for_all_members(port):
 @pytest.mark.parametrize(
     ("words", "code"), [(("shout", "LAB", "text"), 1), (("send", __file__, "LAB"), 1), (("peers",), 0)]
 )
-def test_a_command_names_the_member_that_it_has_missed(port, tmp_path, words, code):
-    extensions = zyre.config.SUPPORTED_EXTENSIONS - {"introduce"}
+def test_a_command_names_the_member_that_it_has_missed(port, tmp_path, words, code, monkeypatch):
+    monkeypatch.setattr("zyre.core.discovery.introductions.Introductions.entered", lambda *_: None)
     with (
         zyre.Node("ann", port=port, interface="lo", groups=["LAB"]) as ann,
-        zyre.Node("hidden", port=0, interface="lo", groups=["LAB"], extensions=extensions) as hidden,
+        zyre.Node("hidden", port=0, interface="lo", groups=["LAB"]) as hidden,
     ):
         ann.files.receive(tmp_path, accept="always")
         hidden.connect(ann.endpoint)

@@ -20,7 +20,7 @@ LAYERS = {
     **dict.fromkeys(("wire", "security"), 1),
     "core": 2,
     **dict.fromkeys(("engine", "sim"), 3),
-    **dict.fromkeys(("waiting", "requests", "services", "streams", "gossip", "lowlevel"), 4),
+    **dict.fromkeys(("waiting", "requests", "services", "streams", "gossip"), 4),
     **dict.fromkeys(("sockets", "conformance", "clock", "files", "guests", "topics", "functions"), 5),
     **dict.fromkeys(("groups", "state", "eventlog", "documents", "timeline", "share", "filemq", "localsend"), 6),
     **dict.fromkeys(("logs", "triggers", "jobs", "vitals", "doctor", "flight"), 6),

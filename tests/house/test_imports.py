@@ -59,7 +59,7 @@ LATER = [
     "engine.security.authority", "engine.doctor.doctor", "engine.gossip.host", "engine.store_link",
     "engine.storage.identity_file", "engine.security.certificate_files", "engine.storage.journal_file",
     "engine.security.signing", "engine.security.secret", "engine.storage.durable_messages",
-    "engine.security.zap_handler", "gossip", "groups", "lowlevel",
+    "engine.security.zap_handler", "gossip", "groups",
     "node.async_node", "node.exactly_once",
     "security.access_rules", "security.beacon_seal", "security.certificate", "security.credential",
     "security.revocation",

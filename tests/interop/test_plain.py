@@ -44,7 +44,7 @@ def test_a_node_with_extensions_sends_more_headers(peer, port):
     with Ours(name="ours", port=port, headers={"A": "1"}) as node:
         _, hello = greet(peer, node)
         headers = zre.decode_hello(hello).headers
-        assert headers.pop("X-ZYRE-EXT-2").split() == sorted(zyre.config.SUPPORTED_EXTENSIONS - {"durable"})
+        assert headers.pop("X-ZYRE-EXT-2").split() == ["circuits", "direct", "memory", "roster"]
         assert int(headers.pop("X-ZYRE-INC"), 16) > 0
         assert headers.pop("X-ZYRE-VER") == zyre.__version__
         assert headers == {"A": "1"}

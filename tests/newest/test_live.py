@@ -10,14 +10,13 @@ from tests.newest.test_real_nodes import await_skipped, contents, film, frame
 from tests.peers.harness import unused_port
 from tests.support.nodes import expect, maker, until
 from tests.support.patience import PATIENCE
-from zyre.config import SUPPORTED_EXTENSIONS
 from zyre.core.journal.checkpoint import freeze, thaw
 from zyre.core.newest.flow import Flow
 from zyre.errors import InvalidType
 from zyre.identity import NOBODY, PeerId
 from zyre.sim.replay import Replay
 
-READERS = {"today": None, "earlier": SUPPORTED_EXTENSIONS - {"live"}, "plain": ()}
+READERS = {"extended": None, "plain": ()}
 each_reader = pytest.mark.parametrize("extensions", READERS.values(), ids=READERS)
 
 

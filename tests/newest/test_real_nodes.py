@@ -14,12 +14,11 @@ from tests.support import loops
 from tests.support.nodes import drain, expect, maker, meeting, until
 from tests.support.patience import PATIENCE
 from zyre import Exit, Shout, Whisper
-from zyre.config import SUPPORTED_EXTENSIONS
 from zyre.sim.replay import Replay
 
 pytestmark = pytest.mark.lan
 
-SENDERS = {"today": None, "earlier": SUPPORTED_EXTENSIONS - {"newest"}, "plain": ()}
+SENDERS = {"extended": None, "plain": ()}
 
 
 def watch(reader, *cameras):

@@ -151,7 +151,7 @@ def test_reliable_messages_survive_failures_at_any_moment(seed):
 
 
 @pytest.mark.parametrize(
-    "options", [{"interface": "wlan1"}, {"extensions": SUPPORTED_EXTENSIONS - {"ways"}}], ids=["interface", "earlier"]
+    "options", [{"interface": "wlan1"}, {"extensions": SUPPORTED_EXTENSIONS - {"direct"}}], ids=["interface", "zeromq"]
 )
 def test_a_pair_with_one_usable_way_tries_nothing(options, monkeypatch):
     monkeypatch.delattr(SimTransport, "try_way")

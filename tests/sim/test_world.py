@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-from zyre.config import NodeConfig, Timing
+from zyre.config import BASE_EXTENSIONS, NodeConfig, Timing
 from zyre.events import Enter, Evasive, Exit, Gap, Leader, Returned, Shout, Silent, Whisper
 from zyre.sim import LAN, LOSSY_WIFI, PERFECT, WIFI, Conditions, SimNode, World, all_checkers, check_agreement
 from zyre.sim.checks.numbered_messages import message
@@ -129,7 +129,7 @@ def test_fifty_nodes_make_a_full_mesh():
 
 def test_plain_nodes_and_ours_meet():
     world = World(6, checkers=all_checkers())
-    nodes = [world.node("plain", extensions=()), world.node("half", extensions=["empty"]), world.node("ours")]
+    nodes = [world.node("plain", extensions=()), world.node("half", extensions=BASE_EXTENSIONS), world.node("ours")]
     world.run_for(1.0)
     check_agreement(world)
     nodes[0].stop()

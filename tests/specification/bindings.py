@@ -303,7 +303,7 @@ BINDINGS = {
     "COLLISION": extension(incarnations.COLLISION, incarnations.Rival),
     "CHANGE": extension(state_sync.CHANGE, state_sync.Change),
     "CHECK": extension(state_sync.CHECK, state_sync.Check),
-    "CONFIRM": extension(state_sync.CONFIRM, state_sync.ConfirmPatterns),
+    "CONFIRM": extension(state_sync.CONFIRM, state_sync.Confirm),
     "ASK": bare(state_sync.ASK),
     "TELL": extension(state_sync.TELL, state_sync.Tell),
     "ENQUIRE": extension(indirect_probe.ENQUIRE, indirect_probe.Enquire),

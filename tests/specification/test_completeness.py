@@ -8,11 +8,12 @@ import zyre
 from tests.core.rig import Rig
 from tests.specification.bindings import BINDINGS
 from tests.specification.manual import LAYOUTS, example, page, rows
-from zyre.config import NOTICES, SUPPORTED_EXTENSIONS
+from zyre.config import NOTICES, OPTIONAL_EXTENSIONS, SUPPORTED_EXTENSIONS
 from zyre.requests import wire as calls
 from zyre.state import wire as state
 from zyre.wire import circuits, direct, guests, roster, services, zre
 from zyre.wire.discovery import gossip
+from zyre.wire.extensions import EXTENSION_HEADER
 
 EXTENSIONS = rows("formats.md", "Extensions")
 
@@ -23,6 +24,7 @@ def names_in(table):
 
 def test_extensions():
     assert names_in(EXTENSIONS) == SUPPORTED_EXTENSIONS | NOTICES
+    assert names_in(row for row in EXTENSIONS if row[2] == "option") == OPTIONAL_EXTENSIONS
 
 
 def test_message_ids():
@@ -48,7 +50,7 @@ def test_headers():
     sources = Path(zyre.__file__).parent.rglob("*.py")
     header = re.compile(r'^\w*HEADER: Final = "(X-[A-Z-]+)"', re.MULTILINE)
     used = {name for path in sources for name in header.findall(path.read_text("utf-8"))}
-    assert names_in(rows("formats.md", "Headers")) == used
+    assert names_in(rows("formats.md", "Headers")) == used | {EXTENSION_HEADER}
 
 
 def test_services():
@@ -59,5 +61,5 @@ def test_services():
 
 def test_bits_of_extensions_in_an_entry():
     names = re.search(r"from the lowest:\n\n(.*?)\n\n", page("wire-roster.md"), re.DOTALL)[1].split()
-    assert set(names) == SUPPORTED_EXTENSIONS | NOTICES
+    assert set(names) == OPTIONAL_EXTENSIONS | NOTICES
     assert [roster.extension_bits([name]) for name in names] == [1 << bit for bit in range(len(names))]

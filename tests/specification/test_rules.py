@@ -16,6 +16,7 @@ from tests.specification.manual import LAYOUTS, VECTORS, example, pack, parse
 from tests.specification.raw_peer import RawPeer
 from tests.support.nodes import expect, until
 from tests.support.patience import PATIENCE
+from zyre.config import BASE_EXTENSIONS
 from zyre.services import Service, start
 
 NODE, GUEST = bytes(16), b"\xcc" * 16
@@ -42,11 +43,11 @@ def pair(port):
 
 @pytest.fixture
 def meet(pair):
-    """A function that returns a node, and a connected raw peer with these extensions."""
+    """A function that returns a node, and a connected raw peer with these options, or without extensions for None."""
 
     def meet(extensions, /, headers=(), **options):
         node, raw = pair(**options)
-        raw.greet(node.endpoint, {"X-ZYRE-EXT-2": extensions, **dict(headers)})
+        raw.greet(node.endpoint, dict(headers) | ({} if extensions is None else {"X-ZYRE-EXT-2": extensions}))
         node.wait_for("raw", timeout=PATIENCE)
         return node, raw
 
@@ -54,14 +55,14 @@ def meet(pair):
 
 
 def test_only_common_extensions_and_notices_count(meet):
-    node, raw = meet("probe tally teleport same-uuid", extensions=["news", "probe"])
-    assert raw.expect("HELLO").headers["X-ZYRE-EXT-2"] == "news probe"
+    node, raw = meet("direct roster teleport same-uuid", extensions=BASE_EXTENSIONS | {"direct", "memory"})
+    assert raw.expect("HELLO").headers["X-ZYRE-EXT-2"] == "direct memory"
     (peer,) = node.peers
-    assert (peer.extensions, peer.headers) == ({"probe", "same-uuid"}, {})
+    assert (peer.extensions, peer.headers) == (BASE_EXTENSIONS | {"direct", "same-uuid"}, {})
 
 
 def test_a_peer_without_extensions_gets_plain_numbered_messages(meet):
-    node, raw = meet("")
+    node, raw = meet(None)
     node.set_header("role", "eye")
     node.whisper("raw")
     node.guests.add("Mia").shout("CHAT", "hi")
@@ -73,12 +74,12 @@ def test_a_peer_without_extensions_gets_plain_numbered_messages(meet):
 
 
 def test_the_answer_to_a_dialled_hello_repeats_the_endpoint(meet):
-    _, raw = meet("incarnation", {"X-ZYRE-INC": "17a3f09c11d4a2b1 dial tcp://localhost:1"})
+    _, raw = meet("", {"X-ZYRE-INC": "17a3f09c11d4a2b1 dial tcp://localhost:1"})
     assert raw.expect("HELLO").headers["X-ZYRE-INC"][16:] == " answer tcp://localhost:1"
 
 
 def test_a_different_digest_is_repaired(meet):
-    node, raw = meet("news")
+    node, raw = meet("")
     raw.send("CHECK", **vars(example("CHECK")))
     raw.expect("ASK")
     raw.send("TELL", **vars(example("TELL")))
@@ -87,7 +88,7 @@ def test_a_different_digest_is_repaired(meet):
 
 
 def test_a_node_answers_requests(meet):
-    node, raw = meet("")
+    node, raw = meet(None)
     node.service("add", codec="json")(lambda request: sum(request.json()))
     for id, service in enumerate(("add", "subtract")):
         raw.send("REQUEST", id=id, milliseconds=0xFFFFFFFF, service=service, content=[b"[1,2]"])
@@ -96,7 +97,7 @@ def test_a_node_answers_requests(meet):
 
 
 def test_a_node_takes_a_reply(meet):
-    node, raw = meet("")
+    node, raw = meet(None)
     with ThreadPoolExecutor() as pool:
         reply = pool.submit(node.request, "raw", "echo", "hi", timeout=PATIENCE)
         request = raw.expect("REQUEST", service="echo")
@@ -105,7 +106,7 @@ def test_a_node_takes_a_reply(meet):
 
 
 def test_reliable_messages_arrive_once_and_in_order(meet):
-    node, raw = meet("reliable")
+    node, raw = meet("")
     raw.send("OPEN", stream=7, base=0, bytes=0)
     raw.expect("ACK", flags=flags("ACK", "ANSWER"), stream=7, expected=0)
     single = {"flags": flags("BATCH", "APART", "PROMPT"), "stream": 7, "count": 1, "lengths": []}
@@ -117,7 +118,7 @@ def test_reliable_messages_arrive_once_and_in_order(meet):
 
 
 def test_a_reliable_message_is_sent_again_until_it_is_acknowledged(meet):
-    node, raw = meet("reliable")
+    node, raw = meet("")
     receipt = node.whisper("raw", "hi", mode="reliable")
     ack = {"stream": raw.expect("OPEN", base=0, bytes=0).stream, "life": 9, "allowed": 64, "bytes": 65536}
     raw.expect("BATCH", first=0, content=[b"hi"])
@@ -140,7 +141,7 @@ def test_a_durable_message_is_confirmed_after_the_program_has_taken_it(meet, tmp
 
 
 def test_a_tally_counts_bundles_but_no_transfers(meet):
-    node, raw = meet("bundle chunk tally")
+    node, raw = meet("")
     raw.send("TALLY", link=1, sent=0)
     for layout in ("BUNDLE", "FIRST-CHUNK", "CHUNK"):
         raw.send(layout, **vars(example(layout)))
@@ -151,7 +152,7 @@ def test_a_tally_counts_bundles_but_no_transfers(meet):
 
 
 def test_a_guest_of_the_node(meet):
-    (node, raw), events = meet("services"), []
+    (node, raw), events = meet(""), []
     guest = node.guests.add("Mia", on_event=events.append)
     listed = raw.expect("GUESTS", flags=flags("GUESTS", "FIRST", "LAST"), total=1)
     raw.send("GUESTS-NOTED", edition=listed.edition, flags=0)
@@ -165,7 +166,7 @@ def test_a_guest_of_the_node(meet):
 
 
 def test_a_guest_of_the_raw_peer(meet):
-    node, raw = meet("services")
+    node, raw = meet("")
     raw.send("GUESTS", **vars(example("GUESTS")))
     raw.expect("GUESTS-NOTED", edition=5, flags=0)
     raw.send("GUEST-SHOUT", **vars(example("GUEST-SHOUT")))
@@ -178,7 +179,7 @@ def test_a_guest_of_the_raw_peer(meet):
 
 
 def test_shared_state_is_read_and_written(meet):
-    node, raw = meet("services")
+    node, raw = meet("")
     state = node.state("CHAT")
     state["scene"] = 3
     head = {"time": raw.expect("STATE-CHECK").head.time, "ticket": 0, "group": "CHAT", "reach": bytes(7)}
@@ -216,7 +217,7 @@ class Poll(Service):
 
 
 def test_a_service_of_a_program(meet):
-    node, raw = meet("services")
+    node, raw = meet("")
     start(node, Poll(), "CHAT")
     raw.expect("SERVICE", **vars(example("SERVICE")))
     raw.send("CUSTOM", group="CHAT", name="Poll", kind=0, fields=b"\0")
@@ -233,7 +234,7 @@ def first_frames(reader, most=100):
 
 
 def test_a_direct_connection_is_opened_and_broken(meet):
-    node, raw = meet("direct tally")
+    node, raw = meet("direct")
     node.whisper("raw", "hi")
     offer = raw.expect("LINK-OFFER")
     assert offer.attempt % 2 == (node.uuid.octets > raw.uuid)

@@ -6,6 +6,7 @@ import pytest
 
 import zyre
 from zyre.config import (
+    BASE_EXTENSIONS,
     DISCOVERY_PORT,
     SUPPORTED_EXTENSIONS,
     ClusterConfig,
@@ -115,9 +116,8 @@ def test_wildcards_cannot_be_advertised(wildcard):
         ("none", frozenset()),
         ("", frozenset()),
         (" none ", frozenset()),
-        ("empty", frozenset({"empty"})),
-        ("empty,goodbye", frozenset({"empty", "goodbye"})),
-        ("goodbye empty", frozenset({"empty", "goodbye"})),
+        (",".join(sorted(BASE_EXTENSIONS)), BASE_EXTENSIONS),
+        (" ".join(sorted(SUPPORTED_EXTENSIONS - {"memory"})), SUPPORTED_EXTENSIONS - {"memory"}),
     ],
 )
 def test_environment_selects_extensions(monkeypatch, variable, chosen):
@@ -131,12 +131,18 @@ def test_environment_selects_extensions(monkeypatch, variable, chosen):
 def test_argument_overrides_the_environment(monkeypatch):
     monkeypatch.setenv("ZYRE_EXTENSIONS", "all")
     assert chosen_extensions(()) == frozenset()
-    assert chosen_extensions(["empty"]) == frozenset({"empty"})
+    assert chosen_extensions(BASE_EXTENSIONS) == BASE_EXTENSIONS
+
+
+@pytest.mark.parametrize("wanted", [["empty"], ["direct"], SUPPORTED_EXTENSIONS - {"chunk"}])
+def test_a_part_of_the_base_set_is_refused_with_the_options(wanted):
+    with pytest.raises(InvalidConfig, match=r"circuits, direct, durable, memory, roster.*extensions=\(\)"):
+        chosen_extensions(wanted)
 
 
 @pytest.mark.parametrize("wanted", ["empty", 7])
 def test_extensions_are_a_collection(wanted):
-    with pytest.raises(InvalidConfig, match=r"\('empty',\)"):
+    with pytest.raises(InvalidConfig, match="collection of names"):
         chosen_extensions(wanted)
 
 

@@ -2,6 +2,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from zyre.config import BASE_EXTENSIONS
 from zyre.wire import services
 from zyre.wire.extensions import EXTENSION_HEADER, application_headers, format_extensions, offered_extensions
 
@@ -10,7 +11,7 @@ FEATURES = st.frozensets(st.from_regex(r"[a-z]{1,8}", fullmatch=True), max_size=
 
 @given(FEATURES)
 def test_extensions_round_trip(features: frozenset[str]) -> None:
-    assert offered_extensions({EXTENSION_HEADER: format_extensions(features)}) == features
+    assert offered_extensions({EXTENSION_HEADER: format_extensions(features)}) == BASE_EXTENSIONS | features
 
 
 def test_a_node_without_the_header_is_of_another_kind() -> None:
@@ -18,7 +19,7 @@ def test_a_node_without_the_header_is_of_another_kind() -> None:
 
 
 def test_words_stand_in_order_whatever_order_they_had() -> None:
-    assert format_extensions(["goodbye", "empty"]) == "empty goodbye"
+    assert format_extensions(["memory", "goodbye", "direct"]) == "direct memory"
 
 
 @given(st.text())

@@ -10,7 +10,6 @@ from zyre import large_content
 from zyre.core.admission.access import AccessControl
 from zyre.core.membership.membership import Membership
 from zyre.core.newest.receiver import NewestReceiver
-from zyre.core.newest.wire import EXTENSION as NEWEST
 from zyre.core.newest.wire import LiveStamp
 from zyre.core.part import Handler, Part, Shared
 from zyre.core.peers.peer import PeerRecord
@@ -76,7 +75,7 @@ class Dispatch(Part):
         }
 
     def _on_whisper(self, record: PeerRecord, frames: Sequence[bytes], now: float) -> None:
-        if len(frames[1]) > HEADER_SIZE and NEWEST in record.extensions:
+        if len(frames[1]) > HEADER_SIZE and record.extensions:
             self._on_stamped(record, frames, now)
             return
         (record.counters_if_any or record.counters).received += 1

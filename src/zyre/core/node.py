@@ -11,7 +11,7 @@ import struct
 from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import Final
 
-from zyre.config import Timing
+from zyre.config import IN_ORDER, Timing
 from zyre.core.admission.access import AccessControl
 from zyre.core.admission.own_hello import OwnHello
 from zyre.core.beacon import OwnEcho, Source
@@ -121,7 +121,9 @@ class NodeMachine:
         self.deadlines = self._timers = Deadlines[object]()
         self.directory = Directory(profile.config.limits.peers, proven=profile.proven)
         self._own_hello = OwnHello(profile, groups)
-        self._delivery = Delivery(profile.config.limits, self.counters, self.asides)
+        self._delivery = Delivery(
+            profile.config.limits, self.counters, self.asides, is_in_order=IN_ORDER in profile.extensions
+        )
         shared = Shared(
             profile,
             self._own_hello,
@@ -543,8 +545,8 @@ class NodeMachine:
 
     @property
     def has_plain_peers(self) -> bool:
-        """Whether any peer is a plain 36/ZRE node, without the extension GOODBYE."""
-        return any("goodbye" not in record.extensions for record in self.directory)
+        """Whether any peer is a plain 36/ZRE node, which may not know GOODBYE."""
+        return any(not record.extensions for record in self.directory)
 
     @property
     def has_queued(self) -> bool:
@@ -571,7 +573,7 @@ class NodeMachine:
         receipt. Plain 36/ZRE peers limit only the number of messages. ``sender`` is the identity frame of the peer's
         messages."""
         record = self.directory.by_frame.get(sender)
-        return record is not None and "tally" in record.extensions
+        return record is not None and bool(record.extensions)
 
     @property
     def incarnation(self) -> int:
@@ -717,7 +719,7 @@ class NodeMachine:
     def _receive_unnumbered(self, kind: int, frames: Sequence[bytes], now: float) -> None:
         """Handle a message that is exempt from the check of sequence numbers: LINK, HELLO, or an unknown message."""
         if kind == _LINK:
-            if frames[0] not in self.directory.by_frame and "gaps" in self.extensions:
+            if frames[0] not in self.directory.by_frame and self.extensions:
                 self.overlay.on_former_link(frames[0])
                 self.handshake.on_former_link(frames[0], now)
             self.direct_links.receive(frames, now)

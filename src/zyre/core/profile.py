@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from typing import Final, NamedTuple
+from typing import NamedTuple
 
 from zyre.config import (
     DISCOVERY_PORT,
@@ -23,15 +23,6 @@ from zyre.valid_names import check_collection, check_group, check_headers, check
 
 __all__ = ["NodeProfile"]
 
-#: The extensions that the extension ``roster`` requires.
-_ROSTER_REQUIRES: Final = frozenset({"bundle", "empty", "goodbye", "incarnation", "news", "tally"})
-#: The extensions that the extension ``gaps`` requires.
-_GAPS_REQUIRES: Final = frozenset({"incarnation", "tally"})
-#: The extensions that the extension ``circuits`` requires.
-_CIRCUITS_REQUIRES: Final = frozenset({"goodbye", "incarnation", "renewal"})
-#: The extensions that the extension ``ways`` requires.
-_WAYS_REQUIRES: Final = frozenset({"direct", "incarnation", "renewal"})
-
 
 class NodeProfile(NamedTuple):
     """All settings with which a node is created."""
@@ -43,6 +34,7 @@ class NodeProfile(NamedTuple):
     cluster: ClusterConfig
     config: NodeConfig
     extensions: frozenset[str]
+    """The base set, with the options and notices of this node; empty for a plain 36/ZRE node."""
     public_key: str = ""
     """The node's CURVE public key as text (Z85); empty if the node does not use encryption."""
     certificate: str = ""
@@ -89,16 +81,10 @@ class NodeProfile(NamedTuple):
         checked_groups = tuple(dict.fromkeys(check_group(group) for group in check_collection("groups", groups)))
         require_hello_fits(checked_groups, checked_headers, config.limits)
         offered = chosen_extensions(extensions) - (frozenset() if durable else {"durable"})
-        if not offered >= _ROSTER_REQUIRES or config.limits.peers <= config.limits.mesh:
+        if config.limits.peers <= config.limits.mesh:
             offered -= {"roster"}
-        if "newest" not in offered:
-            offered -= {"live"}
-        if not offered >= _GAPS_REQUIRES:
-            offered -= {"gaps"}
-        if not offered >= _CIRCUITS_REQUIRES or config.relay is False:
+        if config.relay is False:
             offered -= {"circuits"}
-        if not offered >= _WAYS_REQUIRES:
-            offered -= {"ways"}
         if offered:
             # ``private`` and ``same_uuid`` are announced in the list of extensions, so a plain 36/ZRE node omits them.
             offered |= {name for name, applies in ((PRIVATE, private), (SAME_UUID, same_uuid)) if applies}

@@ -87,7 +87,7 @@ T = TypeVar("T")
 
 #: Delay, in seconds, between a stopping node's last messages and its final beacon, which announces that it leaves.
 #: Without the delay, the UDP beacon could overtake the messages, and peers would remove the node before they had read
-#: them. It is needed only for peers that lack the extension ``goodbye``.
+#: them. It is needed only for plain 36/ZRE peers, which may not know GOODBYE.
 _FINAL_BEACON_DELAY = 0.02
 
 #: Seconds between attempts to close the sockets of a stopped node while another thread is still reading them.

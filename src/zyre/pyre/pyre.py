@@ -12,7 +12,7 @@ from uuid import UUID, uuid4
 
 import zmq
 
-from zyre.config import chosen_extensions
+from zyre.config import IN_ORDER, chosen_extensions
 from zyre.errors import NodeNotStarted, NodeStopped, UsageError
 from zyre.identity import PeerId
 from zyre.node import Node
@@ -23,8 +23,6 @@ from zyre.roster import Peer
 
 __all__ = ["Pyre"]
 
-#: With this extension, a small message can overtake one above 1 MiB. Programs for pyre rely on the order of messages.
-_REORDERING_EXTENSION: Final = "chunk"
 #: A node drops a message to a slow peer only after it has waited a second. Reading its statistics takes longer than a
 #: usual send, so look for drops only after a send that took this many seconds.
 _SLOW_SEND: Final = 0.5
@@ -67,10 +65,12 @@ class Pyre:
         super().__init__(*args, **kwargs)
         self.verbose = False
         self.__uuid = uuid4()
+        extensions = chosen_extensions()
         self.__settings: dict[str, Any] = {
             "name": name or self.__uuid.hex[:6],
             "uuid": self.__uuid,
-            "extensions": chosen_extensions() - {_REORDERING_EXTENSION},
+            # Usually a small message can overtake one above 1 MiB, but programs for pyre rely on the order of messages.
+            "extensions": extensions | {IN_ORDER} if extensions else (),
         }
         self.__node = Node(**self.__settings)
         self.__is_node_shared = False

@@ -1,4 +1,4 @@
-"""The message BUNDLE: many messages in one frame, for peers that support the extensions ``bundle`` and ``tally``.
+"""The message BUNDLE: many messages in one frame (extension ``bundle``).
 
 A bundle is validated when it arrives, but it is split into messages only when they are read. A malformed bundle
 therefore cannot make the node allocate more memory than the bundle's own size.

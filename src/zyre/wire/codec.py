@@ -13,9 +13,9 @@ A message is a ``typing.NamedTuple``, and a ``Codec`` knows all messages of a pr
 An encoded message begins with one byte for its kind, which is the position of its class in the codec, counted from 1.
 The fields follow in order; docs/reference/protocol/wire-services.md specifies the encoding of each type.
 
-A later version of a protocol can add fields at the end of a message, and classes at the end of a codec. Earlier
-versions ignore the additional fields. If the new fields have defaults, messages of earlier versions can be decoded,
-too. A NamedTuple within a message cannot get new fields.
+A later version of a protocol can add fields at the end of a message, and classes at the end of a codec. A decoder
+ignores fields that it does not know. If the new fields have defaults, messages without them can still be
+decoded. A NamedTuple within a message cannot get new fields.
 
 zyre's own protocols also need other encodings, such as smaller integers; see ``Form`` and the aliases such as
 ``Number1``. A few frequent messages bypass this module and have faster, hand-written functions.

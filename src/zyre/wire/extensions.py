@@ -1,4 +1,5 @@
-"""Extensions of 36/ZRE. A node lists the extensions that it supports in the HELLO header ``X-ZYRE-EXT-2``.
+"""Extensions of 36/ZRE. The HELLO header ``X-ZYRE-EXT-2`` says that a node has the base set of extensions, and lists
+the options and notices that it has in addition.
 
 The header's name ends with the number of zyre's protocol. So a node with another number does not find the header, and
 takes the sender for a plain 36/ZRE peer, as other implementations do. No other code has to tell versions apart.
@@ -13,6 +14,7 @@ from collections.abc import Iterable, Mapping
 from functools import cache, lru_cache
 from typing import Any, Final
 
+from zyre.config import BASE_EXTENSIONS
 from zyre.valid_names import RESERVED_PREFIX
 from zyre.version import PROTOCOL
 from zyre.wire.codec import Layout, M
@@ -62,14 +64,14 @@ def decode_extension(message: type[M], frame: bytes) -> M:
     return decoded
 
 
-def format_extensions(features: Iterable[str]) -> str:
-    """The value of the header ``X-ZYRE-EXT-2``: sorted names of extensions, separated by spaces."""
-    return " ".join(sorted(features))
+def format_extensions(extensions: Iterable[str]) -> str:
+    """The value of the header ``X-ZYRE-EXT-2``: the sorted names of the options and notices, separated by spaces."""
+    return " ".join(sorted(frozenset(extensions) - BASE_EXTENSIONS))
 
 
 def offered_extensions(headers: Mapping[str, str]) -> frozenset[str] | None:
-    """The extensions that a peer has listed, including unknown ones. None for other implementations, and for nodes with
-    another protocol number."""
+    """The base set, and the names that a peer has listed, including unknown ones. None for other implementations, and
+    for nodes with another protocol number."""
     offered = headers.get(EXTENSION_HEADER)
     return None if offered is None else _names(offered)
 
@@ -77,7 +79,7 @@ def offered_extensions(headers: Mapping[str, str]) -> frozenset[str] | None:
 @lru_cache(maxsize=256)
 def _names(offered: str) -> frozenset[str]:
     """Split a list of extensions. Cached, so that similar peers share one set."""
-    return frozenset(offered.split())
+    return BASE_EXTENSIONS.union(offered.split())
 
 
 def told_protocol(headers: Mapping[str, str]) -> int:

@@ -13,9 +13,7 @@ from typing import Final, NamedTuple
 from zyre.identity import PeerId
 from zyre.wire.codec import Number8
 
-__all__ = ["EXTENSION", "MESSAGE_NAMES", "TOTAL", "TOTAL_OK", "Total", "TotalOk"]
-
-EXTENSION: Final = "gaps"
+__all__ = ["MESSAGE_NAMES", "TOTAL", "TOTAL_OK", "Total", "TotalOk"]
 
 TOTAL: Final = 102
 TOTAL_OK: Final = 103

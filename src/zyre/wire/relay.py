@@ -84,8 +84,7 @@ class Position(NamedTuple):
 
 class Begin(NamedTuple):
     stream: Stream
-    number: Number4
-    ages: tuple[tuple[Number4, Number8], ...] = ()
+    ages: tuple[tuple[Number4, Number8], ...]
     """Pairs of a shout's number and a lower bound of its age in milliseconds. The receiver uses them to skip the shouts
     that were sent before it started.
     """

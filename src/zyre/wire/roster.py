@@ -10,17 +10,17 @@ Specified in docs/reference/protocol/wire-roster.md.
 from __future__ import annotations
 
 import struct
-from collections.abc import Iterable
+from collections.abc import Container
 from enum import IntEnum
 from typing import Final, NamedTuple
 
+from zyre.config import BASE_EXTENSIONS
 from zyre.errors import DecodeError
 from zyre.identity import PeerId
 from zyre.wire.codec import Dictionary, Layout, Number1, Number4, Number8, Rest, ShortStr
 from zyre.wire.zre import HEADER_SIZE
 
 __all__ = [
-    "CALM",
     "CHOSEN",
     "ENTRIES_AT",
     "KEEP",
@@ -77,10 +77,8 @@ WANTS_WHOLE: Final = 64
 #: Flag of STATUS: the sender has too few descriptors to connect to all peers.
 SHORT: Final = 128
 
-#: Name of the extension that adds the flags WORRIED and TRUSTS to STATUS. The byte for flags is full, so they are sent
+#: Flag of STATUS: a neighbour of the sender is silent. The byte for flags is full, so this flag and the next are sent
 #: in the two highest bits of the byte ``depth``.
-CALM: Final = "calm"
-#: Flag of STATUS: a neighbour of the sender is silent.
 WORRIED: Final = 64 << 8
 #: Flag of STATUS: the sender needs only infrequent heartbeats from the receiver.
 TRUSTS: Final = 128 << 8
@@ -91,13 +89,9 @@ SEPARATOR: Final = b"\n"
 #: ``services.tree.uses``.
 USES_HEADER: Final = "X-ZYRE-USES"
 
-#: The extension for each bit of ``Details.extensions``, starting with the lowest bit. The positions are part of the
-#: wire format, so new names must be appended.
-_EXTENSIONS: Final = (
-    *("bulletin", "bundle", "chunk", "direct", "durable", "empty", "goodbye", "incarnation", "introduce", "leases"),
-    *("news", "probe", "reliable", "renewal", "roster", "services", "tally", "terms", "private", "same-uuid"),
-    *("gaps", "circuits", "newest", "memory", "roll", "ways", "live", "calm", "crowd", "polls", "tree"),
-)
+#: The option or notice for each bit of ``Details.extensions``, starting with the lowest bit. The positions are part of
+#: the wire format, so new names must be appended. Every member has the base set of extensions.
+_EXTENSIONS: Final = ("circuits", "direct", "durable", "memory", "roster", "private", "same-uuid", "in-order")
 
 _STATUS: Final = struct.Struct(">BIQ16sB")
 ENTRIES_AT: Final = HEADER_SIZE + _STATUS.size
@@ -201,9 +195,9 @@ def decode_status(frame: bytes) -> tuple[int, int, int, bytes, int, list[bytes]]
     return flags, members, digest, root, depth & _DEPTH, entries.split(SEPARATOR) if entries else []
 
 
-def extension_bits(extensions: Iterable[str]) -> int:
-    return sum(1 << _EXTENSIONS.index(name) for name in extensions)
+def extension_bits(extensions: Container[str]) -> int:
+    return sum(1 << place for place, name in enumerate(_EXTENSIONS) if name in extensions)
 
 
 def extensions_of(bits: int) -> frozenset[str]:
-    return frozenset(name for place, name in enumerate(_EXTENSIONS) if bits >> place & 1)
+    return BASE_EXTENSIONS.union(name for place, name in enumerate(_EXTENSIONS) if bits >> place & 1)

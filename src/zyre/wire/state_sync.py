@@ -25,7 +25,6 @@ __all__ = [
     "Change",
     "Check",
     "Confirm",
-    "ConfirmPatterns",
     "Tell",
     "digest_of",
 ]
@@ -62,15 +61,6 @@ class Confirm(NamedTuple):
     """Confirms that the sender knows the receiver's groups and headers, up to the change ``version``."""
 
     version: Number8
-
-
-class ConfirmPatterns(NamedTuple):
-    """A CONFIRM for a node that subscribes to groups by pattern. ``matches`` says whether the sender applies these
-    patterns to its shouts. Earlier versions omit the field.
-    """
-
-    version: Number8
-    matches: bool = False
 
 
 class Tell(NamedTuple):

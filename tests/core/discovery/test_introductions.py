@@ -4,7 +4,6 @@ import pytest
 
 from tests.core.rig import OWN, Foreign, Rig, peer_id
 from tests.security.test_keys import PUBLIC
-from zyre.core.discovery.introductions import EXTENSION
 from zyre.core.effects import OpenLink
 from zyre.core.states import PeerState
 from zyre.endpoint import Endpoint
@@ -14,12 +13,12 @@ from zyre.wire.discovery import introductions
 from zyre.wire.discovery.introductions import Introduced
 from zyre.wire.extensions import EXTENSION_HEADER, decode_extension, encode_extension
 
-HEADERS = {EXTENSION_HEADER: EXTENSION}
+HEADERS = {EXTENSION_HEADER: ""}
 
 
 @pytest.fixture
 def made():
-    return Rig(extensions=[EXTENSION], port=0)
+    return Rig(extensions=["introduce"], port=0)
 
 
 def dialled(made, number=1):

@@ -11,7 +11,6 @@ from zyre.core.guests.limits import (
     MAX_BURST_CHANGES,
     MAX_CROWD_GUESTS,
     MAX_GROUPS,
-    MAX_GUESTS,
     MAX_HEADERS_BYTES,
     within_limit,
 )
@@ -47,7 +46,7 @@ MIA = peer_id(99)
 def test_a_restarted_node_may_count_from_a_smaller_number():
     """Its messages counted as known, and were dropped, if the number of its new process was smaller."""
     known = KnownNumbers()
-    former, present = 9 << 32, 5 << 32
+    former, present = 9 << 44, 5 << 44
     assert all(known.is_new(MIA, "G", former + count) for count in range(5000))
     assert known.is_new(MIA, "G", present + 1)
     assert not known.is_new(MIA, "G", present + 1)
@@ -198,15 +197,13 @@ def test_limits_of_one_guest(gateway, wrong):
 
 
 def test_a_gateway_has_a_limited_number_of_guests(gateway):
-    for number in range(MAX_GUESTS + 3):
+    for number in range(MAX_CROWD_GUESTS + 3):
         gateway.put(peer_id(1000 + number))
-    assert len(gateway.rig.machine.roster) == 1 + MAX_GUESTS
+    assert len(gateway.rig.machine.roster) == 1 + MAX_CROWD_GUESTS
     assert refused(gateway) == 3
 
 
-def test_a_gateway_with_the_extension_has_a_whole_crowd():
-    rig = Rig(extensions=["crowd", "services"])
-    gateway = Gateway(rig, extensions="crowd services")
+def test_a_gateway_may_list_a_whole_crowd_at_once(rig, gateway):
     gateway.say(
         Guests(1, FIRST | LAST, MAX_CROWD_GUESTS),
         *(describe(peer_id(1000 + number)) for number in range(MAX_CROWD_GUESTS)),
@@ -216,28 +213,11 @@ def test_a_gateway_with_the_extension_has_a_whole_crowd():
     assert len(rig.machine.roster) == 1 + MAX_CROWD_GUESTS
 
 
-@pytest.mark.parametrize(
-    ("extensions", "first", "second"),
-    [("crowd services", {MAX_GUESTS + 1}, set()), ("services", {MAX_GUESTS}, {MAX_GUESTS})],
-)
-def test_an_earlier_version_gets_a_shorter_list_and_a_new_one_when_all_guests_fit(extensions, first, second):
-    def totals():
-        return {reply.total for reply in gateway.replies() if isinstance(reply, Guests)}
-
-    rig = Rig(extensions=["crowd", "services"])
-    assert not any(own_guest(rig, peer_id(1000 + number)) for number in range(MAX_GUESTS + 1))
-    gateway = Gateway(rig, extensions=extensions)
-    rig.run_for(1.5)
-    assert totals() == first
-    rig.machine.guests.remove(peer_id(1000), rig.now)
-    assert totals() == second
-
-
 def test_an_endless_list_is_refused(gateway):
     gateway.say(Guests(1, FIRST, 1 << 30))
-    for number in range(0, 2 * MAX_GUESTS, 100):
+    for number in range(0, 2 * MAX_CROWD_GUESTS, 100):
         gateway.say(Guests(1, 0, 1 << 30), *(describe(peer_id(1000 + number + each)) for each in range(100)))
-    assert len(gateway.rig.machine.roster) <= 1 + MAX_GUESTS
+    assert len(gateway.rig.machine.roster) <= 1 + MAX_CROWD_GUESTS
     assert refused(gateway) > 0
 
 
@@ -451,7 +431,7 @@ def test_guests_of_one_node_talk_under_their_own_names(rig, gateway):
 
 
 def test_a_node_with_the_most_guests_can_still_change_them(rig, monkeypatch):
-    monkeypatch.setattr(rig.machine.guests, "_max_guests", 1)
+    monkeypatch.setattr("zyre.core.guests.routing.MAX_CROWD_GUESTS", 1)
     assert [bool(own_guest(rig, guest)) for guest in (MIA, MIA, peer_id(98))] == [False, False, True]
 
 

@@ -25,6 +25,7 @@ from zyre.core.effects import (
     ReclaimDirect,
     Send,
     SwitchToDirect,
+    TimeLink,
 )
 from zyre.wire import delivery_reports, zre
 from zyre.wire.direct import LINK, LinkMessage, Step, decode_link, encode_link, is_link
@@ -35,11 +36,10 @@ from zyre.wire.security import key_rotation
 class Pair:
     """A machine, and a simulated peer that supports direct connections. The peer has the lower identity."""
 
-    def __init__(self, *more):
-        extensions = ["direct", "tally", *more]
-        self.rig = Rig(extensions=extensions)
+    def __init__(self):
+        self.rig = Rig(extensions=["direct"])
         # on this computer, because congestion control adds probes
-        self.peer = self.rig.ready(address=ADDRESS, headers={"X-ZYRE-EXT-2": " ".join(extensions)})
+        self.peer = self.rig.ready(address=ADDRESS, headers={"X-ZYRE-EXT-2": "direct"})
         self.link = self.peer.link
 
     def report(self, report):
@@ -161,11 +161,9 @@ def test_a_node_that_cannot_connect_makes_an_offer_itself(pair):
     assert offer == OfferDirect(pair.link)
 
 
-@pytest.mark.parametrize(("extensions", "repeats"), [(["calm"], True), ([], False)])
-def test_an_unanswered_offer_is_made_again_soon_but_only_once(extensions, repeats):
-    pair = Pair(*extensions)
+def test_an_unanswered_offer_is_made_again_soon_but_only_once(pair):
     pair.offer()
-    for expected in (repeats, False):
+    for expected in (True, False):
         pair.report(DirectFailed(pair.link))
         pair.rig.run_for(1.5)
         assert pair.has_offered() == expected
@@ -199,7 +197,7 @@ def test_messages_that_did_not_arrive_leave_again_in_order(pair):
     pair.whisper(b"d")
     pair.rig.machine.join("G", pair.rig.now)
     pair.report(LinkWritable(pair.link))  # says nothing about the peer's count
-    assert pair.effects() == []
+    assert pair.effects() == [TimeLink(pair.link)]
     pair.report(DirectClosed(pair.link, 0))
     assert pair.told() == [LinkMessage(Step.BROKEN, attempt)]
     pair.tell(Step.RECEIVED, attempt, messages=1)
@@ -328,7 +326,7 @@ def test_after_altered_records_the_node_stays_on_zeromq_for_longer_and_longer(pa
 
 def test_a_break_during_a_change_of_keys_releases_no_message():
     """Messages after the question PAUSE would be lost when the link is replaced."""
-    pair = Pair("renewal")
+    pair = Pair()
     attempt = pair.open()
     pair.whisper(b"lost")
     pair.report(KeysChanged("", ""))
@@ -340,7 +338,7 @@ def test_a_break_during_a_change_of_keys_releases_no_message():
     assert pair.effects() == [], "the answer must not take the number of a lost message"
     recover(pair, attempt, sent)
     again = [zre.unpack_header(effect.frames[0]) for effect in pair.effects() if isinstance(effect, Send)]
-    assert [kind for kind, _ in again] == [key_rotation.PAUSE, key_rotation.PAUSED]
+    assert [kind for kind, _ in again] == [key_rotation.PAUSE, key_rotation.PAUSED, delivery_reports.TALLY]
     assert again[0][1] == zre.unpack_header(sent[0][0])[1]
     pair.peer.send(key_rotation.PAUSED, encode_extension(key_rotation.Pause(1)))
     assert [content for _, content in contents(pair.effects())] == [b"lost", b"held"]
@@ -391,7 +389,7 @@ def test_a_delivery_report_outlasts_a_break(pair):
 
 def test_the_count_belongs_to_the_closed_connection_even_if_the_next_attempt_has_begun():
     """Regression test: after a change of keys, the peer got the count 0, and sent its messages twice."""
-    pair = Pair("renewal")
+    pair = Pair()
     attempt = pair.open()
     pair.report(KeysChanged("", ""))
     pair.whisper(b"held")

@@ -6,7 +6,7 @@ import pytest
 
 from tests.core.invariants import check_machine
 from tests.core.rig import BEACON_PORT, LOCALITY, Foreign, Rig, check_lives, names, peer_id
-from zyre.config import Limits, Timing
+from zyre.config import BASE_EXTENSIONS, Limits, Timing
 from zyre.core.admission.own_hello import PUBLIC_KEY_HEADER
 from zyre.core.beacon import BeaconDiscovery
 from zyre.core.effects import CloseLink, HelloFrom, LinkAnswered, LinkFailed, NameResolved, OpenLink, Probe, Send
@@ -46,11 +46,11 @@ def test_headers_of_a_peer_cannot_be_written(rig):
 
 
 def test_protocol_headers_are_hidden_from_applications():
-    rig = Rig(extensions=["empty", "goodbye"])
-    Foreign(rig).hello(headers={EXTENSION_HEADER: "empty warp", "A": "1"})
+    rig = Rig(extensions=["direct", "memory"])
+    Foreign(rig).hello(headers={EXTENSION_HEADER: "direct warp", "A": "1"})
     (peer,) = rig.machine.roster
     assert dict(peer.headers) == {"A": "1"}
-    assert peer.extensions == {"empty"}
+    assert peer.extensions == BASE_EXTENSIONS | {"direct"}
 
 
 def test_a_peer_without_a_name_gets_the_first_digits_of_its_uuid(rig):

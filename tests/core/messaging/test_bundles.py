@@ -13,7 +13,7 @@ from zyre.sim.checks.checkers import all_checkers
 from zyre.statistics import Fates
 from zyre.wire import bundle
 
-PLAIN = ("tally",)
+PLAIN = ()
 #: The sender in these tests has no direct connections: they lose nothing, and add messages of their own.
 ZEROMQ = SUPPORTED_EXTENSIONS - {"direct", "durable"}
 MANY = [b"text %d" % number for number in range(20)]
@@ -43,19 +43,10 @@ def test_a_bundle_is_one_frame_only_for_peers_that_support_it():
     assert alice.bundle(bob, MANY) == 20
     assert messages(alice) == before + 2  # the bundle, after a request to count (TALLY 0)
     assert alice.bundle(carol, MANY) == 20
-    assert messages(alice) == before + 23
+    assert messages(alice) == before + 22
     world.run_for(3)
     assert heard(bob) == heard(carol) == MANY
-    assert fates(alice) == Fates(offered=40, delivered=40)
-
-
-def test_peers_without_delivery_reports_get_no_bundles():
-    world, (alice, bob) = trio(("bundle",))
-    before = messages(alice)
-    alice.bundle(bob, MANY)
-    assert messages(alice) == before + 20
-    world.run_for(1)
-    assert heard(bob) == MANY
+    assert fates(alice) == Fates(offered=40, delivered=20, unknown=20)
 
 
 def test_order_is_kept_between_bundled_and_other_messages():
@@ -80,7 +71,7 @@ def test_bundled_shouts_reach_all_members_with_and_without_support():
     assert alice.shout_many("G", MANY) == 20
     assert alice.bundle(carol, MANY, group="G") == 0
     world.run_for(3)
-    assert fates(alice) == Fates(offered=80, delivered=60, refused=20)
+    assert fates(alice) == Fates(offered=80, delivered=40, unknown=20, refused=20)
 
 
 def test_a_bundle_for_an_absent_peer_is_refused():

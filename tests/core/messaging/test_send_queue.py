@@ -6,8 +6,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from tests.core.rig import peer_id, read
-from zyre.config import Limits
-from zyre.core.effects import AskRoom, CloseLink, OpenLink, Send
+from zyre.config import BASE_EXTENSIONS, Limits
+from zyre.core.effects import AskRoom, CloseLink, OpenLink, Send, TimeLink
 from zyre.core.membership.direct_links import DirectLink
 from zyre.core.messaging.outcome import Outcome
 from zyre.core.messaging.send_queue import Delivery
@@ -40,6 +40,8 @@ class Desk:
                 if not refused:
                     self.delivery.on_writable(self.record)
                     self.settle()
+                continue
+            if isinstance(effect, TimeLink):
                 continue
             assert isinstance(effect, Send)
             refused = refused or self.room == 0
@@ -92,7 +94,7 @@ def test_opening_a_link_sends_hello_first():
     ("extensions", "content", "sent"),
     [
         (frozenset(), (), (b"",)),
-        (frozenset({"empty"}), (), ()),
+        (BASE_EXTENSIONS, (), ()),
         (frozenset(), (b"",), (b"",)),
         (frozenset(), (b"a", b""), (b"a", b"")),
     ],
@@ -102,7 +104,8 @@ def test_plain_peers_get_an_empty_frame_for_a_message_without_frames(extensions,
     desk.record.extensions = extensions
     for message_id in (zre.WHISPER, zre.SHOUT):
         desk.delivery.offer(desk.record, message_id, b"", content)
-    assert [read(effect).content for effect in desk.delivery.effects if isinstance(effect, Send)] == [sent, sent]
+    messages = [read(effect) for effect in desk.delivery.effects if isinstance(effect, Send)]
+    assert [message.content for message in messages if message.command != "TALLY"] == [sent, sent]
 
 
 def test_content_frames_are_not_copied():
@@ -172,7 +175,8 @@ def test_senders_of_large_messages_wait_until_the_queue_of_a_direct_connection_i
 
 def test_a_direct_connection_limits_its_unconfirmed_bytes_itself():
     desk = Desk(link_bytes=1 << 20)
-    desk.record.extensions = frozenset({"tally"})
+    desk.record.extensions = BASE_EXTENSIONS
+    desk.record.endpoint = Endpoint("tcp", "127.0.0.1", 1)  # local, so without congestion control
     desk.whisper(bytes(100_000))
     desk.record.direct = DirectLink()
     desk.record.direct.sends = True

@@ -1,7 +1,5 @@
 """Messages that wait for a slow peer: their order, the messages that pass them, and the warning."""
 
-import json
-
 import pytest
 
 import zyre
@@ -33,7 +31,7 @@ def frames(*numbers):
     return [frame(number)[:5] for number in range(*numbers)]
 
 
-@pytest.mark.parametrize("without", [set(), {"direct"}, {"live"}], ids=["direct", "zeromq", "without live"])
+@pytest.mark.parametrize("without", [set(), {"direct"}], ids=["direct", "zeromq"])
 def test_requests_pass_old_frames_in_their_order(lan, without):
     camera, viewer = pair(lan, extensions=SUPPORTED_EXTENSIONS - without)
     lan.stall(viewer, 2)
@@ -42,7 +40,7 @@ def test_requests_pass_old_frames_in_their_order(lan, without):
     camera.whisper(viewer, MAGIC + b"1")
     lan.run_for(1.5)
     camera.shout("camera", MAGIC + b"2")
-    assert thaw(json.loads(json.dumps(freeze(camera._host.machine)))).directory.by_id[viewer.uuid].lag.is_late
+    assert thaw(freeze(camera._host.machine)).directory.by_id[viewer.uuid].lag.is_late
     lan.run_for(2)
     assert heads(viewer) == [*frames(2), MAGIC + b"1", MAGIC + b"2", *frames(2, 20), b"plain"]
 

@@ -6,7 +6,7 @@ import pytest
 
 from tests.core.rig import ADDRESS, EXTENDED, Rig, names
 from zyre.config import Limits
-from zyre.core.effects import LinkBlocked, LinkWritable, Pressure
+from zyre.core.effects import LinkBlocked, LinkWritable, Pressure, Send
 from zyre.core.messaging.outcome import Outcome
 from zyre.fates import Fates
 from zyre.wire import bundle, chunk, zre
@@ -53,7 +53,7 @@ def confirm(peer, sent, lost=0):
 
 def refuse_last(rig):
     """Report the last message as refused by a full connection."""
-    rig.report(LinkBlocked(*rig.effects()[-1]))
+    rig.report(LinkBlocked(*[effect for effect in rig.effects() if isinstance(effect, Send)][-1]))
 
 
 def test_bundles_stop_at_the_window_and_go_on_when_half_of_it_is_confirmed(rig, peer):
@@ -192,12 +192,6 @@ def test_messages_of_a_transfer_that_ends_with_its_peer_count_as_lost(rig, peer)
 def test_each_shout_counts_its_receivers(rig, peer):
     peer.join("G")
     assert [rig.machine.outgoing.shout("G", (b"x",))[0] for _ in range(2)] == [1, 1]
-
-
-def test_a_series_of_large_messages_counts_towards_the_window(rig, peer):
-    whisper(peer, b"first")
-    rig.machine._delivery.offer_series(peer.record, zre.WHISPER, b"", [(QUARTER,)] * 2)
-    assert peer.record.counters.unsettled_bytes == 10_000
 
 
 def test_an_idle_node_stops_checking_whatever_commands_it_sends(rig, peer):

@@ -3,8 +3,9 @@
 from typing import NamedTuple
 
 from tests.core.rig import PORT, Foreign, Rig, peer_id
-from zyre.config import Limits
+from zyre.config import BASE_EXTENSIONS, Limits
 from zyre.core.overlay.entry import entry_of
+from zyre.core.timers import NEVER
 from zyre.wire import gaps, relay, roster
 from zyre.wire.discovery.introductions import Introduce
 from zyre.wire.extensions import decode_extension, encode_extension
@@ -12,8 +13,7 @@ from zyre.wire.gaps import Total, TotalOk
 from zyre.wire.relay import Begin, Fetch, Heads, Position, Relayed
 from zyre.wire.roster import Details, Member, Resting, State
 
-EXTENSIONS = frozenset({"roster", "gaps", "incarnation"})
-WITHOUT_GAPS = EXTENSIONS - {"gaps"}
+EXTENSIONS = BASE_EXTENSIONS | {"roster"}
 LAYOUTS = {
     relay.RELAYED: Relayed,
     relay.HEADS: Heads,
@@ -65,6 +65,8 @@ class MemberRig(Rig):
         peer = Neighbour(self, number, extensions)
         peer.greet()
         peer.status(alive(number, extensions=extensions), **status)
+        # No timer runs here. So the cluster would seem to grow for ever, and the computer would seem overloaded.
+        self.exchange.is_growing, self.overlay._overload.check_due = False, NEVER
         self.clear()
         return peer
 

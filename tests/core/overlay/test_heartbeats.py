@@ -1,13 +1,10 @@
-"""The extension ``calm``: fewer messages while all is well and under overload, and losses are still noticed."""
+"""Fewer messages while all is well and under overload, and losses are still noticed."""
 
 import pytest
 
-from zyre.config import SUPPORTED_EXTENSIONS
 from zyre.events import Evasive
 
 from .cluster import Cluster, events, gone, identity, names
-
-EARLIER = SUPPORTED_EXTENSIONS - {"calm"}
 
 
 @pytest.fixture
@@ -29,16 +26,10 @@ def received(cluster, seconds):
     return sum(node.machine.counters.received for node in cluster.nodes) - before
 
 
-def test_an_idle_cluster_sends_less_than_half(cluster):
-    assert received(cluster, 22.0) < 0.45 * received(Cluster(26, extensions=EARLIER).settled(), 22.0)
-
-
-def test_nodes_without_the_extension_get_their_signs_of_life():
-    cluster = Cluster(13)
-    earlier = [cluster.add(f"earlier{number}", extensions=EARLIER) for number in range(13)]
-    cluster.settled().world.run_for(10.0)
-    assert all(link.flags < 256 for node in earlier for link in links(node).values())
-    assert not [event for node in cluster.world.alive for event in events(node, Evasive)]
+def test_an_idle_cluster_sends_less_than_half(cluster, monkeypatch):
+    with_trust = received(cluster, 22.0)
+    monkeypatch.setattr("zyre.core.overlay.heartbeats.HeartbeatPolicy._deserves_trust", lambda *_: False)
+    assert with_trust < 0.45 * received(Cluster(26).settled(), 22.0)
 
 
 def test_a_node_that_falls_silent_with_both_its_watchers_is_noticed(cluster):

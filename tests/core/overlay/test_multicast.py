@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.core.overlay.rig import EXTENSIONS, WITHOUT_GAPS, MemberRig, alive, lost
+from tests.core.overlay.rig import EXTENSIONS, MemberRig, lost
 from tests.core.rig import OWN, names, peer_id
 from zyre.core.overlay.stream import Stream, stream_of
 from zyre.events import Gap
@@ -93,25 +93,19 @@ def test_a_node_is_owed_only_shouts_after_its_start(rig, peer, age, is_owed):
     assert bool(rig.told(FETCH)) == rig.relay.is_busy == is_owed
 
 
-@pytest.mark.parametrize(
-    ("age", "extensions", "shouts"), [(59, EXTENSIONS, [5]), (60, EXTENSIONS, []), (60, WITHOUT_GAPS, [5])]
-)
-def test_a_pause_of_the_sender_begins_a_stream_unless_earlier_shouts_may_be_owed(rig, peer, age, extensions, shouts):
-    rig.table.merge([alive(SENDER, 2, extensions)])
+@pytest.mark.parametrize(("age", "shouts"), [(59, [5]), (60, [])])
+def test_a_pause_of_the_sender_begins_a_stream_unless_earlier_shouts_may_be_owed(rig, peer, age, shouts):
     rig.now += age
     pass_on(peer, 5, follows=False)
     assert heard(rig) == shouts
 
 
-@pytest.mark.parametrize(("extensions", "shouts"), [(EXTENSIONS, [4, 5]), (WITHOUT_GAPS, [3, 4, 5])])
-def test_a_stream_begins_by_proven_ages_or_where_an_earlier_version_says(rig, extensions, shouts):
-    rig.learn(SENDER)
-    peer = rig.neighbour(extensions=extensions)
+def test_a_stream_begins_by_proven_ages(rig, peer):
     rig.now += 2.0
     pass_on(peer, 5)
-    peer.say(BEGIN, Begin(STREAM, 3, ((3, 2500), (4, 1500))))
+    peer.say(BEGIN, Begin(STREAM, ((3, 2500), (4, 1500))))
     pass_on(peer, 3, 4)
-    assert heard(rig) == shouts
+    assert heard(rig) == [4, 5]
 
 
 def test_a_new_neighbour_is_told_the_ages_of_shouts_before_its_start(rig, peer):
@@ -119,9 +113,8 @@ def test_a_new_neighbour_is_told_the_ages_of_shouts_before_its_start(rig, peer):
         pass_on(peer, number)
         rig.now += 1.0
     peer.say(FETCH, Fetch(STREAM, 0, 2000))
-    assert rig.told(BEGIN) == [Begin(STREAM, 5, (*[(6, 3000)] * 4, (2, 7000)))]
+    assert rig.told(BEGIN) == [Begin(STREAM, (*[(6, 3000)] * 4, (2, 7000)))]
     assert fetch(peer, 0) == []
-    assert fetch(rig.neighbour(2, WITHOUT_GAPS), 0) == [7, 8]
 
 
 def test_progress_is_told_with_a_status_or_after_an_interval(rig, peer):
@@ -135,18 +128,15 @@ def test_progress_is_told_with_a_status_or_after_an_interval(rig, peer):
     assert rig.told(HEADS) == [Heads((Position(STREAM, 2),), (2500,))]
 
 
-@pytest.mark.parametrize(
-    ("extensions", "is_running", "is_told"),
-    [(EXTENSIONS, True, True), (EXTENSIONS, False, False), (WITHOUT_GAPS, True, False)],
-)
-def test_copies_stay_for_a_minute_and_then_only_their_number_is_told(rig, peer, extensions, is_running, is_told):
+@pytest.mark.parametrize("is_running", [True, False])
+def test_copies_stay_for_a_minute_and_then_only_their_number_is_told(rig, peer, is_running):
     pass_on(peer, 1)
     look(rig, 59.0)
     assert fetch(peer) == [1]
     rig.table.merge([] if is_running else [lost(SENDER)])
-    rig.neighbour(2, extensions)
+    rig.neighbour(2)
     look(rig, 1.0)
-    assert rig.told(HEADS) == [Heads((Position(STREAM, 1),), (60_000,))] * is_told
+    assert rig.told(HEADS) == [Heads((Position(STREAM, 1),), (60_000,))] * is_running
     assert fetch(peer) == []
 
 

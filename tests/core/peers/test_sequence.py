@@ -12,9 +12,9 @@ PLAIN = PeerId("58F95CBC6B7FC66353D96F03D9E588F7")
 LOW, HIGH = 40000, 49152
 
 
-def record(identity=PLAIN, name="chosen", port=HIGH, own=False, odd=False):
+def record(identity=PLAIN, name="chosen", port=HIGH, protocol=0, odd=False):
     made = PeerRecord(identity, Endpoint("tcp", "10.0.0.2", port), 1, "beacon")
-    made.name, made.is_own_kind, made.peer_sequence = name, own, PeerSequence(odd_source=odd)
+    made.name, made.protocol, made.peer_sequence = name, protocol, PeerSequence(odd_source=odd)
     return made
 
 
@@ -46,7 +46,8 @@ def test_version_4_uuids_are_recognised(identity, version_4):
         pytest.param(record(RANDOM, port=LOW), SHORT_MODULUS, id="zeromq-pyre with a chosen name: a low port"),
         pytest.param(record(RANDOM, odd=True), SHORT_MODULUS, id="zyre.js with a chosen name: beacons from any port"),
         pytest.param(record(PLAIN, port=LOW, odd=True), MODULUS, id="ports mean nothing without version 4"),
-        pytest.param(record(RANDOM, RANDOM[:6].lower(), own=True), MODULUS, id="our own kind counts as the RFC says"),
+        pytest.param(record(RANDOM, RANDOM[:6].lower(), protocol=2), MODULUS, id="zyre counts as the RFC says"),
+        pytest.param(record(RANDOM, port=LOW, protocol=1), MODULUS, id="so does zyre with another protocol"),
         pytest.param(
             record(PeerId("123456" + RANDOM[6:]), "123456", odd=False), MODULUS, id="digits alone have no case"
         ),
@@ -112,13 +113,13 @@ def test_a_shared_count_is_recognised_later_by_the_source_of_beacons():
 
 
 def test_gaps_of_other_peers_are_counted():
-    for made in (record(PLAIN), record(RANDOM, own=True)):
+    for made in (record(PLAIN), record(RANDOM, protocol=2)):
         made.received = 1
         assert [missed_before(made, number) for number in (4, 5)] == [2, 0]
 
 
 def test_half_of_all_numbers_ahead_counts_as_behind_and_a_former_link_may_go_on():
     for sequence, missed in ((8, 0), (32769, 32767), (32770, -1)):
-        made = record(own=True)
+        made = record(protocol=2)
         made.received, made.previous_link_received = 1, 7
         assert missed_before(made, sequence) == missed

@@ -43,7 +43,7 @@ def whisper(rig, peer, text):
 def test_a_link_is_replaced_after_the_peer_has_received_everything(peer, rig):
     old = peer.link
     change_keys(rig)
-    assert rig.commands(peer) == ["PAUSE"]
+    assert rig.commands(peer) == ["TALLY", "PAUSE"]
     assert whisper(rig, peer, b"held") is Outcome.SENT
     rig.machine.join("G", rig.now)
     assert rig.sent() == []
@@ -64,9 +64,9 @@ def test_held_messages_follow_hello_in_order(peer, rig):
     rig.effects()
     paused(peer)
     sent = rig.sent(peer)
-    assert [message.command for message in sent] == ["HELLO", "WHISPER", "WHISPER", "WHISPER"]
-    assert [message.sequence for message in sent] == [1, 2, 3, 4]
-    assert [message.content for message in sent[1:]] == [(b"1",), (b"2",), (b"3",)]
+    assert [message.command for message in sent] == ["HELLO", "TALLY", "WHISPER", "WHISPER", "WHISPER"]
+    assert [message.sequence for message in sent] == [1, 2, 3, 4, 5]
+    assert [message.content for message in sent[2:]] == [(b"1",), (b"2",), (b"3",)]
 
 
 def test_a_link_is_replaced_after_a_timeout_without_an_answer(peer, rig):
@@ -193,9 +193,9 @@ def test_a_peer_that_changes_its_key_gets_the_held_messages_on_a_new_connection(
     peer.send(key_rotation.PARK)
     whisper(rig, peer, b"held")
     paused(peer)
-    assert rig.commands() == ["PAUSE", "PARKED"]
+    assert rig.commands() == ["TALLY", "PAUSE", "PARKED"]
     announce_key(peer, NEW_KEY)
-    assert rig.commands() == ["HELLO", "WHISPER"]
+    assert rig.commands() == ["HELLO", "TALLY", "WHISPER"]
     assert (peer.record.endpoint.key, peer.record.headers[PUBLIC_KEY_HEADER]) == (NEW_KEY, NEW_KEY)
     announce_key(Foreign(rig, 2), OLD_KEY)
     assert names(rig.events()) == ["Enter"]

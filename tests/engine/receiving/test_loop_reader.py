@@ -180,7 +180,7 @@ class TestLoops:
 
     @pytest.mark.only_on_linux("has no /proc")
     async def test_the_loops_descriptor_is_closed(self, loop):
-        async with loops.meeting(extensions=("empty",)) as (alice, bob):  # a direct connection takes a descriptor, too
+        async with loops.meeting(extensions=()) as (alice, bob):  # a direct connection takes a descriptor, too
             before = len(os.listdir("/proc/self/fd"))
             for _ in range(3):
                 alice.whisper(bob, "hello")

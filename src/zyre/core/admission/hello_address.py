@@ -27,7 +27,7 @@ def reachable_endpoint(hello_fields: HelloFields, source: str, locality: Localit
     if not endpoint.is_tcp:
         return endpoint
     is_useless = endpoint.any_host or is_link_local(endpoint.host)
-    is_doubtful = not is_address(endpoint.host) and hello_fields.extensions is None
+    is_doubtful = not is_address(endpoint.host) and not hello_fields.protocol
     if is_loopback(endpoint.host) and not is_loopback(source):
         is_doubtful = locality is not None and source not in locality.own_addresses
     if not source or not (is_useless or is_doubtful):

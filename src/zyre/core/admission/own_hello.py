@@ -75,7 +75,7 @@ class OwnHello:
         self._groups = groups
         self.locality: Locality | None = None
         """This node's addresses; None before it has started."""
-        self._incarnation = profile.incarnation if "incarnation" in profile.extensions else 0
+        self._incarnation = profile.incarnation if profile.extensions else 0
         self._common_endpoint: str | None = None
         """This node's endpoint, if all peers can use the same one; otherwise None."""
         self._routes: dict[str, str] = {}
@@ -159,7 +159,7 @@ class OwnHello:
     def hello(self, where: str, answer: str | None = None, dialled: str = "") -> bytes:
         """Encode a HELLO that names ``where`` as this node's endpoint.
 
-        If ``answer`` is not None, the HELLO is marked as a reply, which only peers with the extension ``incarnation``
+        If ``answer`` is not None, the HELLO is marked as a reply, which only peers with an incarnation
         understand. ``answer`` then echoes the endpoint that the peer has dialled, or is empty if the peer named none.
         ``dialled`` is the endpoint to which this node's application has requested a connection, for the peer to echo.
         """

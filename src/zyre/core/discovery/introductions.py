@@ -30,9 +30,7 @@ from zyre.wire.discovery.introductions import (
 )
 from zyre.wire.extensions import decode_extension, encode_extension
 
-__all__ = ["EXTENSION", "Introductions"]
-
-EXTENSION: Final = "introduce"
+__all__ = ["Introductions"]
 
 
 #: This node repeatedly asks its peers for the addresses of other peers. These are the seconds until it asks again: the
@@ -88,7 +86,7 @@ class Introductions(Part):
             return
         is_hidden = record.circuit is not None and record.circuit.position > 0
         sought = dials or is_hidden or record.endpoint.host in self._unicast_hosts
-        if EXTENSION in record.extensions and (sought or record.found_by not in _BY_BROADCAST):
+        if record.extensions and (sought or record.found_by not in _BY_BROADCAST):
             self._introducers[record.peer] = None
             self._ask(record)
             self._schedule(now + _SHORT_DELAY)

@@ -19,7 +19,6 @@ from zyre.wire.extensions import decode_extension, encode_extension
 
 __all__ = ["RollCalls"]
 
-_EXTENSION: Final = "roll"
 #: Number of peers to ask. One would not be enough, because it may be stalled.
 _PEERS_TO_ASK: Final = 2
 #: Maximum number of stored replies. This is enough for a program that waits for a hundred groups at once.
@@ -48,7 +47,7 @@ class RollCalls(Part):
 
         Members of a large cluster are not asked, because its membership table already has all members.
         """
-        able = (one for one in self._directory.ready() if _EXTENSION in one.extensions and one.overlay is None)
+        able = (one for one in self._directory.ready() if one.extensions and one.overlay is None)
         return [one.peer for one in sorted(able, key=lambda one: one.incarnation)[:_PEERS_TO_ASK]]
 
     def ask(self, group: str) -> None:
@@ -80,7 +79,7 @@ class RollCalls(Part):
 
     def _on_call(self, record: PeerRecord, frames: Sequence[bytes], now: float) -> None:
         group = decode_extension(RollCall, frames[1]).group
-        if _EXTENSION not in record.extensions:
+        if not record.extensions:
             return
         peers = (one for one in self._directory.ready() if one is not record)
         others = (one for one in peers if not group or self._groups.reaches(one, group))

@@ -32,7 +32,6 @@ if TYPE_CHECKING:
 __all__ = ["Elections", "ElectionTimeout", "RecentlyDeparted"]
 
 
-_GOODBYE: Final = "goodbye"
 #: Seconds within which all other nodes are expected to have learned that a node has joined or left. A leader waits this
 #: long before it repeats its election for libzyre nodes.
 _RERUN_DELAY: Final = 0.25
@@ -139,7 +138,7 @@ class Elections(Part):
         for group, status in self._groups.leave_statuses(self._by_group):
             fields = zre.encode_group_change(group, status)
             for record in self._directory.ready():
-                if _GOODBYE not in record.extensions:
+                if not record.extensions:
                     self._delivery.send(record, zre.LEAVE, fields)
 
     def withdraw(self, group: str) -> None:
@@ -161,7 +160,7 @@ class Elections(Part):
         members = self._reach.members(group)
         if self._votes_to_all:
             return members
-        return [peer for peer, record in members.items() if record.is_own_kind or peer in election.voters]
+        return [peer for peer, record in members.items() if record.extensions or peer in election.voters]
 
     def _is_postponed(self, group: str, now: float) -> bool:
         """Whether a group is too large for libzyre's election. If so, elect its leader by polls instead, and start a
@@ -237,13 +236,13 @@ class Elections(Part):
         except InvalidPeer:
             raise DecodeError("candidate is not a UUID") from None
         election = self._of(vote.group)
-        if not record.is_own_kind and not election.accepts_foreign_vote(len(self._reach.members(vote.group)), now):
+        if not record.extensions and not election.accepts_foreign_vote(len(self._reach.members(vote.group)), now):
             self._counters.violations[Violation.VOTES_ENDLESS] += 1
             return
         if election.is_outdated(candidate, self._reach.members(vote.group)):
             return
         election.note_spelling(candidate, vote.candidate)
-        is_new_voter = not (record.is_own_kind or self._votes_to_all or record.peer in election.voters)
+        is_new_voter = not (record.extensions or self._votes_to_all or record.peer in election.voters)
         if message_id == zre.ELECT and is_new_voter:
             self._apply(vote.group, election, election.on_first_vote(record.peer, candidate), now)
         members = self._electorate(vote.group, election)
@@ -273,7 +272,7 @@ class Elections(Part):
                     self._rankings.on_departure(group, change.peer, now)
             return
         everyone, members = self._reach.members(group), self._electorate(group, election)
-        plain = election.candidate and any(not everyone[peer].is_own_kind for peer in members)
+        plain = election.candidate and any(not everyone[peer].extensions for peer in members)
         if isinstance(change, Arrival):
             self._recently_departed.welcome(group, change.peer, now)
             if change.peer is not None and change.peer not in members:
@@ -318,10 +317,10 @@ class Elections(Part):
         candidate could win.
         """
         everyone = self._reach.members(group)
-        if self._votes_to_all or (candidate in everyone and everyone[candidate].is_own_kind):
+        if self._votes_to_all or (candidate in everyone and everyone[candidate].extensions):
             return
         known = election.voters | election.abstainers
-        undecided = {peer for peer, record in everyone.items() if not record.is_own_kind and peer not in known}
+        undecided = {peer for peer, record in everyone.items() if not record.extensions and peer not in known}
         if undecided and not election.undecided:
             self._timers.add(now + _FIRST_VOTE_TIMEOUT, Abstention(group, election))
         election.undecided = undecided
@@ -384,7 +383,7 @@ class Elections(Part):
                 if record is not None:
                     self.terms.send_before_vote(group, message_id, candidate, record)
                     copies = 1
-                    if self._votes_to_all and candidate == self._own and not record.is_own_kind:
+                    if self._votes_to_all and candidate == self._own and not record.extensions:
                         copies += 0 if peer in election.rivals else self._recently_departed.count(group, peer, now)
                     for _ in range(copies):
                         self._delivery.send(record, message_id, fields)

@@ -106,7 +106,7 @@ class Leases(Part):
         self._large = large
         self._campaigns: Campaigns | None = None
         profile = shared.profile
-        self._wanted = FEATURE in profile.extensions
+        self._has_extensions = bool(profile.extensions)
         self._own = profile.identity
         self._name = profile.name
         self._started_at = 0.0
@@ -127,7 +127,7 @@ class Leases(Part):
             self._ask(claim, now)
 
     def handlers(self) -> Mapping[int, Handler]:
-        if not self._wanted:
+        if not self._has_extensions:
             return {}
         return {
             leases.CLAIM: self._on_claim,
@@ -189,7 +189,7 @@ class Leases(Part):
     def claim(self, group: str, name: str, seconds: float, size: int, now: float) -> None:
         """Request a lease (a lock with a time limit), and retry until it is granted. This node must be a member of the
         group."""
-        if self._wanted and (group, name) not in self._claims:
+        if self._has_extensions and (group, name) not in self._claims:
             claim = self._claims[group, name] = Claim(group, name, seconds, size)
             if name == LEADER:
                 self._terms.voted.add(group)
@@ -221,7 +221,7 @@ class Leases(Part):
                 self._delivery.send(record, leases.RELEASE, fields)
         elif self._large.can_poll:  # connected members may have voted while the group was small
             for record in self._groups.connected(claim.group).values():
-                if FEATURE in record.extensions:
+                if record.extensions:
                     self._delivery.send(record, leases.RELEASE, fields)
 
     def withdraw(self, group: str) -> None:
@@ -242,12 +242,12 @@ class Leases(Part):
     def before_stop(self, record: PeerRecord) -> None:
         """Send one peer RELEASE for all leases of this node, because this node is about to stop."""
         for claim in self._claims.values():
-            if record.state is PeerState.READY and FEATURE in record.extensions:
+            if record.state is PeerState.READY and record.extensions:
                 release = leases.Release(claim.group, claim.name, claim.term)
                 self._delivery.send(record, leases.RELEASE, encode_extension(release))
 
     def _voting_peers(self, group: str) -> Iterator[PeerRecord]:
-        return (record for record in self._reach.members(group).values() if FEATURE in record.extensions)
+        return (record for record in self._reach.members(group).values() if record.extensions)
 
     def voter_state(self, group: str, name: str) -> VoterState:
         """Return the record of a lease, and mark it as the most recently used. The least recently used records are

@@ -36,7 +36,6 @@ from zyre.wire.extensions import decode_extension, encode_extension
 
 __all__ = ["MAX_TERM", "LeaderTerm", "Terms"]
 
-_FEATURE: Final = "terms"
 #: Messages with this term or a higher one are ignored. Otherwise a peer could send a term that no leader can exceed.
 MAX_TERM: Final = 1 << 62
 
@@ -75,7 +74,7 @@ class Terms(Part):
         self._reach = reach
         self._is_too_large = is_too_large
         profile = shared.profile
-        self._enabled = _FEATURE in profile.extensions
+        self._has_extensions = bool(profile.extensions)
         self._own = profile.identity
         self._name = profile.name
         self._born = profile.incarnation / 1e6
@@ -91,7 +90,7 @@ class Terms(Part):
         self._started_at = now
 
     def handlers(self) -> Mapping[int, Handler]:
-        return {terms.TERM: self._on_term, terms.SEEN: self._on_seen} if self._enabled else {}
+        return {terms.TERM: self._on_term, terms.SEEN: self._on_seen} if self._has_extensions else {}
 
     def timer_handlers(self) -> Mapping[type, ReportHandler]:
         return {_Ask: self._on_ask}
@@ -129,7 +128,7 @@ class Terms(Part):
         if leader_term.leader == self._own and leader_term.term is not None and leader_term.highest <= leader_term.term:
             return
         leader_term.leader = self._own
-        if not self._enabled:
+        if not self._has_extensions:
             self._report(group, leader_term, 0)
             return
         leader_term.highest = token_of(max(self.time_of_day(now), count_of(leader_term.highest) + 1), self._own)
@@ -140,7 +139,7 @@ class Terms(Part):
         leader_term = self._of(group)
         leader_term.leader, leader_term.term = record.peer, None
         term = leader_term.announced.get(record.peer)
-        if _FEATURE not in record.extensions:
+        if not record.extensions:
             self._report(group, leader_term, 0)
         elif term is not None and term >= leader_term.highest:
             self._report(group, leader_term, term)
@@ -187,7 +186,7 @@ class Terms(Part):
         """Send a term just before an election message. Before this node announces itself as leader, it sends its own
         term. Before it agrees to a candidate, it sends the highest term that it knows."""
         leader_term = self._leader_terms.get(group)
-        if leader_term is None or _FEATURE not in record.extensions:
+        if leader_term is None or not record.extensions:
             return
         if message_id == zre.LEADER and candidate == self._own and leader_term.leader == self._own and leader_term.term:
             self._send(record, terms.TERM, group, leader_term.term)
@@ -222,7 +221,7 @@ class Terms(Part):
             return
         self.lead(group, now)
         for member in self._reach.members(group).values():
-            if _FEATURE in member.extensions:
+            if member.extensions:
                 self._send(member, terms.TERM, group, leader_term.term)
 
     def _concerns(self, record: PeerRecord, group: str, term: int) -> bool:

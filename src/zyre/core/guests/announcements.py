@@ -8,11 +8,9 @@ acknowledges the change. A node that has missed a change, or has just connected,
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from itertools import islice
 from typing import Final
 
-from zyre.core.guests.limits import MAX_GUESTS, MAX_PAGE_BYTES, max_guests
-from zyre.core.guests.messages import FEATURE
+from zyre.core.guests.limits import MAX_PAGE_BYTES
 from zyre.core.guests.table import GuestRecord, GuestTable
 from zyre.core.messaging.outcome import Outcome
 from zyre.core.part import Component, Shared
@@ -88,12 +86,6 @@ class Announcements(Component):
         represents the guest now. The flag LOST means that this node cannot reach the guest any more."""
         self.edition += 1
         self._announce(encode(Gone(self.edition, guest.octets, flags)), now)
-        if len(self._table.of(self._identity)) == MAX_GUESTS:
-            # Peers without the extension ``crowd`` accept only ``MAX_GUESTS`` guests, and may lack some of this node's
-            # guests. The number has just fallen to that limit, so send these peers the whole list.
-            for record in self._audience():
-                if max_guests(record.extensions) == MAX_GUESTS:
-                    self.send_list(record, now)
 
     def announce_site(self, news: SiteNews) -> None:
         """Announce to all other nodes that a bridge has lost or restored its connection to another site (a separate
@@ -114,15 +106,14 @@ class Announcements(Component):
         return self.edition > self._first
 
     def _audience(self) -> Iterator[PeerRecord]:
-        return (record for record in self._directory.ready() if FEATURE in record.extensions)
+        return (record for record in self._directory.ready() if record.extensions)
 
     def send_list(self, record: PeerRecord, now: float) -> None:
-        """Send one peer the list of this node's guests, cut off at the number of guests that the peer accepts."""
+        """Send one peer the list of this node's guests."""
         reader = self._readers.setdefault(record.peer, _Reader())
         reader.listed_at, reader.retransmit_at = now, now + reader.delay
         reader.delay = min(2 * reader.delay, _MAX_RETRANSMIT_DELAY)
-        guests = islice(self._table.of(self._identity).values(), max_guests(record.extensions))
-        states = [GUEST.encode(state_of(guest)) for guest in guests]
+        states = [GUEST.encode(state_of(guest)) for guest in self._table.of(self._identity).values()]
         pages = _pages(states)
         for number, page in enumerate(pages):
             flags = FIRST * (number == 0) | LAST * (number == len(pages) - 1)

@@ -12,11 +12,11 @@ from zyre.core.guests.limits import (
     GRACE_PERIOD,
     MAX_BURST_CHANGES,
     MAX_CHANGES_PER_SECOND,
+    MAX_CROWD_GUESTS,
     MAX_DESCRIPTION_BYTES,
     MAX_GROUPS,
     MAX_GROUPS_BYTES,
     MAX_HEADERS_BYTES,
-    max_guests,
 )
 from zyre.core.guests.table import GuestRecord, GuestTable
 from zyre.core.part import Component, Shared
@@ -131,7 +131,7 @@ class Gateways(Component):
             gateway.listed = None
             return None
         gateway.listed.update(PeerId.parse(state.uuid) for state in states)
-        if len(gateway.listed) > max_guests(record.extensions):
+        if len(gateway.listed) > MAX_CROWD_GUESTS:
             gateway.listed = None
             self._counters.violations[Violation.GUEST_REFUSED] += 1
             return None
@@ -185,7 +185,7 @@ class Gateways(Component):
             if known is not None and is_within_limits(state):
                 self._claimed_twice[guest] = record, state
             return True
-        if known is None and len(self._table.of(record.peer)) >= max_guests(record.extensions):
+        if known is None and len(self._table.of(record.peer)) >= MAX_CROWD_GUESTS:
             self._counters.violations[Violation.GUEST_REFUSED] += 1
             return True
         groups = tuple(group for group in state.groups if self.admits(record, group))

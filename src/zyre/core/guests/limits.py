@@ -2,19 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Mapping
 from typing import Final
 
 __all__ = [
-    "MAX_BURST_CHANGES", "MAX_CHANGES_PER_SECOND", "MAX_CROWD_GUESTS", "MAX_DESCRIPTION_BYTES", "GRACE_PERIOD",
-    "MAX_GROUPS", "MAX_GROUPS_BYTES", "MAX_GUESTS", "MAX_HEADERS_BYTES", "MAX_PAGE_BYTES", "SWEEP_INTERVAL",
-    "max_guests", "within_limit",
+    "MAX_BURST_CHANGES", "MAX_CHANGES_PER_SECOND", "MAX_DESCRIPTION_BYTES", "GRACE_PERIOD",
+    "MAX_GROUPS", "MAX_GROUPS_BYTES", "MAX_CROWD_GUESTS", "MAX_HEADERS_BYTES", "MAX_PAGE_BYTES", "SWEEP_INTERVAL",
+    "within_limit",
 ]  # fmt: skip
 
-#: Maximum number of guests that one node may represent: without the extension ``crowd``, and with it. The higher limit
-#: is meant for an audience of a thousand phones. It leaves room for the presenter's devices, and for phones that have
-#: just left and are still counted.
-MAX_GUESTS: Final = 1000
+#: Maximum number of guests that one node may represent. The limit is meant for an audience of a thousand phones. It
+#: leaves room for the presenter's devices, and for phones that have just left and are still counted.
 MAX_CROWD_GUESTS: Final = 2048
 #: Maximum number of groups that one guest may join, and maximum size in bytes of all their names together. The number
 #: is high, because a bridge to a message broker joins all groups that it connects. The size is limited, because each
@@ -29,7 +27,7 @@ MAX_DESCRIPTION_BYTES: Final = 32 << 10
 #: The size is large because all phones in a hall may reconnect at the same moment. A change beyond the limit is
 #: accepted later, when the node retransmits it.
 MAX_CHANGES_PER_SECOND: Final = 100
-MAX_BURST_CHANGES: Final = 4 * MAX_GUESTS
+MAX_BURST_CHANGES: Final = 4000
 #: Seconds for which a guest is kept after the node that represented it is gone. That gives a browser page time to
 #: reconnect to another node, which it does within two seconds.
 GRACE_PERIOD: Final = 5.0
@@ -39,12 +37,6 @@ SWEEP_INTERVAL: Final = 1.0
 #: Maximum size in bytes of the descriptions of guests in one message. Larger messages may be sent in chunks, and a
 #: later small message could overtake them.
 MAX_PAGE_BYTES: Final = 32 << 10
-
-
-def max_guests(extensions: Collection[str]) -> int:
-    """Return how many guests (phones and devices) may connect through one node. The limit depends on the protocol
-    extensions that the nodes have."""
-    return MAX_CROWD_GUESTS if "crowd" in extensions else MAX_GUESTS
 
 
 def within_limit(headers: Mapping[str, str], needed: str = "") -> dict[str, str]:

@@ -241,7 +241,7 @@ class GuestMessages(Component):
         record = self._ready(peer)
         if record is None:
             return self._absent()
-        if FEATURE not in record.extensions:
+        if not record.extensions:
             if is_service_message(content):
                 return self._absent()
             if not self._is_new(sender.peer, "", number):
@@ -283,12 +283,12 @@ class GuestMessages(Component):
         is_new = self.on_shout(sender, message, content)
         reached = {self._identity}
         for record in members.values():
-            if FEATURE in record.extensions:
+            if record.extensions:
                 outcome = self._relay(record, message, content)
             elif is_new:
                 outcome = self._delivery.offer(record, zre.SHOUT, zre.encode_shout(group), content)
             else:
-                # This message is a duplicate, and peers without the extension ``services`` could not recognise that.
+                # This message is a duplicate, and plain peers could not recognise that.
                 continue
             if self._drop_if_full(outcome):
                 reached.add(record.peer)

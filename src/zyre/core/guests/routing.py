@@ -11,8 +11,8 @@ from zyre.core.admission.access import AccessControl
 from zyre.core.dispatch import Dispatch
 from zyre.core.guests.announcements import Announcements
 from zyre.core.guests.gateways import Gateways, is_within_limits
-from zyre.core.guests.limits import MAX_GUESTS, SWEEP_INTERVAL, max_guests
-from zyre.core.guests.messages import FEATURE, GuestMessages
+from zyre.core.guests.limits import MAX_CROWD_GUESTS, SWEEP_INTERVAL
+from zyre.core.guests.messages import GuestMessages
 from zyre.core.guests.table import GuestRecord, GuestTable
 from zyre.core.part import Handler, Part, ReportHandler, Shared
 from zyre.core.peers.peer import PeerRecord
@@ -51,9 +51,6 @@ class _Timer(Enum):
 class GuestRelay(Part):
     """Handles the calls of the program for guests of this node, and the messages of other nodes about their guests."""
 
-    # A default for objects that are restored from checkpoints of earlier versions, which lack this attribute.
-    _max_guests = MAX_GUESTS
-
     def __init__(
         self,
         shared: Shared,
@@ -68,7 +65,6 @@ class GuestRelay(Part):
         profile = shared.profile
         self._identity = profile.identity
         self._name = profile.name
-        self._max_guests = max_guests(profile.extensions)
         self.table = table
         self.messages = messages
         self._announcements = announcements
@@ -106,10 +102,9 @@ class GuestRelay(Part):
             return "is the identity of a node"
         if not is_within_limits(state):
             return "has more groups or longer headers than other nodes accept"
-        if (known is None or known.peer.via != self._identity) and len(
-            self.table.of(self._identity)
-        ) >= self._max_guests:
-            return f"would be one more than the {self._max_guests} guests that a node may have"
+        is_new_here = known is None or known.peer.via != self._identity
+        if is_new_here and len(self.table.of(self._identity)) >= MAX_CROWD_GUESTS:
+            return f"would be one more than the {MAX_CROWD_GUESTS} guests that a node may have"
         return ""
 
     def put(self, state: GuestState, now: float) -> str:
@@ -231,7 +226,7 @@ class GuestRelay(Part):
 
     def entered(self, record: PeerRecord, now: float) -> None:
         self._yield_identity(record, now)
-        if FEATURE in record.extensions:
+        if record.extensions:
             if self._announcements:
                 self._announcements.send_list(record, now)
             if self._gateways.on_entered(record, now):

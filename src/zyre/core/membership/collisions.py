@@ -47,7 +47,7 @@ class Collisions(Part):
         super().__init__(shared)
         profile = shared.profile
         self._await_entries = await_entries
-        self._incarnation = profile.incarnation if "incarnation" in profile.extensions else 0
+        self._incarnation = profile.incarnation if profile.extensions else 0
         self._own = profile.identity
         self._name = profile.name
         self._handshake = profile.config.timing.handshake
@@ -108,7 +108,7 @@ class Collisions(Part):
                 self._inform(record)
 
     def _inform(self, record: PeerRecord) -> None:
-        if self._rival is not None and "incarnation" in record.extensions:
+        if self._rival is not None and record.extensions:
             self._delivery.send(record, incarnations.COLLISION, encode_extension(self._rival))
 
     def entered(self, record: PeerRecord, now: float) -> None:
@@ -134,7 +134,7 @@ class Collisions(Part):
     def superseded(self, record: PeerRecord, hello: ReceivedHello) -> None:
         """Handle a HELLO from an older process with the same identity as a connected peer. The peer is sent the
         endpoint of that older process, so that the two can resolve the collision."""
-        if "incarnation" in record.extensions and record.state is PeerState.READY:
+        if record.extensions and record.state is PeerState.READY:
             endpoint = str(hello.hello_fields.endpoint)
             self._delivery.send(record, incarnations.TWIN, encode_extension(incarnations.Twin(endpoint)))
 

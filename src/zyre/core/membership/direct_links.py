@@ -49,7 +49,6 @@ from zyre.core.peers.direct_link import COUNTER_OFFER_DELAY, DirectLink, Phase
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.states import READY, Violation
 from zyre.wire.direct import LinkMessage, Step, decode_link, encode_link
-from zyre.wire.roster import CALM
 
 __all__ = ["EXTENSION", "DirectCheck", "DirectLink", "DirectLinks", "Phase"]
 
@@ -203,9 +202,7 @@ class DirectLinks(Part):
         if direct.phase in (Phase.OFFERED, Phase.DIALLING):
             may_be_lost = direct.phase is Phase.OFFERED and not direct.pause and not self._is_overloaded()
             self._back_off(record, direct, now)
-            # The first offer may just have been lost, so retry soon. Versions without the extension ``calm`` did not
-            # retry, and a replay of their recorded journals must take the same decisions as they did.
-            if may_be_lost and CALM in record.extensions:
+            if may_be_lost:  # the first offer may just have been lost, so retry soon
                 self._check_in(_RETRANSMIT_INTERVAL, record, now)
 
     def _on_ready(self, report: DirectReady, now: float) -> None:

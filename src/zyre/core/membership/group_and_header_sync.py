@@ -9,14 +9,13 @@ Without changes there is no traffic.
 Changed headers are sent as a difference (CHANGE), at most once in ``Timing.news`` seconds. Plain 36/ZRE nodes get
 headers only with HELLO.
 
-One header has the group patterns to which the node subscribes; see ``peers.followers``. A node with patterns sends
-CHECK to each peer at once, because the CONFIRM also says whether that peer supports patterns.
+One header has the group patterns to which the node subscribes; see ``peers.followers``. A change of that header is sent
+at once.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
 from enum import Enum
 from typing import Final
 
@@ -26,14 +25,12 @@ from zyre.core.peers.followers import PATTERNS_HEADER
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.states import PeerState, Violation
 from zyre.events import Gap
-from zyre.identity import PeerId
 from zyre.wire import state_sync
 from zyre.wire.extensions import decode_extension, encode_extension
 from zyre.wire.roster import USES_HEADER
 
-__all__ = ["PatternsIgnored", "StateSync"]
+__all__ = ["StateSync"]
 
-_FEATURE: Final = "news"
 #: If a peer does not confirm a change, it gets a CHECK after 1, 2, 4, 8, 16, 24, ... times ``Timing.confirm``. The
 #: backoff saves traffic to unreachable peers, and this is its longest step.
 _MAX_CHECK_BACKOFF: Final = 8
@@ -44,13 +41,6 @@ class _Timer(Enum):
     """``Timing.news`` seconds have passed, so changed headers may be sent again."""
     CONFIRM = "confirm"
     """It is time to ask those peers that have not confirmed the last change of this node's groups or headers."""
-
-
-@dataclass(frozen=True, slots=True)
-class PatternsIgnored:
-    """An event for services: a peer has received this node's group patterns, but will not match its shouts to them."""
-
-    peer: PeerId
 
 
 class StateSync(Part):
@@ -67,7 +57,7 @@ class StateSync(Part):
     ) -> None:
         super().__init__(shared)
         profile = shared.profile
-        self._wanted = _FEATURE in profile.extensions
+        self._has_extensions = bool(profile.extensions)
         self._timing = profile.config.timing
         self._everyone = everyone
         self._peer_updates = peer_updates
@@ -83,7 +73,7 @@ class StateSync(Part):
         """The version of this node's groups and headers in which its patterns have last changed."""
 
     def handlers(self) -> Mapping[int, Handler]:
-        if not self._wanted:
+        if not self._has_extensions:
             return {}
         return {
             state_sync.CHANGE: self._on_change,
@@ -117,12 +107,11 @@ class StateSync(Part):
     def _change(self, name: str, value: str | None, now: float) -> None:
         # Like a JOIN, a new pattern decides which shouts this node gets, so it bypasses the rate limit for headers.
         is_urgent = name == PATTERNS_HEADER and self._groups.own_patterns.is_enabled
-        is_first = is_urgent and not self._groups.own_patterns.by_id
         if is_urgent:
             self._groups.own_patterns.put(self._identity, value or "", None)
             self._patterns_version = self._own_hello.version
             self._await_entries(self)
-        if not self._wanted or self._own_hello.locality is None:
+        if not self._has_extensions or self._own_hello.locality is None:
             return  # the node has not started, and its first HELLO will contain the header
         self._changed[name] = value
         if is_urgent and self._changes_timed:
@@ -131,24 +120,12 @@ class StateSync(Part):
             self._send_changes()
             self._time_next_changes(now)
         self.on_change(now)
-        for record in self._supporting_peers() if is_first else ():
-            self._delivery.send(record, state_sync.CHECK, self._check_fields())
 
     def entered(self, record: PeerRecord, now: float) -> None:
-        """Make sure that a new peer knows the patterns by which this node subscribes to groups.
-
-        If the HELLO that the peer got is outdated, send it the current groups and headers. Otherwise, if this node has
-        patterns, ask the peer to confirm them.
-        """
-        if _FEATURE not in record.extensions:
-            return
-        has_patterns = bool(self._groups.own_patterns.by_id)
-        if record.confirmed < (self._own_hello.version if has_patterns else self._patterns_version):
+        """Make sure that a new peer knows the patterns by which this node subscribes to groups. If they have changed
+        since the HELLO that the peer got, send it the current groups and headers."""
+        if record.extensions and record.confirmed < self._patterns_version:
             self._send_state(record)
-        elif has_patterns and not record.awaits_hello:
-            self._delivery.send(record, state_sync.CHECK, self._check_fields())
-            record.confirmed = self._patterns_version - 1  # count as unconfirmed, so that a lost CHECK is retransmitted
-            self._time_check(now)
 
     def before_stop(self, record: PeerRecord) -> None:
         # This node stops before the timer for the changed headers would fire, so send them to all peers now.
@@ -176,12 +153,12 @@ class StateSync(Part):
         self._time_check(now)
 
     def _time_check(self, now: float) -> None:
-        if self._wanted and not self._confirm_timed:
+        if self._has_extensions and not self._confirm_timed:
             self._confirm_timed = True
             self._timers.add(now + self._timing.confirm, _Timer.CONFIRM)
 
     def _supporting_peers(self) -> Iterator[PeerRecord]:
-        return (record for record in self._directory.ready() if _FEATURE in record.extensions)
+        return (record for record in self._directory.ready() if record.extensions)
 
     # -- timers --------------------------------------------------------------------------------------------------
 
@@ -215,7 +192,7 @@ class StateSync(Part):
 
     @staticmethod
     def _may_not_know(record: PeerRecord, version: int) -> bool:
-        possible = _FEATURE in record.extensions or record.state is PeerState.PENDING
+        possible = bool(record.extensions) or record.state is PeerState.PENDING
         return possible and record.confirmed < version
 
     # -- messages of peers ---------------------------------------------------------------------------------------
@@ -234,7 +211,7 @@ class StateSync(Part):
         self._events.append(Gap(record.peer, record.name, missed))
 
     def _request_state(self, record: PeerRecord, now: float) -> None:
-        if _FEATURE in record.extensions and not now < record.ask_again_at:
+        if record.extensions and not now < record.ask_again_at:
             record.ask_again_at = now + self._timing.confirm
             self._delivery.send(record, state_sync.ASK)
 
@@ -254,17 +231,10 @@ class StateSync(Part):
             self._delivery.send(record, state_sync.ASK)
 
     def _confirm(self, record: PeerRecord, version: int) -> None:
-        is_follower = record.peer in self._groups.followers.by_id
-        confirm = state_sync.ConfirmPatterns(version, matches=True) if is_follower else state_sync.Confirm(version)
-        self._delivery.send(record, state_sync.CONFIRM, encode_extension(confirm))
+        self._delivery.send(record, state_sync.CONFIRM, encode_extension(state_sync.Confirm(version)))
 
     def _on_confirm(self, record: PeerRecord, frames: Sequence[bytes], now: float) -> None:
-        if self._groups.own_patterns.by_id:
-            version, matches = decode_extension(state_sync.ConfirmPatterns, frames[1])
-            if not matches and version >= self._patterns_version:
-                self._delivery.asides.append(PatternsIgnored(record.peer))
-        else:
-            version = decode_extension(state_sync.Confirm, frames[1]).version
+        version = decode_extension(state_sync.Confirm, frames[1]).version
         if version <= self._own_hello.version:
             record.confirmed = max(record.confirmed, version)
 

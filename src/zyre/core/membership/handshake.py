@@ -112,11 +112,11 @@ class Handshake(Part):
             self._access_control.refuse(report.refused, record.endpoint.host, record.peer, record.name)
             if report.refused == "revoked":
                 self._revocations.inform(record)
-            if "goodbye" in record.extensions:
+            if record.extensions:
                 self._delivery.send(record, zre.GOODBYE)
             self._membership.remove(record, "revoked")
             return
-        if report.groups != record.permitted and "news" in record.extensions:
+        if report.groups != record.permitted and record.extensions:
             # Ask for the peer's groups again. It may be in groups that this node ignored because they were forbidden.
             self._delivery.send(record, state_sync.ASK)
         record.permitted = report.groups
@@ -209,7 +209,7 @@ class Handshake(Part):
         dialled = membership.dialling.pause(peer, hello_fields.endpoint, source, now + _REFUSED_REDIAL_DELAY)
         if dialled is not None:
             self._delivery.close(dialled)
-        is_own_kind = bool(hello_fields.cluster) or hello_fields.extensions is not None
+        is_own_kind = hello_fields.cluster or hello_fields.protocol
         if first and is_own_kind and hello_fields.endpoint.is_tcp and not hello_fields.is_answer:
             stranger = PeerRecord(peer, hello_fields.endpoint, self._delivery.new_link(), "hello")
             membership.say_hello(stranger, hello_fields.dialled)

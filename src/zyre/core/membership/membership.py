@@ -139,7 +139,7 @@ class Membership(Part):
 
     __slots__ = (
         "_entry_listeners", "_envelope", "_exit_listeners", "_extensions", "_limits", "_parts", "_retransmits_at",
-        "_timing", "_uses_incarnations", "access_control", "dialling", "failure_detector", "large", "peer_updates",
+        "_timing", "access_control", "dialling", "failure_detector", "large", "peer_updates",
         "_firewalled", "_leaving", "_unlisting_listeners", "watch", "detours", "_indirect_probe",
     )  # fmt: skip
 
@@ -163,7 +163,6 @@ class Membership(Part):
         self._limits = profile.config.limits
         self._extensions = profile.extensions
         self._envelope = envelope_of(profile.cluster.name)
-        self._uses_incarnations = "incarnation" in profile.extensions
         self._indirect_probe = indirect_probe = IndirectProbe(shared)
         self.failure_detector = FailureDetector(shared, ask_others=self._on_quiet, depart=self.depart)
         verification = Verification(
@@ -243,7 +242,7 @@ class Membership(Part):
         This works only for nodes of this package.
         """
         record = self._directory.by_id.get(hello.peer)
-        if record is None or record.state is not READY or not record.is_own_kind:
+        if record is None or record.state is not READY or not record.protocol:
             return
         endpoint = record.endpoint
         if locality is None or (locality.restricted and not locality.covers(endpoint.host)):
@@ -338,7 +337,7 @@ class Membership(Part):
             self.remove(previous, "replaced")
             previous = None
         state = ABSENT if previous is None else previous.state
-        incarnation = hello_fields.incarnation if self._uses_incarnations else 0
+        incarnation = hello_fields.incarnation if self._extensions else 0
         if self._firewalled.lacks_proof(hello) and state is not READY:
             self._challenge(hello, previous, source, now)
             return
@@ -385,7 +384,7 @@ class Membership(Part):
         if previous is not None and previous.has_moved_to(said.endpoint):
             self.remove(previous, "replaced")
         if hello.peer not in self._directory.by_id:
-            answer = said.dialled if said.incarnation and self._uses_incarnations else None
+            answer = said.dialled if said.incarnation and self._extensions else None
             self._start_handshake(hello.peer, said.endpoint, "hello", now, answer, source)
         return self._directory.by_id.get(hello.peer)
 
@@ -434,7 +433,7 @@ class Membership(Part):
         if Action.LINGER in actions and (record := self._directory.by_id[peer]) not in self._leaving:
             self._leaving[record] = None
             period = self._timing.farewell
-            punctual_until = -NEVER if "goodbye" in record.extensions else now + period * (1 + _LATE_FRACTION)
+            punctual_until = -NEVER if record.extensions else now + period * (1 + _LATE_FRACTION)
             self._timers.add(now + period, Leaving(record, record.received, 0, punctual_until))
         self._depart(peer, *actions)
 
@@ -518,7 +517,7 @@ class Membership(Part):
         # connected: the program was never told of the silence, and so must not get a Returned event.
         if record.phase is not ALIVE:
             self.failure_detector.record_heartbeat(record, now)
-        record.state, record.is_own_kind, record.incarnation = READY, True, incarnation
+        record.state, record.incarnation = READY, incarnation
         record.name, record.extensions, record.headers = known.name, known.extensions, known.headers
         record.version, record.protocol = known.version, known.protocol
         record.is_first_link = False
@@ -598,8 +597,10 @@ class Membership(Part):
         record.name = hello_fields.name or record.peer.short
         record.extensions = common_extensions(self._extensions, hello_fields.extensions)
         record.headers, record.version = hello_fields.headers, hello_fields.version
-        record.protocol, record.is_own_kind = hello_fields.protocol, hello_fields.extensions is not None
-        record.incarnation = hello_fields.incarnation if self._uses_incarnations else 0
+        record.protocol = hello_fields.protocol
+        # The header with the incarnation is the same in every protocol. A peer with another protocol number reads ours,
+        # so we must read its header, too. Otherwise each node would keep replying to the other's HELLO.
+        record.incarnation = hello_fields.incarnation if self._extensions else 0
         record.received = record.proven = hello_fields.sequence
         record.status = hello_fields.status
         record.proven_at = now

@@ -1,4 +1,4 @@
-"""Sends many application messages in one frame (a bundle), to peers that support the extension ``bundle``.
+"""Sends many application messages in one frame (a bundle), to peers with extensions.
 
 A bundle has one sequence number, but the statistics count each message in it. A peer's queue accepts a bundle
 completely or not at all. The high-water mark of libzmq counts a whole bundle as one message, so bundles could fill the
@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from itertools import repeat, starmap
-from typing import Any, Final
+from typing import Any
 
 from zyre import large_content
 from zyre.core.admission.access import AccessControl
@@ -31,8 +31,6 @@ from zyre.wire import bundle, zre
 from zyre.wire.bundle import Bundle, Content
 
 __all__ = ["Bundles", "ReceivedBundle", "expand"]
-
-EXTENSION: Final = "bundle"
 
 
 class Bundles(Part):
@@ -79,7 +77,9 @@ class Bundles(Part):
         record = self._directory.by_id.get(peer)
         if record is None or record.state is not READY or (group and not self._groups.reaches(record, group)):
             return False
-        return _supports_bundles(record) or (bool(contents[0]) and self._delivery.takes_series(record, len(contents)))
+        if record.extensions:
+            return True
+        return bool(contents[0]) and self._delivery.takes_series(record, len(contents))
 
     def bundle(self, peer: PeerId, group: str, contents: Sequence[Content], join: Join = b"".join) -> Outcome:
         """Send messages to a peer: whispers (messages to one peer) or, with a ``group``, shouts to that group. They are
@@ -93,7 +93,7 @@ class Bundles(Part):
             return Outcome.ABSENT
         if self._newest.takes(peer, group, contents):
             return Outcome.SENT
-        if _supports_bundles(record):
+        if record.extensions:
             fields, body = bundle.encode_bundle(group, contents, join)
             return self._delivery.offer_bundle(record, len(contents), fields, body)
         message_id, fields = (zre.SHOUT, zre.encode_shout(group)) if group else (zre.WHISPER, b"")
@@ -107,9 +107,9 @@ class Bundles(Part):
         pages.
         """
         members = self._groups.receivers(group, contents)
-        able = tuple(peer for peer, record in members.items() if _supports_bundles(record))
+        able = tuple(peer for peer, record in members.items() if record.extensions)
         able += self._directory.listed_receivers(group, contents)
-        others = (peer for peer, record in members.items() if not _supports_bundles(record))
+        others = (peer for peer, record in members.items() if not record.extensions)
         return able, (*others, *self._guests.gateways(group, contents))
 
     def shout_bundle(
@@ -124,7 +124,7 @@ class Bundles(Part):
         fields, body = bundle.encode_bundle(group, contents, join)
         sent, blocked = 0, []
         for record in self._groups.receivers(group, contents).values():
-            if _supports_bundles(record):
+            if record.extensions:
                 is_held = self._newest.takes(record.peer, group, contents)
                 outcome = Outcome.SENT if is_held else self._delivery.offer_bundle(record, len(contents), fields, body)
                 sent += outcome is Outcome.SENT
@@ -157,10 +157,6 @@ class Bundles(Part):
             self._has_bundles = False
             return expand(taken)
         return taken
-
-
-def _supports_bundles(record: PeerRecord) -> bool:
-    return EXTENSION in record.extensions and "tally" in record.extensions
 
 
 class ReceivedBundle:

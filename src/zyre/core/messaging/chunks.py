@@ -2,7 +2,7 @@
 the same peer can go between the pieces. Lost pieces are recovered with a sliding window and go-back-N, counted in
 bytes, as in ``reliable``.
 
-A message is fragmented if it has more than ``Limits.chunk_window`` bytes and the peer supports the extension ``chunk``.
+A message is fragmented if it has more than ``Limits.chunk_window`` bytes and the peer has extensions.
 That number is also the window: the most bytes that may be unacknowledged. Large messages to one peer keep their order,
 and the peer acknowledges them even if they are best-effort.
 
@@ -151,7 +151,7 @@ class ChunkedTransfers(Part):
         other messages only briefly. Returns False if the peer does not support pieces, or if the shout would have to
         queue behind much larger messages."""
         queue, size = self._queues.get(record.peer), sum(map(len, contents))
-        if "chunk" not in record.extensions or len(contents) > chunk.MAX_TRANSFER_FRAMES:
+        if not self._delivery.may_chunk(record, contents):
             return False
         if queue is not None and queue.size_bytes > min(
             _MAX_LIVE_BACKLOG_FACTOR * size, max(0, self._limits.kept_bytes - size)

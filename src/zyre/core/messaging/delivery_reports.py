@@ -124,7 +124,7 @@ class DeliveryReports(Part):
     def before_stop(self, record: PeerRecord) -> None:
         """Send a peer a final delivery report, because this node is about to stop reading messages."""
         counters = record.counters_if_any
-        if counters is not None and counters.peer_link >= 0 and "tally" in record.extensions:
+        if counters is not None and counters.peer_link >= 0 and record.extensions:
             self._send_report(record, counters.make_report(delivery_reports.FINAL))
 
     def _on_due(self, timer: _RequestTimer, now: float) -> None:
@@ -150,7 +150,7 @@ class DeliveryReports(Part):
         before, self._awaited, self._sent = self._awaited, {}, sent
         for record in self._directory.ready():
             counters = record.counters_if_any
-            if counters is not None and counters.tallied != counters.offered and "tally" in record.extensions:
+            if counters is not None and counters.tallied != counters.offered and record.extensions:
                 self._sent = -1
                 self._request_if_due(record, before.get(record.link), now)
         return True
@@ -230,7 +230,7 @@ class DeliveryReports(Part):
         asked = {}
         for record in filter(None, map(self._directory.by_id.get, peers)):
             counters = record.counters_if_any
-            if counters is not None and counters.tallied != counters.offered and "tally" in record.extensions:
+            if counters is not None and counters.tallied != counters.offered and record.extensions:
                 asked[record.peer] = record.link, counters.offered
                 self._delivery.send(record, delivery_reports.TALLY, delivery_reports.encode_tally(*asked[record.peer]))
         return asked
@@ -268,7 +268,7 @@ class DeliveryReports(Part):
 
     def _on_dropped(self, report: Dropped, now: float) -> None:
         record = self._directory.by_id.get(report.peer)
-        if record is not None and record.state is READY and "tally" in record.extensions:
+        if record is not None and record.state is READY and record.extensions:
             self._send_report(record, delivery_reports.Tallied(delivery_reports.DROPS, 0, 0, report.messages))
 
     def left(self, record: PeerRecord) -> None:

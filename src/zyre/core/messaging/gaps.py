@@ -27,7 +27,7 @@ from zyre.events import Event, ExitReason, Gap
 from zyre.identity import PeerId
 from zyre.roster import Peer
 from zyre.wire.extensions import decode_extension, encode_extension
-from zyre.wire.gaps import EXTENSION, TOTAL, TOTAL_OK, Total, TotalOk
+from zyre.wire.gaps import TOTAL, TOTAL_OK, Total, TotalOk
 
 __all__ = ["Gaps"]
 
@@ -106,7 +106,7 @@ class Gaps(Part, LossCounter):
     # -- peers that come and go ----------------------------------------------------------------------------------
 
     def on_exit(self, peer: Peer, incarnation: int, reason: ExitReason, quiet_at: float = -NEVER) -> None:
-        if EXTENSION in peer.extensions and incarnation and reason != "left":
+        if peer.extensions and incarnation and reason != "left":
             self._await_entries(self)
             for oldest in self.absences.begin(peer, incarnation, len(self._directory.listed)):
                 self._forget(oldest)
@@ -164,7 +164,7 @@ class Gaps(Part, LossCounter):
 
     def skip_listed(self, peer: PeerId, messages: int) -> None:
         entry = self._directory.listed.get(peer)
-        if entry is not None and entry.public is not None and EXTENSION in entry.public.extensions:
+        if entry is not None and entry.public is not None:
             self._skip_unconnected(peer, entry.incarnation, messages)
 
     def _skip_unconnected(self, peer: PeerId, incarnation: int, messages: int) -> None:
@@ -298,7 +298,7 @@ class Gaps(Part, LossCounter):
 
 
 def _counts(record: PeerRecord) -> bool:
-    return EXTENSION in record.extensions and bool(record.incarnation)
+    return bool(record.extensions and record.incarnation)
 
 
 def _offered(record: PeerRecord | None) -> int:

@@ -150,7 +150,7 @@ class Reliable(Part):
         if record is None:
             is_buffered = group and self._buffer_for_return(peer, ticket, group, content, now)
             return Outcome.SENT if is_buffered else self._refuse("absent", Outcome.ABSENT)
-        if EXTENSION not in record.extensions:
+        if not record.extensions:
             return self._refuse("plain_peer", Outcome.PLAIN)
         flow = self._outgoing.get(peer) or self._begin(record, now)
         if not flow.accept(group, content, ticket, self._limits):
@@ -430,7 +430,7 @@ class Reliable(Part):
         flow = self._outgoing.get(record.peer)
         if flow is None:
             return
-        if EXTENSION not in record.extensions:
+        if not record.extensions:
             self._end(flow, Fate.UNKNOWN)
             return
         flow.open = False
@@ -463,7 +463,7 @@ class Reliable(Part):
         if outgoing_stream is not None:
             self._flush(record, outgoing_stream)
         flow = self._incoming.get(record.peer) if record.identity is not None else None
-        if flow is not None and EXTENSION in record.extensions:
+        if flow is not None and record.extensions:
             self._acknowledge(record, flow, flow.acked_at, LAST)
 
     def stop(self) -> None:

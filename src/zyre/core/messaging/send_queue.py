@@ -20,7 +20,7 @@ from dataclasses import dataclass
 from math import inf
 from typing import Final, NamedTuple
 
-from zyre.config import Limits
+from zyre.config import IN_ORDER, Limits
 from zyre.core.effects import AskRoom, CloseLink, Effect, OpenLink, Send, TimeLink, Warn
 from zyre.core.messaging.outcome import Outcome
 from zyre.core.peers.congestion import CongestionWindow
@@ -194,6 +194,7 @@ class Delivery:
         "_hello_frames",
         "_max_round_bytes",
         "_hello",
+        "_is_in_order",
         "_limits",
         "_links",
         "_window_bytes",
@@ -214,7 +215,9 @@ class Delivery:
         "want_direct",
     )
 
-    def __init__(self, limits: Limits, counters: Counters, asides: list[object]) -> None:
+    def __init__(self, limits: Limits, counters: Counters, asides: list[object], *, is_in_order: bool = False) -> None:
+        self._is_in_order = is_in_order
+        """Whether this node has the notice ``config.IN_ORDER``."""
         self.asides = asides
         self._limits = limits
         self._backlog_limit = limits.backlog
@@ -344,10 +347,10 @@ class Delivery:
 
     def _send_data(self, record: PeerRecord, message_id: int, fields: bytes, content: tuple[bytes, ...]) -> Outcome:
         counters = record.counters_if_any or record.counters
-        if not counters.offered and not counters.opened and "tally" in record.extensions:
+        if not counters.offered and not counters.opened and record.extensions:
             self._request_report(record)
         counters.offered += 1
-        if not content and "empty" not in record.extensions:
+        if not content and not record.extensions:
             content = _ONE_EMPTY_FRAME
         self._counters.sent += 1
         first = zre.BEGINNINGS[message_id] + zre.pack_sequence(record.next_sequence()) + fields
@@ -384,7 +387,7 @@ class Delivery:
     def takes_series(self, record: PeerRecord, messages: int) -> bool:
         """Whether ``offer_series`` can send this number of small messages to a peer. The first message to a peer must
         be sent alone, because it also starts the delivery reports."""
-        if record.counters_if_any is None or not record.counters_if_any.offered or "chunk" in record.extensions:
+        if record.counters_if_any is None or not record.counters_if_any.offered or record.extensions:
             return False
         return messages <= self._series
 
@@ -406,8 +409,6 @@ class Delivery:
         link, next_sequence = record.link, record.next_sequence
         for content in contents:
             add(_new(Send, (link, (beginning + pack_sequence(next_sequence()) + fields, *content))))
-        if "tally" in record.extensions:
-            self._count_bytes(record, sum(map(limited_bytes_of, contents)))
         record.counters.offered += len(contents)
         self._counters.sent += len(contents)
 
@@ -635,7 +636,7 @@ class Delivery:
     def _count_bytes(self, record: PeerRecord, size_bytes: int) -> None:
         """Count bytes that are sent to a peer, and request a delivery report after each half of the byte window. More
         frequent requests would cost time, because each report wakes up this node."""
-        if size_bytes and "tally" in record.extensions:
+        if size_bytes and record.extensions:
             counters = record.counters
             # With shared memory, request a report after each quarter of the window. The receiver stops reporting when
             # its event queue is half full, and a burst can then go on for only one window beyond the last report.
@@ -707,10 +708,14 @@ class Delivery:
         header = zre.pack_header(message_id, record.next_sequence())
         self.effects.append(_new(Send, (record.link, (header + fields,))))
 
-    def _goes_in_chunks(self, record: PeerRecord, contents: Sequence[bytes]) -> bool:
-        if "chunk" not in record.extensions or len(contents) > chunk.MAX_TRANSFER_FRAMES:
+    def may_chunk(self, record: PeerRecord, contents: Sequence[bytes]) -> bool:
+        """Whether a message may be sent to a peer in pieces, between which other messages can pass."""
+        if not record.extensions or self._is_in_order or IN_ORDER in record.extensions:
             return False
-        return sum(map(len, contents)) > self.large
+        return len(contents) <= chunk.MAX_TRANSFER_FRAMES
+
+    def _goes_in_chunks(self, record: PeerRecord, contents: Sequence[bytes]) -> bool:
+        return self.may_chunk(record, contents) and sum(map(len, contents)) > self.large
 
     def transmit(self, record: PeerRecord, message_id: int, fields: bytes, contents: Sequence[bytes]) -> None:
         """Send a message that the calling component stores until it has arrived. If the connection is full, the
@@ -842,7 +847,7 @@ class Delivery:
         messages = bundle.size_of(frames[0]) if message_id == bundle.BUNDLE else 1
         fields, content = frames[0][zre.HEADER_SIZE :], frames[1:]
         burden = len(content[0]) if message_id == bundle.BUNDLE else limited_bytes_of(content)
-        record.counters.take_back(messages, burden if "tally" in record.extensions else 0)
+        record.counters.take_back(messages, burden if record.extensions else 0)
         record.queue = OutQueue() if record.queue is None else record.queue
         record.queue.put_back(self._entry_for(record, message_id, fields, content, messages))
         if record.congestion_window is not None:

@@ -10,7 +10,7 @@ from typing import Final
 
 from zyre.core.effects import SkipUnread
 from zyre.core.newest.subscription import NewestSubscription, covered, format_subscriptions
-from zyre.core.newest.wire import EXTENSION, GOT, LIVE, NOTICE, WANT, Got, Notice, Stamp, Want
+from zyre.core.newest.wire import GOT, NOTICE, WANT, Got, Notice, Stamp, Want
 from zyre.core.part import Handler, Part, Shared
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.timers import NEVER
@@ -56,9 +56,7 @@ class NewestReceiver(Part):
     def __init__(self, shared: Shared, await_entries: Callable[[Part], None]) -> None:
         super().__init__(shared)
         self._await_entries = await_entries
-        self._max_header_chars = (
-            shared.profile.config.limits.header_value if EXTENSION in shared.profile.extensions else 0
-        )
+        self._max_header_chars = shared.profile.config.limits.header_value if shared.profile.extensions else 0
         """Number of characters that the subscriptions may take up in a HELLO header."""
         self._subscriptions: tuple[NewestSubscription, ...] = ()
         self._arrivals: dict[PeerId, dict[str, Arrivals]] = {}
@@ -109,7 +107,7 @@ class NewestReceiver(Part):
         return False
 
     def _send_want(self, record: PeerRecord, *, even_nothing: bool = False) -> None:
-        if EXTENSION not in record.extensions:
+        if not record.extensions:
             return
         peer, known = record.peer, self._arrivals.get(record.peer, {})
         groups = covered(
@@ -133,7 +131,7 @@ class NewestReceiver(Part):
     def on_live(self, record: PeerRecord, group: str) -> None:
         """Handle the news that a peer sends to a group as a live group. From now on, only the newest unread shout of
         the peer to that group is kept for the program."""
-        if not self.is_live(record.peer, group) and LIVE in record.extensions and group in self._groups.own:
+        if not self.is_live(record.peer, group) and group in self._groups.own:
             self._arrivals.setdefault(record.peer, {}).setdefault(group, Arrivals()).is_live = True
             self._delivery.effects.append(SkipUnread())
 

@@ -21,7 +21,7 @@ from zyre.core.messaging.outcome import Outcome
 from zyre.core.newest.flow import Flow
 from zyre.core.newest.pings import PingRounds
 from zyre.core.newest.subscription import covered, read_subscriptions
-from zyre.core.newest.wire import EXTENSION, GOT, LIVE, NOTICE, WANT, Got, LiveStamp, Notice, Stamp, Want, is_skippable
+from zyre.core.newest.wire import GOT, NOTICE, WANT, Got, LiveStamp, Notice, Stamp, Want, is_skippable
 from zyre.core.part import Handler, Part, ReportHandler, Shared
 from zyre.core.peers.outqueue import MAX_SMALL_BYTES
 from zyre.core.peers.peer import PeerRecord
@@ -132,7 +132,7 @@ class NewestSender(Part):
         if flow is None:
             flow = self.conflated.setdefault(group, {})[peer] = Flow(peer, group, is_subscribed=False)
         record = self._directory.by_id[peer]
-        is_stamped = group in record.groups and (flow.is_subscribed or LIVE in record.extensions)
+        is_stamped = group in record.groups and bool(record.extensions)
         if is_stamped != flow.is_stamped:
             flow.is_stamped, flow.last = is_stamped, None
             flow.flights.clear()
@@ -230,7 +230,7 @@ class NewestSender(Part):
     def _send_held(self, flow: Flow) -> bool:
         """Pass the held message to the reader's queue. Returns False if no message is held, or if the queue is full."""
         fields = Stamp(flow.group, self.number + 1, flow.skipped, flow.outdated_at)
-        is_live = flow.group in self._groups.live and LIVE in self._directory.by_id[flow.peer].extensions
+        is_live = flow.group in self._groups.live
         stamp = encode_extension(LiveStamp(fields, is_live=True) if is_live else fields)
         if flow.held is None or not self._offer(flow, stamp, flow.held):
             return False
@@ -304,7 +304,7 @@ class NewestSender(Part):
 
     def _on_want(self, record: PeerRecord, frames: Sequence[bytes], now: float) -> None:
         groups = dict.fromkeys(decode_extension(Want, frames[1]).groups)
-        if EXTENSION not in record.extensions or len(groups) > self._max_groups:
+        if not record.extensions or len(groups) > self._max_groups:
             raise DecodeError("WANT was not negotiated, or has too many groups")
         for flow in self._flows_to(record.peer):
             if flow.group in self._groups.live:
@@ -318,7 +318,7 @@ class NewestSender(Part):
     def on_subscriptions(self, record: PeerRecord, text: str) -> None:
         """Apply the subscriptions in a reader's HELLO or JOIN, which say for which groups it wants only the newest
         message. They are valid until the reader's first WANT message replaces them."""
-        if EXTENSION in record.extensions and len(self._flows_to(record.peer)) < self._max_groups:
+        if record.extensions and len(self._flows_to(record.peer)) < self._max_groups:
             self._begin(record, covered(read_subscriptions(text), *self._own, record.groups))
 
     def _begin(self, record: PeerRecord, groups: Iterable[str]) -> None:

@@ -17,9 +17,7 @@ from zyre.core.peers.lag import URGENT_PREFIXES
 from zyre.wire.codec import Number8, ShortStr
 
 __all__ = [
-    "EXTENSION",
     "GOT",
-    "LIVE",
     "MESSAGE_NAMES",
     "NOTICE",
     "WANT",
@@ -30,11 +28,6 @@ __all__ = [
     "Want",
     "is_skippable",
 ]
-
-EXTENSION: Final = "newest"
-#: The extension by which a reader says that it accepts conflated shouts (``LiveStamp``) without having subscribed to
-#: them.
-LIVE: Final = "live"
 
 WANT: Final = 112
 NOTICE: Final = 113

@@ -144,7 +144,7 @@ def _decode(ours: frozenset[str], encoded: bytes) -> Entry:
         extensions=extensions,
         link="on demand",
         version=told_version(details.headers),
-        protocol=PROTOCOL,
+        protocol=PROTOCOL,  # entries travel only between nodes with the same protocol number
     )
     return Entry(
         octets=encoded,

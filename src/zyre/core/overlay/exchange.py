@@ -127,19 +127,11 @@ class Exchange(Component):
         # The entry lists the shared data that this node has open. Connected members may need that list to decide from
         # which node they get the data. Under overload, gossip is slow, so send the entry directly to the connected
         # members that are not neighbours, too.
-        if roster.USES_HEADER in own_hello.headers:
-            for link in filter(self._is_delayed, self._connections.links.values()):
+        if roster.USES_HEADER in own_hello.headers and self._overload.was_overloaded():
+            for link in self._connections.links.values():
                 if not link.is_active:
                     link.last_status = None
         return self._own
-
-    def _is_delayed(self, link: Link) -> bool:
-        """Whether updates on a link are probably delayed by overload.
-
-        Always False for peers without the extension ``calm``. Earlier versions, which lack it, did not make this check,
-        and a replay of their recorded journals must take the same decisions as they did.
-        """
-        return self._overload.was_overloaded() and roster.CALM in link.record.extensions
 
     def send_last(self, link: Link, shouts: int) -> None:
         """Announce to a member that this node is leaving.
@@ -303,7 +295,7 @@ class Exchange(Component):
 
     def _flags_for(self, link: Link) -> int:
         flags = self.flags | CHOSEN * link.is_chosen | KEEP * link.is_wanted | PARENT * (link is self.parent)
-        if self.is_worried and link.is_active and roster.CALM in link.record.extensions:
+        if self.is_worried and link.is_active:
             flags |= roster.WORRIED
         return flags | roster.TRUSTS * link.is_trusted
 
@@ -387,7 +379,7 @@ class Exchange(Component):
             self.schedule(now)
         link.flags = flags
         if flags & WANTS_WHOLE and self._isolation.is_reliable(now):
-            self.send(link, now, WHOLE, encoded if roster.CALM in link.record.extensions else ())
+            self.send(link, now, WHOLE, encoded)
         elif is_test and not link.token:
             self.send(link, now)
         if encoded:
@@ -411,7 +403,7 @@ class Exchange(Component):
         elif self._must_sync(link, members, is_stranger, now):
             # Request a full sync. Under overload the reply will be late, and further requests would only delay it more.
             # So in that case, send no other request until the reply arrives or times out.
-            self._synchronised_at = now + _SYNC_TIMEOUT * self._timing.expired * self._is_delayed(link)
+            self._synchronised_at = now + _SYNC_TIMEOUT * self._timing.expired * self._overload.was_overloaded()
             link.differs_since = NEVER
             self.send(link, now, WHOLE | WANTS_WHOLE)
         # In a busy process, timers can be seconds late, because the thread that runs them competes with all reading
@@ -439,6 +431,6 @@ class Exchange(Component):
             is_due = since_sync >= (self._timing.evasive if self.is_throttled(now) else self._timing.ask)
         else:
             # A cluster that changes all the time is never quiet, so also sync if the digests stay different for long.
-            pause = self._timing.expired * (_OVERLOAD_SYNC_FACTOR if self._is_delayed(link) else 1)
+            pause = self._timing.expired * (_OVERLOAD_SYNC_FACTOR if self._overload.was_overloaded() else 1)
             is_due = min(since_sync, now - link.differs_since) >= pause
         return is_due and self._isolation.is_reliable(now)

@@ -1,4 +1,4 @@
-"""Decides from which neighbours a node needs frequent heartbeats, or keep-alive messages (protocol extension ``calm``).
+"""Decides from which neighbours a node needs frequent heartbeats, or keep-alive messages.
 
 Heartbeats on all links would keep an idle cluster busy. So a node normally monitors only its two neighbours in the
 first ring, and the connections that are in use. It *trusts* the other neighbours: they count as alive, and send
@@ -18,7 +18,7 @@ from zyre.core.peers.overlay_link import TRUSTED_HEARTBEAT_FACTOR, Link
 from zyre.core.presence.failure_detector import FailureDetector
 from zyre.core.states import ALIVE
 from zyre.core.timers import NEVER
-from zyre.wire.roster import CALM, WORRIED
+from zyre.wire.roster import WORRIED
 
 __all__ = ["HeartbeatPolicy"]
 
@@ -70,7 +70,7 @@ class HeartbeatPolicy:
 
     def _deserves_trust(self, link: Link, now: float) -> bool:
         record = link.record
-        if not (self._may_trust and link.is_active and CALM in record.extensions):
+        if not (self._may_trust and link.is_active):
             return False
         if record.phase is not ALIVE or record.doubted or record.awaits_hello or not self._table.is_alive(record.peer):
             return False

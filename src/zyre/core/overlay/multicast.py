@@ -40,7 +40,6 @@ from zyre.roster import Peer
 from zyre.wire import relay
 from zyre.wire.bundle import Content
 from zyre.wire.extensions import decode_extension, encode_extension
-from zyre.wire.gaps import EXTENSION as GAPS
 from zyre.wire.relay import Begin, Fetch, Heads, Position, Relayed
 from zyre.wire.zre import HEADER_SIZE
 
@@ -58,15 +57,18 @@ _MAX_FETCH_COPIES, _MAX_FETCH_BYTES = 256, 1 << 20
 #: margin, with its age. Network delays make a shout look younger than it is, so the node uses the smallest margin that
 #: exceeds the round-trip time.
 _AGE_MARGINS: Final = (0.005, 0.03, 0.2, 1.0, 5.0)
-#: Nodes without the extension ``gaps`` measure the ages of shouts coarsely, in steps of up to this fraction of
-#: ``Timing.ask``.
-_AGE_STEP: Final = 0.5
 _MAX_MILLISECONDS: Final = (1 << 32) - 1
 _MAX_SHOUT_NUMBER: Final = (1 << 32) - 1
 
 
 def _milliseconds(seconds: float) -> int:
     return max(0, int(1000 * seconds))
+
+
+def _ages_before(stream: Stream, started_at: float, now: float) -> tuple[tuple[int, int], ...]:
+    """The number and age of the last shout before ``started_at``, for each of ``_AGE_MARGINS``."""
+    known = (stream.last_before(started_at - margin) for margin in _AGE_MARGINS)
+    return tuple((number, _milliseconds(now - at)) for number, at in known)
 
 
 class Relay(Component):
@@ -80,10 +82,7 @@ class Relay(Component):
         self._timing = profile.config.timing
         self._name = stream_of(profile.identity, profile.incarnation)
         self._gaps, self._absences = gaps, gaps.absences
-        self._has_gaps = GAPS in profile.extensions
-        self._max_direct = (
-            min(_MAX_DIRECT_MEMBERS, profile.config.limits.mesh) if self._has_gaps else _MAX_DIRECT_MEMBERS
-        )
+        self._max_direct = min(_MAX_DIRECT_MEMBERS, profile.config.limits.mesh)
         self.started_at = 0.0
         self.now = 0.0
         """The time at which this node sends its current shout. The caller sets it before it calls ``shout``."""
@@ -177,7 +176,7 @@ class Relay(Component):
     def hold_until_reached(self, link: Link, now: float) -> None:
         """Hold back messages to a newly connected member until it confirms that it has all shouts that this node has
         relayed. Otherwise a message on the new connection could overtake one of those shouts."""
-        link.after = self._sent if GAPS in link.record.extensions else self.recent
+        link.after = self._sent
         if link.after:
             self._connections.hold_if_free(link)
             self._send_after(link)
@@ -193,7 +192,7 @@ class Relay(Component):
         # A direct connection needs no such confirmation, because it ends with the member's process. After it has ended,
         # messages are held back anyway until the member reports how many it has received.
         is_direct = record.awaits_count or (record.direct is not None and record.direct.sends)
-        if not (link.after or is_direct) and GAPS in record.extensions:
+        if not (link.after or is_direct):
             link.after = 1
             self._connections.hold_if_free(link)
             self._send_after(link)
@@ -247,23 +246,14 @@ class Relay(Component):
             return
         self._spread(stream, fields, self._exchange.tree(), record.overlay)
         self._copies.store(stream, copy.number, fields, now, self._table.uptime, has_totals=bool(copy.totals))
-        if not stream.next and not copy.follows and self._trusts_pause(stream, now):
-            stream.note_older(copy.number - 1, min(now - COPY_RETENTION, self.started_at))
+        # A sender marks a shout that follows a long pause. If this node has run for less time than such a pause lasts,
+        # the shouts before the pause were sent before its start, so it need not fetch them.
+        if not stream.next and not copy.follows and now < self.started_at + COPY_RETENTION:
+            stream.note_older(copy.number - 1, now - COPY_RETENTION)
         self._deliver(copy.stream, stream, now)
         first, attempts = stream.asked
         if copy.stream in self._copies.behind and (not attempts or stream.next >= first + _MAX_FETCH_COPIES):
             self._fetch(copy.stream, stream, now)
-
-    def _trusts_pause(self, stream: Stream, now: float) -> bool:
-        """A sender marks a shout that follows a long pause. Return whether this node may assume that the shouts before
-        such a pause were sent before its own start, so that it need not fetch them.
-
-        That is certain if this node has run for less time than such a pause lasts. It must also be assumed if this node
-        or the sender lacks the extension ``gaps``, because such nodes forget old shouts and cannot report their age.
-        """
-        sender = self._copies.sender_of(stream)
-        is_provable = self._has_gaps and (sender is None or GAPS in sender.extensions)
-        return now < self.started_at + COPY_RETENTION or not is_provable
 
     def _deliver(self, name: bytes, stream: Stream, now: float) -> None:
         """Deliver the stored copies of a stream in order, up to the first missing one."""
@@ -330,12 +320,12 @@ class Relay(Component):
         Streams are included even if all their copies have expired. The neighbour may have missed the last shouts before
         a sender went quiet, and could not notice that in any other way.
         """
-        positions, ages, wants_all = [], [], GAPS in link.record.extensions
+        positions, ages = [], []
         for name in reversed(self._copies.streams):
             stream = self._copies.streams[name]
             if 0 < stream.serial <= link.heads_sent:
                 break
-            if stream.serial and (stream.copies or (wants_all and self._copies.is_running(name, stream))):
+            if stream.serial and (stream.copies or self._copies.is_running(name, stream)):
                 positions.append(Position(name, stream.next - 1))
                 ages.append(_milliseconds(stream.age_of(stream.next - 1, now)))
         link.heads_sent, link.heads_at = self._copies.serial, now
@@ -402,13 +392,10 @@ class Relay(Component):
         if stream.proof and (not first or stream.proven not in stream.copies):
             self._forward(stream.proof, (link,), None)
         if not first:
-            begin = self._beginning(name, stream, now - milliseconds / 1000, now)
-            self._connections.send(link, relay.BEGIN, encode_extension(begin))
-            if GAPS in record.extensions:
-                # BEGIN tells the peer which shouts are older than its start. It will send another FETCH for the later
-                # ones.
-                return
-            first = begin.number
+            # BEGIN tells the peer which shouts are older than its start. It will send another FETCH for the later ones.
+            ages = _ages_before(stream, now - milliseconds / 1000, now)
+            self._connections.send(link, relay.BEGIN, encode_extension(Begin(name, ages)))
+            return
         # If the first copy that the peer wants has expired, the peer keeps repeating the same FETCH, and never gets the
         # copies that do not fit into one reply. One of those may carry the sender's count of messages to the peer (its
         # total), which the peer needs to detect losses. So send that copy separately.
@@ -420,31 +407,15 @@ class Relay(Component):
                 bytes_left -= len(stream.copies[number][1])
                 self._forward(stream.copies[number][1], (link,), None)
 
-    def _beginning(self, name: bytes, stream: Stream, started_at: float, now: float) -> Begin:
-        """Build the BEGIN message, from which a node that started at ``started_at`` learns its first shout number.
-
-        In case of doubt, the number is a little too low, so that the node gets an extra shout instead of missing one.
-        """
-        last, _ = stream.last_before(started_at - self._timing.ping - _AGE_STEP * self._timing.ask)
-        known = (stream.last_before(started_at - margin) for margin in _AGE_MARGINS)
-        ages = tuple((number, _milliseconds(now - at)) for number, at in known)
-        return Begin(name, max(last, stream.older) + 1, ages)
-
     def _on_begin(self, record: PeerRecord, frames: Sequence[bytes], now: float) -> None:
-        name, number, ages = decode_extension(Begin, frames[1])
+        name, ages = decode_extension(Begin, frames[1])
         stream, link = self._copies.behind.get(name), record.overlay
         if stream is None or link is None or stream.next:
             return
-        if GAPS in record.extensions:
-            self._take_ages(name, stream, ages, now)
-            if name in self._copies.behind:
-                first = stream.next or stream.older + 1
-                self._connections.send(link, relay.FETCH, encode_extension(Fetch(name, first, 0)))
-            return
-        first = max(1, min(number, self._highest(stream) + 1, min(stream.copies, default=number)))
-        stream.note_older(first - 1, self.started_at)
-        stream.next, stream.asked = first, (first, 1)
-        self._deliver(name, stream, now)
+        self._take_ages(name, stream, ages, now)
+        if name in self._copies.behind:
+            first = stream.next or stream.older + 1
+            self._connections.send(link, relay.FETCH, encode_extension(Fetch(name, first, 0)))
 
     def _give_up(self, name: bytes, stream: Stream, now: float) -> None:
         """Skip the shouts that no neighbour could supply, and report their number to the program in Gap events.

@@ -1,7 +1,8 @@
 """Connects the members of a large cluster to *outsiders*: peers that do not support the extension ``roster``.
 
-Outsiders are plain 36/ZRE nodes and earlier versions of this package. They do not read entries, so they know only the
-nodes that are connected to them. Therefore every member has to connect to every outsider.
+Outsiders are plain 36/ZRE peers, which include nodes with another protocol number, and nodes that have left out the
+option. They do not read entries, so they know only the nodes that are connected to them. Therefore every member has to
+connect to every outsider.
 
 When an outsider has replied to a node, that node announces it to its neighbours. They connect, too, and announce it to
 their own neighbours. A node announces only outsiders that have replied to it, so dead ones do not keep circulating.

@@ -131,9 +131,6 @@ class Overlay(Part, LargeCluster):
         self._interval = _CHECK_SHARE * min(self._timing.ask, self._timing.evasive)
         self._grain = self._interval / _SLOTS_PER_CHECK
         self._is_able = EXTENSION in profile.extensions and bool(profile.incarnation)
-        self._has_calm = roster.CALM in profile.extensions
-        """The extension ``calm`` enables the newer measures against overload. Without it, the node behaves like earlier
-        versions, so that their journals replay unchanged."""
         self._mesh, self._beacon_port = profile.config.limits.mesh, profile.cluster.port
         self.is_running = False
         self.needs_few_beacons = False
@@ -193,14 +190,13 @@ class Overlay(Part, LargeCluster):
             self.is_running, self.connections.now, self._grown_at, self._checked_at = True, now, now, now
             for record in list(self._directory.ready()):
                 self._add(record, now)
-            self.exchange.is_growing = self._has_calm
+            self.exchange.is_growing = True
             self._check_at(now + self._interval / 2)
         self._follow_density(now)
 
     def _check_at(self, due: float) -> None:
         self._timers.add(due, _Check.DUE)
-        if self._has_calm:
-            self._overload.check_due = self._announcer.awake_at = due
+        self._overload.check_due = self._announcer.awake_at = due
 
     def _follow_density(self, now: float) -> None:
         is_sparse, members = self.density.is_sparse, self.table.alive + 1
@@ -250,7 +246,7 @@ class Overlay(Part, LargeCluster):
         return None
 
     def _on_answered(self, link: Link, now: float) -> None:
-        is_neighbour = self._has_calm and link.record.peer in self.table.rings.neighbours()
+        is_neighbour = link.record.peer in self.table.rings.neighbours()
         if is_neighbour or sum(not one.record.awaits_hello for one in self.connections.active) < _MIN_NEIGHBOURS:
             link.is_chosen = True
             self.connections.set_active(link)
@@ -279,7 +275,7 @@ class Overlay(Part, LargeCluster):
             # This STATUS contains the peer's whole table of members. A new node now knows the cluster's size, and can
             # reduce its beacons at once.
             if flags & roster.WHOLE:
-                self._is_lonely = self._is_lonely and not self._has_calm
+                self._is_lonely = False
                 self._follow_density(now)
 
     def is_too_large(self, group: str) -> bool:
@@ -403,8 +399,7 @@ class Overlay(Part, LargeCluster):
             self.connections.hold_if_free(record.overlay)
 
     def on_hello_sent(self, record: PeerRecord) -> None:
-        # The check for ``calm`` lets journals of earlier versions replay unchanged.
-        if record.overlay is not None and self._has_calm and self.density.is_sparse:
+        if record.overlay is not None and self.density.is_sparse:
             self.relay.hold_until_answered(record.overlay)
 
     def on_resumed(self, record: PeerRecord, now: float) -> None:

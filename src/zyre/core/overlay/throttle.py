@@ -20,7 +20,6 @@ from zyre.core.peers.peer import PeerRecord
 from zyre.core.states import READY
 from zyre.core.timers import NEVER
 from zyre.identity import PeerId
-from zyre.wire.roster import CALM
 
 __all__ = ["HandshakeThrottle", "Turn"]
 
@@ -50,7 +49,6 @@ class HandshakeThrottle(Component):
         super().__init__(shared)
         self._membership = membership
         self._timing = shared.profile.config.timing
-        self._has_calm = CALM in shared.profile.extensions
         self._reply_timeout = _MIN_REPLY_TIMEOUT * self._timing.beacon
         self._late_at = self._admitted_at = -NEVER
         self._unanswered: dict[PeerId, float] = {}
@@ -80,7 +78,7 @@ class HandshakeThrottle(Component):
         If this process was suspended since, it could not read a reply. The result is then later by the length of the
         suspension, so that the peer does not seem slow.
         """
-        record = self._directory.by_id.get(peer) if self._has_calm else None
+        record = self._directory.by_id.get(peer)
         return self._unanswered[peer] if record is None else record.resend_hello_at - self._timing.handshake
 
     def _schedule(self, turn: Turn, at: float) -> None:

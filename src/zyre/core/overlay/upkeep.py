@@ -78,7 +78,7 @@ class Upkeep(Component):
                 record.overlay.used_at = now
         unused = now - _UNUSED_TIMEOUT * self._timing.ask
         for link in list(self._connections.links.values()):
-            if link.is_chosen and roster.CALM in link.record.extensions:
+            if link.is_chosen:
                 self._is_used(link, now)  # called for its side effect: it updates ``used_at``
             link.is_wanted = link.is_chosen or keeps_all or self._is_used(link, now)
             self._opening.follow_entry(link, now)

@@ -182,7 +182,7 @@ class Ledger:
                 lost += counters.lost
                 unknown += counters.unknown
                 still = counters.offered - counters.delivered - counters.lost - counters.unknown
-                if "tally" in record.extensions:
+                if record.extensions:
                     in_flight += still
                 else:
                     unknown += still

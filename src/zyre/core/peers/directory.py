@@ -270,7 +270,7 @@ class Directory:
 
     def has_plain_peer_at(self, host: str) -> bool:
         """Whether a node of another implementation is connected at an address."""
-        return any(not record.is_own_kind and record.endpoint.host == host for record in self.ready())
+        return any(not record.protocol and record.endpoint.host == host for record in self.ready())
 
     def is_taken(self, endpoint: Endpoint, peer: PeerId) -> bool:
         """Whether a connected peer other than ``peer`` now has this endpoint. Callers check this before they use a

@@ -49,9 +49,10 @@ def common_extensions(ours: frozenset[str], theirs: frozenset[str] | None) -> fr
     """Return the protocol extensions that both nodes support. The result also has the names in ``theirs`` that only
     describe the peer, such as "private" (``config.NOTICES``).
 
-    ``theirs`` is None for a plain 36/ZRE node. Results are cached, so that similar peers share one set.
+    ``theirs`` is None for a plain 36/ZRE node. If either node is plain, the result is empty. Results are cached, so
+    that similar peers share one set.
     """
-    return (ours | NOTICES) & (theirs or frozenset())
+    return (ours | NOTICES) & theirs if ours and theirs else frozenset()
 
 
 class _RareAttributes:
@@ -197,7 +198,6 @@ class PeerRecord(_RareAttributes, _LivenessAttributes):
         "headers",
         "identity",
         "incarnation",
-        "is_own_kind",
         "link",
         "name",
         "peer",
@@ -225,8 +225,9 @@ class PeerRecord(_RareAttributes, _LivenessAttributes):
         """Patterns of the groups that the peer may join and send to; None for all groups."""
         self.status = 0
         self.extensions: frozenset[str] = frozenset()
+        """See ``Peer.extensions``. It is empty until the peer has sent HELLO."""
         self.protocol = 0
-        self.is_own_kind = False
+        """The number of the peer's protocol. If it is not 0, the peer runs some version of this package."""
         self.incarnation = 0
         """Number of the peer's process, which increases with each restart; 0 if the peer does not tell it."""
         self.entered_again_at = 0.0
@@ -364,9 +365,9 @@ class PeerRecord(_RareAttributes, _LivenessAttributes):
         """Whether to drop this peer's messages if they are out of sequence.
 
         While this node waits for the peer's HELLO on a new connection, such messages are late arrivals from the old
-        one. They may be dropped only if the peer supports ``messaging.gaps``, which later reports them as lost.
+        one. They may be dropped only if the peer has extensions, because ``messaging.gaps`` then reports them as lost.
         """
-        return self.awaits_hello and "gaps" in self.extensions
+        return self.awaits_hello and bool(self.extensions)
 
     @property
     def sends_only_hello(self) -> bool:
@@ -377,7 +378,7 @@ class PeerRecord(_RareAttributes, _LivenessAttributes):
     @property
     def wants_goodbye(self) -> bool:
         """Whether to send the peer a goodbye message: it supports the message, or does not get this node's beacons."""
-        return self.found_by in ("connect", "gossip") or "goodbye" in self.extensions
+        return self.found_by in ("connect", "gossip") or bool(self.extensions)
 
     def count_replacement(self, previous: PeerRecord, now: float) -> None:
         """Count how often in a row the peer has connected again within a short time."""

@@ -4,7 +4,7 @@ zeromq-pyre and zyre.js disconnect a sender that uses the number 65535; libzyre 
 So a node must know the modulus after 65,534 messages to a peer. The modulus is certain when the peer's own numbers
 start again at 0. Before that it is guessed from differences between the implementations:
 
-- A HELLO with the header X-ZYRE-EXT-2 comes from this package.
+- A HELLO with the header of extensions, whatever its protocol number, comes from this package.
 - Default names are the first digits of the UUID: six lower-case digits in zeromq-pyre, twelve in zyre.js, six
   upper-case digits in libzyre.
 - zeromq-pyre and zyre.js use UUIDs of RFC 4122 version 4; libzyre only if it was built with libuuid. zyre.js sends
@@ -62,7 +62,7 @@ class PeerSequence:
         """Whether a gap after the number ``last`` suggests that the peer uses one sequence for all its peers, as the
         package zre on PyPI does. A gap directly after HELLO, which has the number 1, is a sign of that, and not of a
         loss."""
-        if record.is_own_kind or not is_version_4(record.peer):
+        if record.protocol or not is_version_4(record.peer):
             return False
         is_zyrejs = record.name == record.peer.lower()[:12]
         return last == 1 or (self.odd_source and not is_zyrejs)
@@ -75,7 +75,7 @@ class PeerSequence:
         return SHORT_MODULUS if self._counts_short(record) else MODULUS
 
     def _counts_short(self, record: PeerRecord) -> bool:
-        if record.is_own_kind:
+        if record.protocol:
             return False
         digits = record.peer.lower()
         if record.name in (digits[:6], digits[:12]) and record.name != digits[:6].upper():

@@ -25,7 +25,7 @@ from zyre.core.states import ALIVE, READY, Input, Phase
 from zyre.core.timers import NEVER
 from zyre.events import Evasive, Returned, Silent
 from zyre.wire import zre
-from zyre.wire.roster import CALM, SPARSE
+from zyre.wire.roster import SPARSE
 
 __all__ = ["FailureDetector"]
 
@@ -169,7 +169,7 @@ class FailureDetector(Part):
         # beacons if they do not reply to that.
         has_neighbours = False
         for record in self._directory.ready():
-            if record.overlay is not None and record.overlay.flags & SPARSE and CALM in record.extensions:
+            if record.overlay is not None and record.overlay.flags & SPARSE:
                 has_neighbours = True
             else:
                 self._delivery.send(record, zre.PING)
@@ -244,7 +244,7 @@ class FailureDetector(Part):
 
     def _proof_at(self, record: PeerRecord, prove_after: float) -> float:
         """Time of the next PING to a peer that sends only beacons."""
-        if record.peer > self._own or not record.is_own_kind:
+        if record.peer > self._own or not record.extensions:
             return record.proven_at + prove_after
         return record.proven_at + prove_after * _PASSIVE_END_FACTOR
 

@@ -21,7 +21,6 @@ from zyre.wire.extensions import decode_extension, encode_extension
 
 __all__ = ["ProbeTimeout", "IndirectProbe"]
 
-_FEATURE: Final = "probe"
 #: Number of nodes to ask at a time about a quiet peer. One node is not enough: it may be slow, or may have lost the
 #: peer, too.
 _PEERS_TO_ASK: Final = 3
@@ -43,7 +42,7 @@ class IndirectProbe(Part):
     def __init__(self, shared: Shared) -> None:
         super().__init__(shared)
         profile = shared.profile
-        self._wanted = _FEATURE in profile.extensions
+        self._has_extensions = bool(profile.extensions)
         self._presence = SilencePhases(profile.config.timing)
         self._answer_timeout = profile.config.timing.ping
         self._open_probes = 0
@@ -52,7 +51,9 @@ class IndirectProbe(Part):
         self._reachable_at = 0.0
 
     def handlers(self) -> Mapping[int, Handler]:
-        return {indirect_probe.ENQUIRE: self._on_enquire, indirect_probe.SEEN: self._on_seen} if self._wanted else {}
+        if not self._has_extensions:
+            return {}
+        return {indirect_probe.ENQUIRE: self._on_enquire, indirect_probe.SEEN: self._on_seen}
 
     def timer_handlers(self) -> Mapping[type, ReportHandler]:
         return {ProbeTimeout: self._on_due}
@@ -79,7 +80,7 @@ class IndirectProbe(Part):
 
     @staticmethod
     def _can_answer(peer: PeerRecord) -> bool:
-        return peer.phase is ALIVE and not peer.doubted and _FEATURE in peer.extensions
+        return peer.phase is ALIVE and not peer.doubted and bool(peer.extensions)
 
     def _on_seen(self, record: PeerRecord, frames: Sequence[bytes], now: float) -> None:
         seen = decode_extension(indirect_probe.Seen, frames[1])

@@ -35,8 +35,6 @@ from zyre.wire.security import key_rotation
 
 __all__ = ["KeyRotation"]
 
-_FEATURE: Final = "renewal"
-
 
 #: Before a peer changes its key, it asks all its peers to stop sending (PARK), and waits for their replies. So this
 #: node waits for the peer to finish for this multiple of the usual reply timeout.
@@ -108,7 +106,7 @@ class KeyRotation(Part):
             self._delivery.release(record)
 
     def _on_keys_coming(self, report: KeysComing, now: float) -> None:
-        self._asked_to_pause = {record.peer for record in self._directory.ready() if _FEATURE in record.extensions}
+        self._asked_to_pause = {record.peer for record in self._directory.ready() if record.extensions}
         for peer in sorted(self._asked_to_pause):
             record = self._directory.by_id[peer]
             self._delivery.send_past(record, key_rotation.PARK, b"")
@@ -222,7 +220,7 @@ class KeyRotation(Part):
         return True
 
     def _begin(self, record: PeerRecord, now: float, *, has_timeout: bool = True) -> None:
-        if _FEATURE not in record.extensions:
+        if not record.extensions:
             self._replace(record)
             return
         self._tokens += 1
@@ -230,10 +228,8 @@ class KeyRotation(Part):
         timeout = _PAUSED_FACTOR * self._answer_timeout if record.peer in self._paused_by else self._answer_timeout
         if has_timeout:
             self._timers.add(now + timeout, AnswerDeadline(record.peer, self._tokens))
-        if "tally" in record.extensions:
-            self._delivery.send(
-                record, delivery_reports.TALLY, delivery_reports.encode_tally(record.link, record.counters.offered)
-            )
+        tally = delivery_reports.encode_tally(record.link, record.counters.offered)
+        self._delivery.send(record, delivery_reports.TALLY, tally)
         self._delivery.send(record, key_rotation.PAUSE, encode_extension(key_rotation.Pause(self._tokens)))
         self._delivery.hold(record)
 

@@ -24,7 +24,6 @@ from zyre.wire.security import revocations
 
 __all__ = ["Revocations"]
 
-_FEATURE: Final = "bulletin"
 #: This node announces the version of its revocation list to a peer until the peer confirms it. The delay between two
 #: announcements starts at ``Timing.confirm``, and doubles up to this multiple of it.
 _MAX_BACKOFF: Final = 32
@@ -41,7 +40,7 @@ class Revocations(Part):
         super().__init__(shared)
         profile = shared.profile
         self._await_entries = await_entries
-        self._is_member = bool(profile.certificate) and _FEATURE in profile.extensions
+        self._is_member = bool(profile.certificate and profile.extensions)
         self._confirm = profile.config.timing.confirm
         self._version = 0
         self._list = b""
@@ -68,7 +67,7 @@ class Revocations(Part):
     def entered(self, record: PeerRecord, now: float) -> None:
         """Tell a new peer which version of the list of revoked keys this node has. The peer may have an older or a
         newer one."""
-        if self._version and _FEATURE in record.extensions and self._is_member:
+        if self._version and record.extensions and self._is_member:
             self._announce(record)
             self._schedule_resend(now)
 
@@ -80,7 +79,7 @@ class Revocations(Part):
 
         This is the peer's last chance to learn the reason, because no node will accept it afterwards.
         """
-        if self._version and _FEATURE in record.extensions:
+        if self._version and record.extensions:
             self._send_list(record)
 
     def _on_proven(self, report: ListProven, now: float) -> None:
@@ -96,7 +95,7 @@ class Revocations(Part):
             self._schedule_resend(now)
 
     def _members(self) -> Iterator[PeerRecord]:
-        return (record for record in self._directory.ready() if _FEATURE in record.extensions)
+        return (record for record in self._directory.ready() if record.extensions)
 
     def _unconfirmed(self) -> list[PeerRecord]:
         return [record for record in self._members() if self._confirmed.get(record.peer, 0) < self._version]

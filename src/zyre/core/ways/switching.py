@@ -23,7 +23,7 @@ from zyre.core.security.key_rotation import KeyRotation
 from zyre.core.states import READY
 from zyre.core.timers import NEVER
 from zyre.core.ways.pair import HEARTBEAT_TIMEOUT, Pair, Way, interface_at
-from zyre.core.ways.wire import ANSWER, EXTENSION, LAYOUT, MOVE, TELL
+from zyre.core.ways.wire import ANSWER, LAYOUT, MOVE, TELL
 from zyre.identity import PeerId
 from zyre.wire import zre
 from zyre.wire.direct import LinkMessage, Step
@@ -83,7 +83,8 @@ class Switching(Part):
         return self._own_hello.locality
 
     def _concerns(self, record: PeerRecord) -> bool:
-        if EXTENSION not in record.extensions or record.state is not READY or record.overlay is not None:
+        # The messages about ways are LINK messages, which belong to the option ``direct``.
+        if "direct" not in record.extensions or record.state is not READY or record.overlay is not None:
             return False
         is_pinned = self._config.advertise or (self._config.endpoint and not self._locality.bound.any_host)
         if not record.endpoint.is_tcp or is_pinned or not self._is_remote(host := self._host_of(record)):

@@ -9,9 +9,8 @@ from typing import Annotated, Final, NamedTuple
 
 from zyre.wire.codec import Count, Layout, Number1, ShortStr
 
-__all__ = ["ANSWER", "EXTENSION", "LAYOUT", "MAX_HOSTS", "MOVE", "OTHER", "TELL", "VPN", "WIRED", "Address", "Ways"]
+__all__ = ["ANSWER", "LAYOUT", "MAX_HOSTS", "MOVE", "OTHER", "TELL", "VPN", "WIRED", "Address", "Ways"]
 
-EXTENSION: Final = "ways"
 
 #: Maximum number of addresses in a list. This is enough for IPv4 and IPv6 on each of eight interfaces.
 MAX_HOSTS: Final = 16

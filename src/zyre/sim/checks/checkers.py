@@ -133,8 +133,8 @@ class Lifecycle(Checker):
 class Restarts(Checker):
     """Checks that other nodes report each restart of a peer at most once: with an Exit event and an Enter event.
 
-    Only nodes with the extension ``incarnation`` are checked. Such a node sends its peers an incarnation number, which
-    increases with each start.
+    Only nodes with extensions are checked. Such a node sends its peers an incarnation number, which increases with each
+    start.
     """
 
     rule = "one exit and entry for each restart"
@@ -149,7 +149,7 @@ class Restarts(Checker):
 
     def _count(self, world: World, node: SimNode, gone: PeerId, came: PeerId) -> None:
         lives = [life for life in world.nodes if life.uuid == gone]
-        if gone != came or not all(_has("incarnation", life) for life in (node, *lives)):
+        if gone != came or not all(_has_extensions(life) for life in (node, *lives)):
             return
         self._replaced[node, gone] += 1
         if self._replaced[node, gone] >= len(lives):
@@ -157,8 +157,8 @@ class Restarts(Checker):
             self.fail(world, f"{lives[0].name} was replaced {times} times at {node.name}, and started {starts} times")
 
 
-def _has(extension: str, node: SimNode) -> bool:
-    return extension in node.host.profile.extensions
+def _has_extensions(node: SimNode) -> bool:
+    return bool(node.host.profile.extensions)
 
 
 class SenderOrder(Checker):
@@ -294,13 +294,12 @@ def all_checkers() -> tuple[Checker, ...]:
 def check_agreement(world: World, unheard: Mapping[PeerId, Collection[str]] = _NOTHING) -> None:
     """Check that each running node knows all other running nodes and their groups. Raises CheckFailed.
 
-    Call this when the network has been quiet for a while. Nodes with the extension ``news``, which keeps a peer's
-    groups and headers in sync, must also know each other's headers. Nodes of different clusters or discovery ports need
-    not know each other.
+    Call this when the network has been quiet for a while. Nodes with extensions must also know each other's headers.
+    Nodes of different clusters or discovery ports need not know each other.
 
     ``unheard`` maps a node to the groups for which the network has lost one of its JOIN or LEAVE messages. 36/ZRE never
     retransmits these messages, so peers cannot know the truth. These groups are therefore left out of the comparison,
-    unless both nodes have the extension ``news``, which repairs such a loss.
+    unless both nodes have extensions, which repair such a loss.
     """
     alive = {node.uuid: node for node in world.alive}
     for node in alive.values():
@@ -342,10 +341,8 @@ def check_fates(world: World) -> None:
 
 
 def tell_news(one: SimNode, other: SimNode) -> bool:
-    """Whether both nodes have the extension ``news``, which resynchronises a peer's groups and headers after lost
-    messages.
-    """
-    return _has("news", one) and _has("news", other)
+    """Whether both nodes have extensions, which resynchronise a peer's groups and headers after lost messages."""
+    return _has_extensions(one) and _has_extensions(other)
 
 
 def check_no_events(world: World, earlier: Sequence[int]) -> None:
@@ -367,10 +364,10 @@ def check_leaders(world: World, unheard: Mapping[PeerId, Collection[str]] = _NOT
 
     Members that are not candidates are not checked: if such a node joins after an election, it learns the leader only
     in the next one. A group is skipped if its candidates cannot all reach each other. A group is also skipped if it is
-    listed in ``unheard``, because one of its JOIN or LEAVE messages was lost, and some running node lacks the extension
-    ``news`` that repairs such a loss.
+    listed in ``unheard``, because one of its JOIN or LEAVE messages was lost, and some running node is a plain 36/ZRE
+    node, which cannot repair such a loss.
     """
-    plain = any(not _has("news", node) for node in world.alive)
+    plain = any(not _has_extensions(node) for node in world.alive)
     unsure = {group for groups in unheard.values() for group in groups} if plain else set()
     candidates: dict[str, list[SimNode]] = defaultdict(list)
     for node in world.alive:

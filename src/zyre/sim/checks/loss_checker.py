@@ -20,7 +20,6 @@ from zyre.identity import PeerId
 from zyre.sim.checks.checkers import KEPT, Checker, is_large
 from zyre.support.system.wide_hash import wide_hash
 from zyre.wire.bundle import Content
-from zyre.wire.gaps import EXTENSION
 from zyre.wire.services import is_service_message
 
 if TYPE_CHECKING:
@@ -91,8 +90,7 @@ class ReportedLosses(Checker):
     rule = "a message arrives, or a Gap or an Exit"
     wants_inputs = True
 
-    def __init__(self, extension: str = EXTENSION) -> None:
-        self._extension = extension
+    def __init__(self) -> None:
         self.follows_returns = False
         """Whether messages stay owed after an Exit event, so that their loss must be reported if the sender comes back.
         This works only if all messages have different contents.
@@ -120,7 +118,7 @@ class ReportedLosses(Checker):
     def on_input(self, world: World, node: SimNode, what: str, arguments: tuple[Any, ...]) -> None:
         if what in _CALLS:
             self._on_send(world, node, *_CALLS[what](*arguments))
-        elif what == "start" and self._extension in node.host.profile.extensions:
+        elif what == "start" and node.host.profile.extensions:
             self._processes[node.uuid, node.host.profile.incarnation] = node
         elif what == "leave":
             for sender in self._met[node]:
@@ -154,7 +152,7 @@ class ReportedLosses(Checker):
 
     def on_events(self, world: World, node: SimNode, events: list[Event]) -> None:
         present = self._present[node]
-        for event in events if self._extension in node.host.profile.extensions else ():
+        for event in events if node.host.profile.extensions else ():
             if isinstance(event, Enter):
                 self._on_enter(node, event.peer)
             if not isinstance(event, (Whisper, Shout)):

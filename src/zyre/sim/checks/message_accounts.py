@@ -145,9 +145,7 @@ class MessageAccounts(Checker):
         last, former = self._last.get(key, 0), self._former.get(key, -1)
         if message_id == zre.HELLO:
             life, _ = read_incarnation(zre.decode_hello(header).headers)
-            again = (
-                is_known and 0 < life == self._incarnations.get(key) and "incarnation" in node.host.profile.extensions
-            )
+            again = is_known and 0 < life == self._incarnations.get(key) and bool(node.host.profile.extensions)
             in_use = former if last == 1 and former >= 0 else last
             self._former[key], self._incarnations[key] = in_use if again else -1, life
         elif sequence - 1 != last == 1 and 0 <= former == sequence - 1:

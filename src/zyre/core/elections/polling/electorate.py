@@ -4,10 +4,9 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from collections.abc import Collection
-from typing import Final
 
 from zyre.core.effects import Warn
-from zyre.core.elections.polling.large_groups import POLL_EXTENSIONS, wrong_size
+from zyre.core.elections.polling.large_groups import wrong_size
 from zyre.core.overlay.entry import places_of
 from zyre.core.part import Component, Shared
 from zyre.core.timers import NEVER
@@ -18,7 +17,6 @@ __all__ = ["Electorate"]
 #: Minimum seconds between two warnings about members that do not support polls, and the maximum number of names in one
 #: warning.
 _MIN_WARNING_INTERVAL, _MAX_NAMES_IN_WARNING = 60.0, 8
-_LEASES_EXTENSION: Final = "leases"
 
 
 class Electorate(Component):
@@ -40,9 +38,10 @@ class Electorate(Component):
         self.able: set[PeerId] = set()
         """The other members that take part in polls."""
         self.unable: list[PeerId] = []
+        """The members without the option ``roster``, which polls need. They are always connected."""
         self.voters = 1
-        """Number of members that may vote, including this node. Members that support leases but not polls are included,
-        so that a majority is the same as in a small group."""
+        """Number of members that may vote, including this node. Members with extensions are included even if they
+        cannot poll, so that a majority is the same as in a small group."""
         self.neighbours: list[PeerId] = []
         self._known: tuple[tuple[PeerId, ...], ...] = ((), ())
         self._named: set[PeerId] = set()
@@ -54,13 +53,9 @@ class Electorate(Component):
         former, self._known = self._known, (listed, tuple(connected))
         if former == self._known:
             return
-        entries = self._directory.listed
-        offers = {peer: public.extensions for peer in listed if (public := entries[peer].public) is not None}
-        offers.update((peer, record.extensions) for peer, record in connected.items())
-        lacking = {extensions for extensions in set(offers.values()) if not extensions >= POLL_EXTENSIONS}
-        self.unable = [peer for peer, extensions in offers.items() if extensions in lacking] if lacking else []
-        able = offers.keys() - self.unable
-        self.voters = 1 + len(able) + sum(_LEASES_EXTENSION in offers[peer] for peer in self.unable)
+        self.unable = [peer for peer, record in connected.items() if "roster" not in record.extensions]
+        able = {*listed, *connected}.difference(self.unable)
+        self.voters = 1 + len(able) + sum(1 for peer in self.unable if connected[peer].extensions)
         near = (able - self.able).union(self.neighbours) if able.issuperset(self.neighbours) else able
         self.able, self.neighbours = able, _adjacent(self._own, near)
 
@@ -81,8 +76,8 @@ class Electorate(Component):
         more = f" and {len(names) - _MAX_NAMES_IN_WARNING} more" if len(names) > _MAX_NAMES_IN_WARNING else ""
         text = (
             f"the group {self._group!r} has more than {self._mesh:,} other nodes, so these take no part in its leaders "
-            f"and locks: {', '.join(names[:_MAX_NAMES_IN_WARNING])}{more}. Run them with this version of zyre, "
-            "or use smaller groups"
+            f"and locks: {', '.join(names[:_MAX_NAMES_IN_WARNING])}{more}. Run them with this version of zyre and "
+            "with all its extensions, or use smaller groups"
         )
         self._delivery.effects.append(Warn(text))
 

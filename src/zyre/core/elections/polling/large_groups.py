@@ -13,10 +13,8 @@ if TYPE_CHECKING:
     from zyre.core.elections.polling.electorate import Electorate
     from zyre.core.elections.polling.polls import Polls
 
-__all__ = ["MAX_DIRECT_MEMBERS", "POLL_EXTENSIONS", "LargeGroups", "Wake", "has_polling", "wrong_size"]
+__all__ = ["MAX_DIRECT_MEMBERS", "LargeGroups", "Wake", "has_polling", "wrong_size"]
 
-#: The extensions of a node that takes part in polls.
-POLL_EXTENSIONS: Final = frozenset({"leases", "polls", "roster", "terms"})
 #: In a large cluster, a group with more than this many members votes by polls along a tree, and not by a message to
 #: each member. The limit is low because a group of that size may be about to grow to hundreds of members.
 MAX_DIRECT_MEMBERS: Final = 16
@@ -69,7 +67,7 @@ class LargeGroups(Part):
     ) -> None:
         super().__init__(shared)
         self._profile = shared.profile
-        self.can_poll = shared.profile.extensions >= POLL_EXTENSIONS
+        self.can_poll = "roster" in shared.profile.extensions
         self._is_too_large, self._is_sparse = is_too_large, is_sparse
         self.is_overloaded = is_overloaded
         """Returns whether the computer is overloaded. Polls are then slow, and retries would only add to the load."""
@@ -78,8 +76,7 @@ class LargeGroups(Part):
 
     @property
     def shared(self) -> Shared:
-        """The node's shared tables, for components that are created on demand. The tuple is rebuilt on each call,
-        because a stored one would be duplicated in checkpoints."""
+        """The node's shared tables, for components that are created on demand."""
         tables = self._own_hello, self._groups, self._directory
         return Shared(self._profile, *tables, self._delivery, self._counters, self._timers, self._events)
 

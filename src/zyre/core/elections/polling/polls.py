@@ -297,8 +297,8 @@ class Polls(Component):
         reached = []
         for peer in peers:
             record = self._reach.receiver(peer)
-            if record is not None and "polls" in record.extensions:
-                # The extension is checked because the peer may have restarted with a version without polls.
+            if record is not None and "roster" in record.extensions:
+                # Check the option, because the peer may have restarted without it.
                 if record.overlay is not None:
                     record.overlay.used_at = max(record.overlay.used_at, now)
                 self._delivery.send(record, self.message_id, fields)
