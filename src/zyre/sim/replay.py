@@ -383,6 +383,7 @@ _CHANGES: Final[dict[str, Callable[..., object]]] = {
     "probe_link": Driver.probe_link,
     "want_newest": Driver.want_newest,
     "make_live": Driver.make_live,
+    "make_private": Driver.make_private,
     "refuse": Driver.refuse,
     "take_service_messages": Driver.take_service_messages,
     "put_guests": Driver.put_guests,
