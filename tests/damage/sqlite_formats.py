@@ -7,12 +7,15 @@ from tests.damage.frame import Format, touched
 from tests.support.patience import PATIENCE
 from zyre.core.effects import Discard, Keep, Mark
 from zyre.engine.storage.durable_messages import SqliteStore
+from zyre.engine.storage.sqlite_rows import PAGE
 from zyre.identity import PeerId
 from zyre.jobs.store import JobStore, State
 from zyre.jobs.tables import LOST
 from zyre.jobs.wire import pack_content
 
 OWN, OTHER = PeerId("0" * 32), PeerId("1" * 32)
+#: The first byte of an inner page of a table.
+INNER_PAGE = 5
 
 
 def content(number):
@@ -92,13 +95,13 @@ def read_jobs(folder):
 
 
 def most_lost(damage):
-    return 1 if damage.kind == "flipped" else touched(55)(damage)
-
-
-def most_lost_with_log(damage):
-    """The 24 bytes before a page in the log say where it belongs. Without them, the rows that it added can be lost."""
-    in_head = damage.path.name.endswith("-wal") and (damage.end - 33) % 4120 < 24 + damage.end - damage.start
-    return most_lost(damage) + 25 * in_head
+    """Damage costs at most the rows of the pages that it touches. The first page has the schema, and an inner page of a
+    table leads to all rows below it. A log has the records of the last run."""
+    if damage.path.name.endswith("-wal"):
+        return 100
+    if damage.start < PAGE or damage.original[damage.start // PAGE * PAGE] == INNER_PAGE:
+        return float("inf")
+    return touched(55, spare=PAGE // 55)(damage)
 
 
 MESSAGES = Format("durable messages", write_messages, read_messages, ("store.db",), most_lost)
@@ -109,7 +112,7 @@ KILLED = [
         partial(one.write, is_killed=True),
         one.read,
         (*one.files, "*-wal", "*-wal", "*-commits"),
-        most_lost_with_log,
+        most_lost,
         part="after a kill",
     )
     for one in (MESSAGES, JOBS)

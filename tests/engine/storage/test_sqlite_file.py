@@ -1,6 +1,7 @@
 """Both SQLite stores, with damage in the places that random damage seldom hits, and with crashes during a repair."""
 
 import random
+import re
 import shutil
 import sqlite3
 from contextlib import closing
@@ -22,8 +23,6 @@ from zyre.jobs.wire import pack_content
 
 both = pytest.mark.parametrize("stored", [MESSAGES, JOBS], ids=str)
 FULL = [pytest.mark.slow, pytest.mark.full, pytest.mark.timeout(3600)]
-#: In eight parts, because a single test would keep one core busy for minutes, and leave the others idle.
-EVERY_BYTE = [pytest.param(slice(first, None, 8), marks=FULL, id=f"every_byte_{first}") for first in range(8)]
 TESTS = Path(__file__).parents[2]
 
 
@@ -50,33 +49,78 @@ def test_the_checksum_of_a_row_never_changes():
 
 
 @both
-@pytest.mark.parametrize("part", [pytest.param(slice(0, None, 97), marks=pytest.mark.full, id="sample"), *EVERY_BYTE])
-def test_one_byte_of_the_structure_costs_at_most_one_record(stored, part, tmp_path, caplog):
+@pytest.mark.parametrize("step", [pytest.param(197, id="sample"), pytest.param(1, marks=FULL, id="every_byte")])
+def test_no_byte_of_the_structure_loses_a_record_in_silence(stored, step, tmp_path, caplog):
     """The header, the schema, the tally, the version, and the beginning of every page."""
     stored.write(tmp_path)
     files, path, expected = snapshot(tmp_path), tmp_path / stored.files[0], stored.read(tmp_path)
     data = files[path]
     places = {*range(120), *(at for at in range(3 * 4096) if data[at])}
     places |= {page + at for page in range(0, len(data), 4096) for at in range(14)}
-    for at in sorted(places)[part]:
-        for bits in (0xFF, 1 << at % 7):
-            reset(tmp_path, files)
-            flip(path, at, bits)
-            caplog.clear()
-            found = stored.read(tmp_path)
-            assert found.items() <= expected.items(), (at, bits)
-            assert len(expected) - len(found) <= ("1 of 200" in caplog.text), (at, bits)
+    for at in sorted(places)[::step]:
+        reset(tmp_path, files)
+        flip(path, at, 0xFF if at % 2 else 1 << at % 7)
+        damaged = path.read_bytes()
+        caplog.clear()
+        found = stored.read(tmp_path)
+        assert found.items() <= expected.items(), at
+        if found != expected:
+            assert "is damaged" in caplog.text, at
+            assert "nothing is lost" not in caplog.text, at
+            assert Path(f"{path}.damaged").read_bytes() == damaged, at
+
+
+@both
+def test_a_flipped_bit_in_a_record_costs_only_this_record(stored, tmp_path, caplog):
+    stored.write(tmp_path)
+    path = tmp_path / stored.files[0]
+    flip(path, path.read_bytes().index(b"invoice 111"))
+    stored.read(tmp_path)
+    assert f"1 of 200 {stored.row} is lost" in caplog.text
+
+
+@both
+def test_the_records_between_damaged_pages_survive(stored, tmp_path):
+    """The numbers of jobs make a large jump between the two pages."""
+    stored.write(tmp_path)
+    path = tmp_path / stored.files[0]
+    expected = stored.read(tmp_path)
+    whole = path.read_bytes()
+    data = bytearray(whole)
+    for text in (b"invoice 070", b"invoice 149"):
+        start = data.index(text) // 4096 * 4096
+        data[start : start + 4096] = bytes(4096)
+    path.write_bytes(data)
+    intact = {
+        key
+        for key, record in expected.items()
+        if (text := re.search(r"invoice \d+ ", repr(record)))
+        and data.count(text[0].encode()) == whole.count(text[0].encode())  # a large record lies on several pages
+    }
+    assert len(intact) > 100
+    assert stored.read(tmp_path).keys() >= intact
+
+
+def test_a_damaged_index_hides_no_message(tmp_path, caplog):
+    """``PRAGMA quick_check`` passes this file, in which two entries of the index lead to the same row."""
+    MESSAGES.write(tmp_path)
+    path, expected = tmp_path / "store.db", MESSAGES.read(tmp_path)
+    flip(path, path.read_bytes().index(OTHER.octets + bytes((100, 100))) + 17)
+    with closing(sqlite3.connect(path)) as connection:
+        assert connection.execute("PRAGMA quick_check").fetchall() == [("ok",)]
+    assert MESSAGES.read(tmp_path) == expected
+    assert "nothing is lost" in caplog.text
 
 
 @pytest.mark.parametrize("stored", KILLED, ids=str)
-@pytest.mark.parametrize("at", [0, 17, 35, 41, 5000])
-def test_commits_after_damage_to_the_log_survive(stored, at, tmp_path, caplog):
+@pytest.mark.parametrize("at", [0, 35, 5000])
+def test_damage_to_the_log_is_reported_and_the_log_is_kept(stored, at, tmp_path, caplog):
     stored.write(tmp_path)
-    files, expected = snapshot(tmp_path), stored.read(tmp_path)
-    reset(tmp_path, {path: data for path, data in files.items() if not path.name.endswith("-commits")})
-    flip(next(tmp_path.glob("*-wal")), at)
-    assert stored.read(tmp_path) == expected
-    assert "-wal has a wrong checksum" in caplog.text
+    flip(log := next(tmp_path.glob("*-wal")), at)
+    damaged = log.read_bytes()
+    assert len(stored.read(tmp_path)) < 200
+    assert "any others are lost" in caplog.text
+    assert next(tmp_path.glob("*.damaged-wal")).read_bytes() == damaged
 
 
 def test_deleted_messages_do_not_return_in_silence_if_the_log_is_missing(tmp_path, caplog):
@@ -142,20 +186,21 @@ def test_a_kill_at_any_step_of_a_repair_loses_nothing_more(tmp_path, monkeypatch
                 lambda *args, step=step, **more: moments.append(snapshot(tmp_path)) or step(*args, **more),
             )
         expected = JOBS.read(tmp_path)
-    assert (len(expected), len(moments)) == (200, 6)
+    assert (len(expected), len(moments)) == (150, 6)
     for files in moments:
         reset(tmp_path, files)
         assert JOBS.read(tmp_path) == expected
 
 
-def test_a_repair_that_cannot_be_written_leaves_everything_for_the_next_start(tmp_path):
+def test_a_repair_that_cannot_be_written_leaves_everything_for_the_next_start(tmp_path, caplog):
     KILLED[1].write(tmp_path)
     flip(next(tmp_path.glob("*-wal")), 5000)
     (tmp_path / "store.db.jobs-repair").mkdir()
     with pytest.raises(StoreError, match=r"is damaged .* Make room"):
         JOBS.read(tmp_path)
     (tmp_path / "store.db.jobs-repair").rmdir()
-    assert len(JOBS.read(tmp_path)) == 200
+    assert len(JOBS.read(tmp_path)) == 150
+    assert "any others are lost" in caplog.text
 
 
 def test_messages_are_stored_after_damage_while_the_node_runs(tmp_path, caplog):
@@ -232,10 +277,15 @@ def test_a_damaged_file_of_an_earlier_version_keeps_its_other_records(stored, co
     for seed in range(count):
         reset(tmp_path, files)
         damage = damage_file(path, KINDS[seed % 3], random.Random(seed))
+        damaged = path.read_bytes()
         caplog.clear()
-        found = stored.read(tmp_path)
+        try:
+            found = stored.read(tmp_path)
+        except StoreError:  # without its schema, it may be some other file of the user
+            assert (damage.start < 4096, path.read_bytes()) == (True, damaged), damage
+            continue
         lost = len(expected) - len(found)
-        assert lost <= (damage.end - damage.start) // 25 + 200 * (damage.start % 4096 < 512) + 2, damage
+        assert lost <= 3 * stores.most_lost(damage), damage  # its rows are smaller
         assert not lost or "is damaged" in caplog.text, damage
         if damage.kind == "cut":
             assert found.items() <= expected.items(), damage

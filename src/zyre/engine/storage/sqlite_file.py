@@ -17,8 +17,8 @@ from pathlib import Path
 from typing import Any, Final
 
 from zyre.engine.storage.identity_file import REMEDY
+from zyre.engine.storage.sqlite_commits import TallyFile
 from zyre.engine.storage.sqlite_format import Format
-from zyre.engine.storage.sqlite_log import TallyFile, has_lost_commits, read_frames
 from zyre.engine.storage.sqlite_rows import FILE_ID_BYTES, PAGE, Damaged, is_damage
 from zyre.engine.storage.sqlite_salvage import Salvage
 from zyre.engine.storage.sqlite_tables import SealedTables
@@ -35,6 +35,10 @@ _MAX_FULLY_CHECKED_BYTES: Final = 256 << 20
 #: Largest number of repairs in one run. Each repair keeps a copy of the damaged file, so without a limit, a failing
 #: disk would fill up with copies.
 _MAX_REPAIRS: Final = 10
+#: The first bytes of every store: SQLite's name, the size of pages, and the use of a log.
+_BEGINNING: Final = b"SQLite format 3\0\x10\0\x02\x02"
+#: The schema and the name of the format are within this many bytes from the beginning of a store.
+_RECOGNISED_BYTES: Final = 16 * PAGE
 
 
 class SqliteFile(SealedTables):
@@ -90,7 +94,7 @@ class SqliteFile(SealedTables):
     def _disconnect(self) -> None:
         """Close the connection. If the file still needs a repair, preserve its write-ahead log.
 
-        SQLite deletes the log on closing, even if it could read only a part of it, but the repair needs the rest.
+        SQLite deletes the log on closing, even if it could read only a part of it, but the damaged log must be kept.
         """
         log = self._keep_log() if self._needs_repair else None
         self.connection.close()
@@ -102,8 +106,11 @@ class SqliteFile(SealedTables):
 
     def _keep_log(self) -> Path | None:
         with suppress(OSError):
-            return keep_copy(self._log, link=True) if self._log.stat().st_size else None
+            return keep_copy(self._log, link=True) if self._has_log() else None
         return None
+
+    def _has_log(self) -> bool:
+        return self._log.exists() and self._log.stat().st_size > 0
 
     def _beside(self, suffix: str) -> Path:
         return Path(f"{self._path}-{suffix}")
@@ -135,8 +142,6 @@ class SqliteFile(SealedTables):
         ask(f"PRAGMA synchronous={self.format.synchronous}")
         ask(f"PRAGMA wal_autocheckpoint={self.format.log_pages}")
         tables = {name for (name,) in ask("SELECT name FROM sqlite_master WHERE type = 'table'")}
-        if has_lost_commits(frames := read_frames(self._log)):
-            raise Damaged(f"{self._log.name} has a wrong checksum")
         if "tally" in tables:
             self._require_version(dict(ask("SELECT key, value FROM about")))
             self.check(with_bulky=size <= _MAX_FULLY_CHECKED_BYTES)
@@ -144,7 +149,7 @@ class SqliteFile(SealedTables):
             self._require_owner(dict(ask("SELECT key, value FROM about")))
         if self._tally.read(self.file_id if "tally" in tables else None).commit > self.commits and not may_be_empty:
             why = f"its last changes are missing from {self._log.name}, or it is an older copy"
-            if "tally" in tables or not tables or frames:
+            if "tally" in tables or not tables or self._has_log():
                 raise Damaged(why)
             # The latest commits are missing, but the file itself is intact and has an earlier format. A repair could
             # only lose more data, so just report the loss.
@@ -278,8 +283,7 @@ class SqliteFile(SealedTables):
         The connection stays open until the damaged files are copied, because closing it makes SQLite checkpoint the
         write-ahead log into the file.
         """
-        with self._path.open("rb") as file:
-            loss = self._write_draft(Salvage(self.format, file, read_frames(self._log)))
+        loss = self._write_draft(Salvage(self.format, self.connection, is_cut=self._path.stat().st_size % PAGE > 0))
         kept, log = None, self._keep_log()
         # Keep a copy of the damaged file. If that fails, because the disk is full or a sector is unreadable, the file
         # itself is kept under another name below.
@@ -300,9 +304,10 @@ class SqliteFile(SealedTables):
         """Copy the intact rows to ``FILE-repair``. Returns the words that describe the loss, or None if nothing is
         lost.
         """
-        if not self.format.owns_name and not self.commits and salvage.is_foreign():
-            raise self._foreign()
         about = salvage.about()
+        is_known = self.format.owns_name or self.commits or salvage.file_id or "owner" in about
+        if not is_known and self._looks_foreign():
+            raise self._foreign()
         self._require_version(about)
         self._require_owner(about)
         self._take_former_file_id(about)
@@ -319,6 +324,15 @@ class SqliteFile(SealedTables):
             loss = salvage.copy_to(draft, self._tally.read(draft.file_id))
             draft.commit()
         return loss
+
+    def _looks_foreign(self) -> bool:
+        """Whether the file seems to be something other than a store: it has data, but no trace of our format."""
+        with self._path.open("rb") as file:
+            first = file.read(_RECOGNISED_BYTES)
+        if len(first) <= PAGE and first.startswith(_BEGINNING[: len(first)]):
+            return False
+        is_blank = len(first) < _RECOGNISED_BYTES and not any(first)
+        return not is_blank and self.format.sign not in first and self.format.name.encode() not in first
 
     def _install_repaired(self) -> None:
         if self._beside("repaired").exists():

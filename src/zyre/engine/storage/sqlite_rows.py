@@ -2,11 +2,10 @@
 
 Each table begins with the columns ``id`` and ``seal``:
 
-    seal    MAGIC, 3 bytes | random id of the file, 5 | number of the commit, 8 | CRC-32, 4
+    seal    a constant, 3 bytes | random id of the file, 5 | number of the commit, 8 | CRC-32, 4
 
-The CRC covers the rest of the seal, the names of the format and the table, and all values. So a row can be found and
-verified even if the rest of its file is damaged. To detect missing and outdated rows, the file also stores totals
-(``Tally``): the number of records, and the sum of all checksums.
+The CRC covers the rest of the seal, the names of the format and the table, and all values. To detect missing and
+outdated rows, the file also stores totals (``Tally``): the number of records, and the sum of all checksums.
 """
 
 from __future__ import annotations
@@ -18,7 +17,6 @@ from typing import Any, Final, NamedTuple, TypeAlias
 from zlib import crc32
 
 __all__ = [
-    "MAGIC",
     "FILE_ID_BYTES",
     "MAX_ROWS_PER_STATEMENT",
     "PAGE",
@@ -38,7 +36,7 @@ Row: TypeAlias = Sequence[Any]
 """The values of all columns, beginning with ``id`` and ``seal``."""
 
 PAGE: Final = 4096
-MAGIC: Final = b"\xf5z\xc1"
+_MAGIC: Final = b"\xf5z\xc1"
 FILE_ID_BYTES: Final = 5
 #: Largest number of rows that one statement writes. The limit is small because each row count needs its own prepared
 #: statement in the cache.
@@ -133,7 +131,7 @@ class Table:
 
 def stamp_of(file_id: bytes, commit: int) -> bytes:
     """The part of a seal before the checksum."""
-    return MAGIC + file_id + commit.to_bytes(8)
+    return _MAGIC + file_id + commit.to_bytes(8)
 
 
 def file_id_of(seal: bytes) -> bytes:

@@ -120,6 +120,7 @@ class SealedTables:
             raise Damaged("rows are missing or outdated")
 
     def check_structure(self, table: Table | None = None) -> None:
+        # ``quick_check`` would not compare the index with its table, and a damaged index can hide rows from a query.
         if self.connection.execute(f"PRAGMA integrity_check({table.name if table else 1})").fetchall() != [("ok",)]:
             raise Damaged("its pages do not fit together")
 
