@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 from click.testing import CliRunner
+from tests.support.releases import RELEASES
 
 from zyre.cli import cli
 from zyre.errors import DecodeError
@@ -23,8 +24,8 @@ def unpacked(sample, folder):
     return folder / "journal"
 
 
-def test_the_samples_are_found():
-    assert len(JOURNALS) >= 18
+def test_each_release_has_a_sample():
+    assert {sample.partition("/")[0] for sample in JOURNALS} >= set(RELEASES)
 
 
 @pytest.mark.parametrize("sample", JOURNALS)
