@@ -25,7 +25,7 @@ from zyre.core.host import Closed, Empty, Lifecycle
 from zyre.endpoint import Endpoint
 from zyre.engine.gossip.access import HubSecurity
 from zyre.engine.gossip.host import FLUSH_POLL_INTERVAL, GossipHost
-from zyre.engine.gossip.settings_file import is_typed, load_settings
+from zyre.engine.gossip.settings_file import load_settings
 from zyre.engine.security.certificate_files import load_certificate
 from zyre.engine.security.curve_protection import CertificateProtection
 from zyre.engine.storage.zplfile import save_zpl
@@ -230,8 +230,12 @@ class BaseGossip:
         Raises OSError, InvalidConfig, and the exceptions of ``bind`` and ``connect``.
         """
         self._file = os.path.abspath(user_path(path))  # the program may change its working directory later
-        self._apply(load_settings(path))
-        steps = list(read_steps(self._settings))
+        settings = load_settings(path)
+        try:
+            self._apply(settings)
+            steps = list(read_steps(settings))
+        except InvalidConfig as error:
+            raise InvalidConfig(f"{os.fspath(path)}: {error}") from None
         self._host.settings_file.begin(self._file, self._reload)
         self._done = steps
         for step in steps:
@@ -284,7 +288,7 @@ class BaseGossip:
 
     def save(self, path: str | os.PathLike[str]) -> None:
         """Write the settings from ``load`` and ``set`` to a file in ZPL. Raises OSError."""
-        save_zpl(self._settings, path, checked=not is_typed(self._file))
+        save_zpl(self._settings, path)
 
     def _apply(self, settings: Setting) -> None:
         """Use new settings. If they are invalid, the present ones stay. Raises InvalidConfig."""

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import NamedTuple
 
-from zyre.errors import StoreError
+from zyre.errors import InvalidConfig, InvalidKey, StoreError
 
 KINDS = ("flipped", "cut", "zeroed", "emptied")
 
@@ -54,6 +54,9 @@ class Format:
     """A part of each report. Commands that get any file from a person may also say that it is of another kind."""
     is_edit: Callable[[Damage], bool] = lambda damage: False
     """Whether people make the same change on purpose, so that it needs no report."""
+    is_settings: bool = False
+    """Whether people edit the files, so that damage may look like a typing mistake: then any error about settings or
+    keys is a right answer, if it names the file."""
 
     def __str__(self):
         return f"{self.row} {self.part}".strip().replace(" ", "_")
@@ -116,8 +119,10 @@ def _judge(stored, folder, damage, expected, caplog):
             _judge_report(stored, folder, damage, damaged, [str(error)]) if stored.may_refuse else f"refused: {error}"
         )
     except Exception as error:
+        if stored.is_settings and isinstance(error, (InvalidConfig, InvalidKey)):
+            return None if damage.path.name in str(error) else f"the error does not name the file: {error}"
         return f"a bare error: {error!r}"
-    if found == expected:
+    if found == expected or (stored.is_settings and stored.is_edit(damage)):
         return None
     for key, value in found.items():
         if key not in expected:

@@ -116,19 +116,40 @@ def localsend(folder):
         return {"fingerprint": device.fingerprint, **private_key(folder / "device.pem")}
 
 
+def is_flipped(damage):
+    return damage.kind == "flipped"
+
+
 Refusing = partial(Format, may_refuse=True, most_lost=lambda damage: 0)
-Membership = partial(Refusing, "membership", write_membership, read_membership, needs="cryptography")
+Settings = partial(Refusing, is_settings=True, is_edit=is_flipped)
+Membership = partial(Settings, "membership", write_membership, read_membership, needs="cryptography")
 Bridges = partial(Format, "keys of bridges", write_bridges, needs="cryptography")
 
 FORMATS = [
-    Format("identity", identity, identity, ("node.identity", "node.identity.spare"), is_secret=False),
+    Format(
+        "identity",
+        identity,
+        identity,
+        ("node.identity", "node.identity.spare"),
+        is_secret=False,
+        is_renewed=True,
+        is_edit=is_flipped,
+    ),
     Format("known peers", write_peers, read_peers, ("peers",), touched(80)),
-    Refusing("certificate", write_certificate, read_certificate, ("ada.cert_secret",)),
-    Refusing("certificate", write_public_certificate, read_certificate, ("ada.cert",), is_secret=False, part="public"),
+    Settings("certificate", write_certificate, read_certificate, ("ada.cert_secret",)),
+    Settings("certificate", write_public_certificate, read_certificate, ("ada.cert",), is_secret=False, part="public"),
     Refusing("secrets", write_secret, read_secret, ("cluster",)),
-    Membership(("*_secret", "revoked")),
+    Membership(("*_secret", "revoked"), is_edit=lambda damage: False),
     Membership(("authority", "node.cert", "issued/*"), most_lost=lambda damage: 1, is_secret=False, part="public"),
-    Format("gossip settings", write_gossip, read_gossip, ("hub.conf",), may_refuse=True, is_secret=False),
+    Settings(
+        "gossip settings",
+        write_gossip,
+        read_gossip,
+        ("hub.conf",),
+        most_lost=lambda damage: 2,
+        is_secret=False,
+        is_edit=lambda damage: damage.kind in ("flipped", "cut"),
+    ),
     Bridges(own_bridge, ("own.pem",), is_renewed=True),
     Bridges(lambda folder: BridgeKeys(folder).known(), ("known/*",), lambda damage: 1, part="known"),
     Refusing("certificate", localsend, localsend, ("device.pem",), part="of LocalSend", needs="cryptography"),

@@ -118,14 +118,18 @@ def test_a_person_can_edit_a_certificate(tmp_path, caplog):
     path = tmp_path / "ada.cert"
     path.write_text(path.read_text().rstrip(), "utf-8-sig", newline="\r\n")
     assert (read_certificate(tmp_path)["groups"], caplog.text) == ("lab-*", "")
-    edit(path, "lab-*", "office")
-    assert read_certificate(tmp_path)["groups"] == "office"
-    assert "was edited" in caplog.text
-    edit(path, "office", "lab-1")
-    with pytest.raises(zyre.StoreError, match="delete its line with the checksum"):
-        read_certificate(tmp_path)
-    path.write_text(path.read_text().partition("\n")[2])
-    assert read_certificate(tmp_path)["groups"] == "lab-1"
+    edit(path, "lab-*", "lab-1")
+    assert (read_certificate(tmp_path)["groups"], caplog.text) == ("lab-1", "")
+
+
+def test_no_cut_takes_the_limits_from_a_certificate(tmp_path):
+    write_public_certificate(tmp_path)
+    path = tmp_path / "ada.cert"
+    data = path.read_bytes().rstrip()
+    for length in range(len(data)):
+        path.write_bytes(data[:length])
+        with pytest.raises((zyre.InvalidConfig, zyre.InvalidKey), match=r"ada\.cert"):
+            read_certificate(tmp_path)
 
 
 def test_a_person_can_edit_a_recording(tmp_path):
@@ -134,7 +138,7 @@ def test_a_person_can_edit_a_recording(tmp_path):
     assert str(read_recording(tmp_path)).count("to the mill") == 30
 
 
-def test_a_changed_key_is_noticed_in_a_certificate_without_a_checksum(tmp_path):
+def test_a_changed_key_is_noticed_in_a_secret_certificate(tmp_path):
     path = Path(shutil.copy(SAMPLES / "keys" / "alice.cert_secret", tmp_path))
     edit(path, zyre.load_certificate(path).secret_key, zyre.new_certificate().secret_key)
     with pytest.raises(zyre.StoreError, match="do not belong together"):

@@ -14,7 +14,6 @@ from zyre.core.gossip.machine import GossipMachine
 from zyre.core.host import Closed
 from zyre.engine.gossip import host
 from zyre.engine.gossip.host import GossipHost
-from zyre.engine.gossip.settings_file import is_typed
 from zyre.engine.network import dns_lookup
 
 
@@ -115,9 +114,3 @@ def test_an_address_in_use_is_bound_again_a_limited_number_of_times(service, out
     monkeypatch.setattr(service, "rebind", service._rebind)
     service.rebind(2)
     assert bind.call_count == attempts
-
-
-def test_a_file_is_typed_only_if_it_exists(tmp_path):
-    assert not is_typed(tmp_path / "settings")
-    (tmp_path / "settings").write_text("server\n")
-    assert is_typed(tmp_path / "settings")

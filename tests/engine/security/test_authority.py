@@ -208,6 +208,17 @@ def test_a_forged_revocation_list_raises_an_error(lab):
     assert has_mode(folder / "revoked", 0o600)
 
 
+def test_enrolling_again_keeps_and_reports_a_damaged_revocation_list(lab, caplog):
+    folder = lab.member("alice")
+    lab.member("bob")
+    lab.authority.revoke("bob")
+    member, revoked = load_member(folder), lab.authority.revoked
+    save_revoked(folder, revoked._replace(version=revoked.version ^ 1))
+    authority.join_cluster(folder, member.cluster, member.authority, member.certificate)
+    assert "revoked is damaged (its signature is wrong)" in caplog.text
+    assert (folder / "revoked.damaged").exists()
+
+
 def test_no_certificate_is_issued_with_a_clock_that_is_years_behind(lab, monkeypatch):
     """Members with the right time would refuse its owner as expired."""
     monkeypatch.setattr(authority.time, "time", lambda: 3600.0)

@@ -106,6 +106,29 @@ def test_invalid_files_are_refused_and_not_changed(path, tmp_path, text):
     assert path.read_text() == text
 
 
+def test_an_edited_identity_is_used_and_the_former_one_is_named_once(path, caplog):
+    first = KeptIdentity(path)
+    first.release()
+    path.write_text(path.read_text().replace(first.uuid, UUID))
+    for _ in range(2):
+        edited = KeptIdentity(path)
+        edited.release()
+        assert edited.uuid == UUID
+    assert caplog.text.count(f"its spare had {first.uuid}") == 1
+
+
+@pytest.mark.parametrize("length", [3, 12, 30])
+def test_the_spare_replaces_a_truncated_file(path, length, caplog):
+    first = KeptIdentity(path)
+    first.release()
+    os.truncate(path, length)
+    second = KeptIdentity(path)
+    second.release()
+    assert second.uuid == first.uuid
+    assert f"{path} is damaged" in caplog.text
+    assert os.path.getsize(f"{path}.damaged") == length
+
+
 def test_an_identity_may_be_given():
     assert choose_identity(str(UUID).lower(), None).identity == UUID
     assert choose_identity(None, None).identity != choose_identity(None, None).identity

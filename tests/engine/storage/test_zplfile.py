@@ -7,8 +7,7 @@ import pytest
 from tests.support.disk import needs_modes
 from zyre.engine.storage import filewatch
 from zyre.engine.storage.zplfile import load_zpl, save_zpl
-from zyre.errors import InvalidConfig
-from zyre.support.disk.edited_text import with_checksum
+from zyre.errors import InvalidConfig, StoreError
 from zyre.wire.zpl import Setting
 
 
@@ -28,6 +27,11 @@ def test_a_saved_file_can_be_loaded(tmp_path):
     assert [path.name for path in tmp_path.iterdir()] == ["file.zpl"], "nothing else is left"
 
 
+def test_a_file_without_settings_can_be_loaded(tmp_path):
+    save_zpl(Setting(), tmp_path / "file.zpl")
+    assert load_zpl(tmp_path / "file.zpl") == Setting()
+
+
 @needs_modes
 def test_a_private_file_is_for_its_owner_only(tmp_path):
     save_zpl(some(), tmp_path / "open")
@@ -41,7 +45,7 @@ def test_a_private_file_is_for_its_owner_only(tmp_path):
 def test_bytes_that_are_not_utf8_survive(tmp_path):
     (tmp_path / "old").write_bytes(b'name = "J\xf6rg"\n')
     save_zpl(load_zpl(tmp_path / "old"), tmp_path / "new")
-    assert (tmp_path / "old").read_bytes() in (tmp_path / "new").read_bytes()
+    assert (tmp_path / "old").read_bytes() == (tmp_path / "new").read_bytes()
     assert load_zpl(tmp_path / "new").get("name") == "J\udcf6rg"
 
 
@@ -107,12 +111,24 @@ def test_a_file_with_the_line_ends_of_old_macs_is_read(tmp_path):
     assert load_zpl(tmp_path / "hub").get("server/timeout") == "5000"
 
 
-@pytest.mark.parametrize(("value", "is_edited"), [("originam", True), ("\0\0\0", False)])
-def test_only_a_file_that_looks_edited_gets_the_advice_about_its_checksum(tmp_path, value, is_edited):
-    (tmp_path / "file").write_text(with_checksum("name = original\n").replace("original", value))
-    with pytest.raises(InvalidConfig) as raised:
+def test_the_checksum_that_a_release_has_stored_is_a_comment(tmp_path, caplog):
+    first, last = "# zyre checksum 0123abcd 14: delete this line if you edit the file", "# end of the checked text"
+    (tmp_path / "file").write_text(f"{first}\nname = edited\n{last}\n")
+    assert (load_zpl(tmp_path / "file").get("name"), caplog.text) == ("edited", "")
+
+
+@pytest.mark.parametrize(("data", "why"), [(b"", "empty"), (b"name = ori\0\0\0al\n", "zero bytes")])
+def test_a_file_that_no_editor_has_written_is_damaged(tmp_path, data, why):
+    (tmp_path / "file").write_bytes(data)
+    with pytest.raises(StoreError, match=f"is damaged .*{why}"):
         load_zpl(tmp_path / "file")
-    assert ("If you have edited it" in str(raised.value)) == is_edited
+
+
+def test_a_syntax_error_does_not_quote_a_secret_key(tmp_path):
+    (tmp_path / "ada.cert_secret").write_text('curve\n    secret-key < "sesame"\n')
+    with pytest.raises(InvalidConfig, match="line 2") as raised:
+        load_zpl(tmp_path / "ada.cert_secret")
+    assert "sesame" not in str(raised.value)
 
 
 def test_a_watched_file_is_reloaded_once_for_each_change_and_not_when_it_is_gone(tmp_path, virtual, monkeypatch):

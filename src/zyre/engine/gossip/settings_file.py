@@ -7,11 +7,10 @@ from typing import Final
 
 from zyre.engine.storage.zplfile import load_zpl
 from zyre.support.disk.damage import report_damage
-from zyre.support.disk.edited_text import has_checksum
-from zyre.support.disk.textfiles import decode_text, read_bytes, user_path
+from zyre.support.disk.textfiles import read_bytes, user_path
 from zyre.wire.zpl import Setting
 
-__all__ = ["is_typed", "load_settings"]
+__all__ = ["load_settings"]
 
 _LOSS: Final = "none of its settings is used"
 _REMEDY: Final = "Write it again, or restore it from a backup"
@@ -23,10 +22,3 @@ def load_settings(path: str | os.PathLike[str]) -> Setting:
         report_damage(path, "it is empty", loss="there are no settings", remedy=_REMEDY)
         return Setting()
     return load_zpl(path, loss=_LOSS, remedy=_REMEDY)
-
-
-def is_typed(path: str) -> bool:
-    """Whether the file exists and has no checksum, which means that a person edits it. We then save it without a
-    checksum, too, so that it can still be edited. Raises OSError.
-    """
-    return os.path.isfile(path) and not has_checksum(decode_text(read_bytes(path), lenient=True))

@@ -127,7 +127,10 @@ def load_member(directory: Pathname) -> Member:
     if public.public_key != secret.public_key:
         raise InvalidKey(str(path), f"belongs to another secret key than the one beside it; {remedy!r} replaces both")
     certificate = Certificate(public.public_key, secret.secret_key, public.metadata)
-    credential = credential_of(certificate)
+    try:
+        credential = credential_of(certificate)
+    except InvalidKey as error:
+        raise InvalidKey(f"{error.what} in {path}", f"{error.why}; {remedy!r} replaces it") from None
     if credential.signing_key != signing_key_of(certificate.pair).public:
         raise InvalidKey(str(path), f"was signed for another secret key; {remedy!r} replaces it")
     if not authority.verifies(credential.signature, credential.signed):
@@ -150,7 +153,8 @@ def read_authority(folder: Path) -> tuple[str, VerifyingKey]:
             "this machine a member of one"
         )
     settings = load_zpl(path, loss="this computer cannot check other members", remedy=_FROM_A_MEMBER)
-    return settings.get("cluster/name"), VerifyingKey(decode_key(settings.get("cluster/authority"), "authority's key"))
+    key = decode_key(settings.get("cluster/authority"), f"authority's key in {path}")
+    return settings.get("cluster/name"), VerifyingKey(key)
 
 
 def read_revoked(folder: Path, authority: VerifyingKey) -> Revocations:
@@ -188,19 +192,29 @@ def join_cluster(directory: Pathname, cluster: str, authority: VerifyingKey, cer
     """
     folder = Path(user_path(directory))
     folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+    is_intact = _has_intact_revocations(folder)
     # Write the new authority's file first. Nodes that still run in the former cluster then notice the change, and stop
     # overwriting the list of revoked keys with their own.
     _write_authority(folder, cluster, authority.octets)
     try:
         read_revoked(folder, authority)
-    except DamagedSettings as error:
-        give_up(
-            folder / REVOKED, error.why, loss="no key counts as revoked", remedy="Other members send the list again"
-        )
-    except InvalidKey:  # the list of another cluster, which this computer leaves
-        (folder / REVOKED).unlink()
+    except InvalidKey as error:
+        if is_intact:  # the list of another cluster, which this computer leaves
+            (folder / REVOKED).unlink()
+        else:
+            why = error.why if isinstance(error, DamagedSettings) else "its signature is wrong"
+            give_up(folder / REVOKED, why, loss="no key counts as revoked", remedy="Other members send the list again")
     save_certificate(certificate, folder / NODE)
     return folder
+
+
+def _has_intact_revocations(folder: Path) -> bool:
+    """Whether the list of revoked keys in a directory is signed by the authority that the directory names."""
+    try:
+        read_revoked(folder, read_authority(folder)[1])
+    except (InvalidConfig, InvalidKey, OSError):
+        return False
+    return True
 
 
 def _write_authority(folder: Path, cluster: str, public: bytes, seed: bytes | None = None) -> None:
@@ -237,7 +251,7 @@ class Authority:
                 f"{self.directory} holds no authority, which is on the machine where 'zyre keys authority' was called"
             )
         settings = load_zpl(path, loss="no member can be added, renewed or revoked")
-        self._key = SigningKey(decode_key(settings.get("cluster/secret"), "authority's secret key"))
+        self._key = SigningKey(decode_key(settings.get("cluster/secret"), f"authority's secret key in {path}"))
         if self._key.public != self.public.octets:
             raise InvalidKey(str(path), "belongs to another authority than the file beside it")
 

@@ -43,8 +43,8 @@ class KeptIdentity:
     identity, it locks ``FILE.lock``; the operating system releases the lock when the process ends, even after a crash.
     ``FILE.spare`` is a backup, so that a node keeps its identity, and so its durable messages, if the file is damaged.
 
-    Raises IdentityInUse if another node uses the identity, InvalidConfig if the file has a syntax error, and StoreError
-    if it cannot be read or created.
+    Raises IdentityInUse if another node uses the identity, InvalidConfig if the file has a syntax error and no spare,
+    and StoreError if it cannot be read or created.
     """
 
     def __init__(self, path: str | os.PathLike[str], wanted: PeerId | None = None) -> None:
@@ -114,24 +114,41 @@ class KeptIdentity:
     def _restore(self, wanted: PeerId | None) -> tuple[PeerId, int]:
         """Read the file, or its spare if it is damaged."""
         try:
-            return _read(self.path, wanted)
-        except DamagedSettings as damage:
-            try:
-                found = _read(self._spare, wanted)
-            except (OSError, InvalidConfig):
-                if wanted is None:
-                    raise damage from None
-                found = wanted, 0
-            kept = keep_copy(self.path.resolve(), link=True)
-            loss = f"nothing is lost, and the node keeps its identity {found[0]}"
-            remedy = "For another identity, delete the file, or edit it and delete its line with the checksum"
-            report_damage(self.path, damage.why, loss=loss, remedy=remedy, kept=kept)
-            return found
+            found = _read(self.path)
+        except InvalidConfig as error:
+            return self._replace_damaged(error, wanted)
+        if wanted not in (None, found[0]):
+            raise InvalidConfig(f"{self.path} holds the identity {found[0]}, and uuid= says {wanted}: give one of them")
+        # A flipped bit looks like an edit. So obey the file, but name the identity that is about to be forgotten.
+        if wanted is None and (spare := self._read_spare()) and spare[0] != found[0]:
+            _log.warning(
+                "%s has the identity %s, which is used, but its spare had %s; unless you have changed the identity, "
+                "one of the two files was damaged", self.path, found[0], spare[0],
+            )  # fmt: skip
+        return found
+
+    def _replace_damaged(self, error: InvalidConfig, wanted: PeerId | None) -> tuple[PeerId, int]:
+        """Return the identity to use instead of a file that cannot be read. Raises ``error`` if there is none."""
+        found = self._read_spare()
+        if found is None or wanted not in (None, found[0]):
+            # Without its spare, a file with a syntax error may be some other file of the user.
+            if wanted is None or not isinstance(error, DamagedSettings):
+                raise error
+            found = wanted, 0
+        why = error.why if isinstance(error, DamagedSettings) else str(error).removeprefix(f"{self.path}: ")
+        kept = keep_copy(self.path.resolve(), link=True)
+        loss = f"nothing is lost, and the node keeps its identity {found[0]}"
+        report_damage(self.path, why, loss=loss, remedy="For another identity, edit or delete the file", kept=kept)
+        return found
+
+    def _read_spare(self) -> tuple[PeerId, int] | None:
+        with suppress(OSError, InvalidConfig):
+            return _read(self._spare)
+        return None
 
     def _keep_spare(self) -> None:
-        try:
-            _read(self._spare, self.uuid)
-        except (OSError, InvalidConfig):
+        spare = self._read_spare()
+        if spare is None or spare[0] != self.uuid:
             self._write(self._spare, self.incarnation)
 
     def _write(self, path: Path, incarnation: int) -> None:
@@ -149,9 +166,9 @@ class KeptIdentity:
         """
         if self._lock is not None and self._owner == os.getpid():
             if self._began_at:
-                with suppress(OSError, ZyreError):  # skip the update if the file now has another node's identity
-                    _read(self.path, self.uuid)
-                    self._write(self.path, self.incarnation + round((clock.now() - self._began_at) * 1e9))
+                with suppress(OSError, ZyreError):
+                    if _read(self.path)[0] == self.uuid:  # the file may have another node's identity by now
+                        self._write(self.path, self.incarnation + round((clock.now() - self._began_at) * 1e9))
             # Unlock the file explicitly. Closing it is not enough if a process that was just forked has a copy of the
             # descriptor.
             filelock.unlock(self._lock.fileno())
@@ -164,7 +181,7 @@ class KeptIdentity:
             self._lock = None
 
 
-def _read(path: Path, wanted: PeerId | None) -> tuple[PeerId, int]:
+def _read(path: Path) -> tuple[PeerId, int]:
     """Return the identity in a file, and the number of its last start. Raises OSError, InvalidConfig."""
     remedy = "Restore it from a backup, or move it away for a new identity, to which no earlier message is delivered"
     settings = load_zpl(path, loss="the identity of the node is unknown", remedy=remedy)
@@ -173,6 +190,4 @@ def _read(path: Path, wanted: PeerId | None) -> tuple[PeerId, int]:
         last = int(settings.get(_INCARNATION, "0"))
     except (InvalidPeer, ValueError):
         raise InvalidConfig(f"{path}: {_UUID} is to be 32 hexadecimal digits, {_INCARNATION} a number") from None
-    if wanted is not None and wanted != uuid:
-        raise InvalidConfig(f"{path} holds the identity {uuid}, and uuid= says {wanted}: give one of them")
     return uuid, last

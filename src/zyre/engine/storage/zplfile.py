@@ -1,5 +1,5 @@
 """Reads and writes settings files in ZPL, the format of CZMQ. A file is replaced in one step, so that no reader sees an
-incomplete file, and has a checksum; see zyre.support.disk.edited_text.
+incomplete file. People edit these files, so they have no checksum.
 """
 
 from __future__ import annotations
@@ -9,8 +9,8 @@ import re
 from pathlib import Path
 
 from zyre.errors import InvalidConfig
+from zyre.security.certificate import SECRET_SUFFIX
 from zyre.support.disk.damage import DamagedSettings
-from zyre.support.disk.edited_text import with_checksum, without_checksum
 from zyre.support.disk.plain_files import not_plain, odd_character
 from zyre.support.disk.syncing import write_file
 from zyre.support.disk.textfiles import decode_text, read_bytes, user_path
@@ -23,8 +23,8 @@ def load_zpl(
     path: str | os.PathLike[str], *, loss: str = "it is not used", remedy: str = "Restore it from a backup"
 ) -> Setting:
     """Read a settings file. Raises OSError if the file cannot be read, and InvalidConfig, with the file name and the
-    line, if it has a syntax error. Raises DamagedSettings if the file is corrupted; ``loss`` and ``remedy`` go into
-    that message, and tell the user what is lost and what to do.
+    line, if it has a syntax error. Raises DamagedSettings if the file is empty or is not plain text; ``loss`` and
+    ``remedy`` go into that message, and tell the user what is lost and what to do.
 
     Bytes that are not valid UTF-8 are accepted, and stay unchanged when the settings are saved again.
     """
@@ -32,28 +32,28 @@ def load_zpl(
     if why := not_plain(data):
         raise DamagedSettings(path, why, loss, remedy)
     text = decode_text(data, lenient=True)
+    if not text or "\0" in text:
+        raise DamagedSettings(path, "it contains zero bytes" if text else "it is empty", loss, remedy)
     # Old Macs end lines with CR alone. Convert CR only if the file has no LF, because otherwise a CR may belong to a
     # value.
     if "\n" not in text:
         text = text.replace("\r", "\n")
     try:
-        text = without_checksum(text, os.fspath(path))
-    except ValueError as error:
-        hint = ". If you have edited it, delete its line with the checksum" if text and "\0" not in text else ""
-        raise DamagedSettings(path, error, loss, remedy + hint) from None
-    try:
         return parse_zpl(text)
     except InvalidConfig as error:
         line = re.match(r"line (\d+)", str(error))
         odd = line and odd_character(text.split("\n")[int(line[1]) - 1])
+        if line and not odd and os.fspath(path).endswith(SECRET_SUFFIX):
+            # The parser's message may quote the line with the secret key.
+            raise DamagedSettings(path, f"{line[0]} has a syntax error", loss, remedy) from None
         raise InvalidConfig(f"{os.fspath(path)}: {f'{line[0]} {odd}' if line and odd else error}") from None
 
 
-def save_zpl(root: Setting, path: str | os.PathLike[str], *, private: bool = False, checked: bool = True) -> None:
+def save_zpl(root: Setting, path: str | os.PathLike[str], *, private: bool = False) -> None:
     """Write or replace a settings file in one step. With ``private``, only the file's owner can ever read it.
 
     Raises OSError, InvalidConfig.
     """
-    text = format_zpl(root)
-    data = (with_checksum(text) if checked else text).encode("utf-8", "surrogateescape")
+    text = format_zpl(root) or "\n"  # an empty file would count as damaged
+    data = text.encode("utf-8", "surrogateescape")
     write_file(Path(user_path(path)).resolve(), data, private=private)
