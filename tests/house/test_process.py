@@ -30,7 +30,6 @@ CHANGING_CALLS = re.compile(
 OWN_PROCESSES = (
     *("cli", "__main__", "cli.top.terminal"),
     *("compute.process", "compute.worker_process", "compute.scheduler_process", "web.files.media.reading_process"),
-    "support.system.sandbox_probe",
 )
 #: Changes that are the purpose of a function which the program calls, with the name under which the manual lists them.
 ON_REQUEST = {

@@ -26,7 +26,6 @@ from distributed.worker_state_machine import ExecuteFailureEvent, StateMachineEv
 from zyre.compute.missing_packages import ASK_WORKER, describe, look_for
 from zyre.compute.process import Control
 from zyre.support.disk.free_space import disk_space
-from zyre.support.system.sandbox import is_safe
 
 __all__ = ["run"]
 
@@ -112,7 +111,7 @@ def _give_way(nice: int) -> None:
         psutil.Process().nice(psutil.BELOW_NORMAL_PRIORITY_CLASS if nice else psutil.NORMAL_PRIORITY_CLASS)
         return
     threads = os.listdir("/proc/self/task") if sys.platform == "linux" else ["0"]
-    for thread in threads if is_safe("setpriority") else ():
+    for thread in threads:
         with suppress(OSError):  # the thread has just ended, its priority is lower already, or a sandbox refuses
             os.setpriority(os.PRIO_PROCESS, int(thread), nice)
     # With autogroup scheduling, as on most desktops, Linux gives each session an equal share of the CPU, and a

@@ -14,7 +14,6 @@ from typing import NamedTuple
 import zmq
 
 from zyre.conformance import encoder
-from zyre.support.system.sandbox import require_libzmq_can_run
 
 __all__ = ["Actor", "Deviation", "Heard", "QUIET", "local_address_toward"]
 
@@ -79,7 +78,6 @@ class Actor:
         self.expected = 1
         self.status = 0
         self._address = address
-        require_libzmq_can_run()
         self._context = zmq.Context()
         self._inbox: zmq.Socket[bytes]
         self._outbox: zmq.Socket[bytes]

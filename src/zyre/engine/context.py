@@ -13,7 +13,6 @@ from zmq.backend import Socket as BareSocket
 
 from zyre.process.forks import on_fork
 from zyre.support import rebind
-from zyre.support.system.sandbox import require_libzmq_can_run
 
 __all__ = [
     "BareSocket",
@@ -51,7 +50,6 @@ def shared_context() -> zmq.Context[zmq.Socket[bytes]]:
     global _context
     with _guard:
         if _context is None or _context.closed:
-            require_libzmq_can_run()
             _context = zmq.Context()
             # libzmq refuses a number above its own limit, which is lower on Windows
             _context.set(zmq.MAX_SOCKETS, min(_MAX_SOCKETS, int(_context.get(zmq.SOCKET_LIMIT))))

@@ -5,7 +5,6 @@ from __future__ import annotations
 import zmq
 
 from zyre.support.background import Background
-from zyre.support.system.sandbox import require_libzmq_can_run
 
 __all__ = ["Worker"]
 
@@ -16,7 +15,6 @@ class Worker(Background):
 
     def __init__(self) -> None:
         super().__init__("zyre-filemq")
-        require_libzmq_can_run()
         self._context: zmq.Context[zmq.Socket[bytes]] = zmq.Context()
 
     def _run(self) -> None:

@@ -17,8 +17,6 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import Final
 
-from zyre.support.system.sandbox import is_safe
-
 __all__ = ["ThreadPriority"]
 
 #: Added to the niceness of a thread. If other programs keep the processors busy, the transfer then gets a third of the
@@ -69,6 +67,6 @@ class ThreadPriority:
 
 def _lower() -> None:
     # Only Linux has a priority for each thread. Elsewhere, this call would lower the priority of the whole process.
-    if sys.platform == "linux" and is_safe("setpriority"):
+    if sys.platform == "linux":
         with suppress(OSError):  # a sandbox may forbid it
             os.setpriority(os.PRIO_PROCESS, 0, os.getpriority(os.PRIO_PROCESS, 0) + _NICENESS)

@@ -24,7 +24,6 @@ import zmq
 
 from zyre.process.forks import on_fork, watch_forks
 from zyre.support.event_loop import ask_if_loaded
-from zyre.support.system.sandbox import require_libzmq_can_run
 
 __all__ = ["MAIN_THREAD", "NAMES_THREAD", "Lease", "lease_context", "shared_context"]
 
@@ -55,7 +54,6 @@ class _Shared:
     def lease(self) -> Lease:
         with self.lock:
             if self.context is None:
-                require_libzmq_can_run()
                 self.context = zmq.Context(io_threads=2)
             self.leases += 1
             return Lease(self.context, self._give_back, is_shared=True)

@@ -8,8 +8,6 @@ import time
 from functools import cache
 from typing import Any, Final, NamedTuple
 
-from zyre.support.system.sandbox import is_safe
-
 __all__ = ["Kernel", "read_kernel", "read_synchronisation"]
 
 #: Flag in the field ``status`` of the kernel's report: the clock is not synchronised. It is also set when a program
@@ -57,7 +55,7 @@ class Kernel(NamedTuple):
 def read_kernel() -> Kernel | None:
     """Ask the kernel about the system clock. Returns None if the call is not allowed, and on systems other than
     Linux."""
-    if sys.platform != "linux" or not is_safe("adjtimex"):
+    if sys.platform != "linux":
         return None
     try:
         import ctypes  # a Python that was built without libffi lacks it

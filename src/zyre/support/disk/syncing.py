@@ -119,11 +119,7 @@ def set_owner(file: Path | int, user: int, group: int = -1) -> None:
     """Give a file to a user and a group, if that is possible. The group -1 stays as it is."""
     with suppress(OSError, AttributeError):  # only root may give files away, and Windows has no such call
         about = os.stat(file)
-        if about.st_uid == user and group in (-1, about.st_gid):
-            return
-        from zyre.support.system.sandbox import is_safe  # most programs never get here
-
-        if is_safe("fchown" if isinstance(file, int) else "chown"):
+        if about.st_uid != user or group not in (-1, about.st_gid):  # a strict sandbox forbids even a needless chown
             os.chown(file, user, group)
 
 
