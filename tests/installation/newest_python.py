@@ -1,6 +1,6 @@
-"""Follows README with the newest Python of conda-forge: ``make newest-python``, which is part of the gate.
+"""Follows README with the newest Python of conda-forge: ``make newest-python``, which is part of ``make full``.
 
-The version is not fixed, so that the gate meets a new Python as soon as users do.
+The version is not fixed, so that the tests meet a new Python as soon as users do.
 """
 
 import json

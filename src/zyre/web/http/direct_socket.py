@@ -9,17 +9,11 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import lru_cache
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 from starlette.types import Scope
+from uvicorn.protocols.websockets.websockets_sansio_impl import WebSocketsSansIOProtocol
 from websockets.frames import Frame, Opcode
-
-from zyre.web.http.uvicorn_internals import WEBSOCKET
-
-if TYPE_CHECKING:
-    from uvicorn.protocols.websockets.websockets_sansio_impl import WebSocketsSansIOProtocol
-else:
-    WebSocketsSansIOProtocol = WEBSOCKET.load()
 
 __all__ = ["DirectSocket", "direct_socket_of"]
 

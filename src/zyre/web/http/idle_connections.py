@@ -7,16 +7,12 @@ import asyncio
 import logging
 import socket
 import time
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
+
+from uvicorn.protocols.http.h11_impl import H11Protocol
 
 from zyre.support.system.socket_options import probe_when_idle
 from zyre.web.http.descriptors import most_connections
-from zyre.web.http.uvicorn_internals import HTTP
-
-if TYPE_CHECKING:
-    from uvicorn.protocols.http.h11_impl import H11Protocol
-else:
-    H11Protocol = HTTP.load()
 
 __all__ = ["BACKLOG", "PageConnection", "detect_dead_peers", "report_loop_error"]
 

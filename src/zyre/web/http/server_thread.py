@@ -1,4 +1,8 @@
-"""Runs a web server in a thread with an event loop of its own."""
+"""Runs a web server in a thread with an event loop of its own.
+
+This module, ``PageConnection`` and ``DirectSocket`` use undocumented parts of uvicorn. So pyproject.toml has an upper
+bound on uvicorn's version.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +26,6 @@ from zyre.web.http.direct_socket import DirectSocket
 from zyre.web.http.idle_connections import BACKLOG, PageConnection, report_loop_error
 from zyre.web.http.interrupted_requests import CutAtEnd
 from zyre.web.http.tls_files import CertificateWatch
-from zyre.web.http.uvicorn_internals import QuietConfig, has_internals, open_connections, plain_protocols
 
 __all__ = ["ServerThread"]
 
@@ -46,6 +49,15 @@ _warnings: set[str] = set()
 """The warnings of uvicorn that were logged."""
 
 
+class _QuietConfig(uvicorn.Config):
+    """uvicorn's settings, but without its changes to the logging of the whole process. Even with ``log_config=None``,
+    uvicorn would add a log level. And ``access_log=False`` would remove the handlers of the access log, which the
+    program's own uvicorn server may need."""
+
+    def configure_logging(self) -> None:
+        """Leave the loggers as they are."""
+
+
 class ServerThread:
     """Serves ``app`` until ``stop``. ``tls`` are the files of a certificate and its key, and ``largest`` is the size
     limit of a WebSocket frame. The event loop calls ``begin`` first, and ``farewell`` before it closes the connections.
@@ -63,11 +75,10 @@ class ServerThread:
     ) -> None:
         self.should_exit = False
         """Whether ``stop`` was called."""
-        protocols: dict[str, Any] = (
-            {"http": PageConnection, "ws": DirectSocket} if has_internals() else plain_protocols()
-        )
-        config = QuietConfig(
-            CutAtEnd(app, lambda: self.should_exit, lambda: open_connections(self._server)),
+        config = _QuietConfig(
+            CutAtEnd(app, lambda: self.should_exit, self._connections),
+            http=PageConnection,
+            ws=DirectSocket,
             lifespan="off",
             loop="asyncio",
             backlog=BACKLOG,
@@ -78,7 +89,6 @@ class ServerThread:
             proxy_headers=False,  # uvicorn would believe every program on this computer
             server_header=False,
             timeout_graceful_shutdown=1,  # otherwise the server would wait for pages to disconnect
-            **protocols,
         )
         if tls is not None:
             config.ssl_certfile, config.ssl_keyfile = tls
@@ -93,6 +103,10 @@ class ServerThread:
         self._thread.start()
         if not self._is_ready.wait(_START_STOP_TIMEOUT):
             raise NetworkError("the web server did not start")
+
+    def _connections(self) -> list[Any]:
+        """Return the protocol objects of the open connections, each with its ``transport``."""
+        return list(self._server.server_state.connections)
 
     async def _run(self, listener: socket.socket) -> None:
         """Run uvicorn's server in a task. Its methods for the start and the end are undocumented, so none of them is
@@ -114,7 +128,7 @@ class ServerThread:
 
     def _do_periodic_work(self) -> None:
         self._tick()
-        context = getattr(self._server.config, "ssl", None)  # undocumented, too
+        context = self._server.config.ssl
         if self._certificate is not None and context is not None:
             self._certificate.update(context)
 
@@ -128,7 +142,7 @@ class ServerThread:
         self._server.should_exit = True
         await serving
         await self._farewell()  # again, for pages that connected during the first call
-        for connection in open_connections(self._server):  # a slow phone would wait for the rest of its answer
+        for connection in self._connections():  # a slow phone would wait for the rest of its answer
             connection.transport.abort()
 
     @property
