@@ -124,15 +124,6 @@ def test_a_python_without_the_optional_parts_talks(tmp_path, capfd, kept):
     assert "Traceback" not in capfd.readouterr().err
 
 
-def test_a_python_without_ctypes_talks(tmp_path, capfd):
-    """pyenv builds such a Python if the headers of libffi are missing. It still has netlink, which replaces ifaddr."""
-    with talking(python_without("_ctypes"), tmp_path, interface="lo") as talk:
-        for topic in TOPICS:
-            if topic is not arrays:  # NumPy needs ctypes
-                topic(talk)
-    assert "Traceback" not in capfd.readouterr().err
-
-
 @pytest.mark.full
 @pytest.mark.parametrize("name", COMMANDS)
 def test_a_command_loads_or_names_the_module_that_it_needs(name):
