@@ -9,7 +9,7 @@ import pytest
 from tests.share.hall import fill
 from tests.support.disk import files_up_to, needs_change_time, needs_file_limit, needs_links, needs_modes
 from tests.systems.left_out import ON_WINDOWS
-from zyre.errors import DecodeError, InvalidConfig
+from zyre.errors import DecodeError
 from zyre.share.disk import Disk
 from zyre.share.ignoring.ignored_files import IGNORE_FILE, Rules
 from zyre.share.local_names import Places
@@ -165,13 +165,6 @@ def test_ignore_patterns_work_in_the_encodings_of_editors(tmp_path, disk, encodi
     assert disk.rules.ignores("übung/x/y")
     assert disk.rules.ignores_folder("übung"), "it is not even scanned"
     assert not disk.rules.refresh()
-
-
-def test_patterns_without_their_package_are_an_error_that_helps(tmp_path, monkeypatch):
-    monkeypatch.setitem(__import__("sys").modules, "pathspec", None)
-    (tmp_path / IGNORE_FILE).write_text("*.tmp")
-    with pytest.raises(InvalidConfig, match=r"pip install .*\[share\]"):
-        Rules(tmp_path).refresh()
 
 
 def test_a_drive_that_goes_during_a_scan_deletes_nothing(tmp_path, monkeypatch):

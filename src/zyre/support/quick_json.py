@@ -16,9 +16,6 @@ def make_encoder(default: Callable[[Any], object]) -> Callable[[object, int], It
     build the C encoder only once. It does not check for cycles: a value that contains itself raises RecursionError.
     ``default`` has the same meaning as in ``json.dumps``.
     """
-    make = getattr(json.encoder, "c_make_encoder", None)
-    if make is None:
-        encoder = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":"), default=default)
-        return lambda value, _: encoder.iterencode(value)
+    make = json.encoder.c_make_encoder  # type: ignore[attr-defined]
     # The arguments: markers, default, encoder, indent, the two separators, sort_keys, skipkeys, allow_nan.
     return make(None, default, json.encoder.encode_basestring, None, ":", ",", False, False, False)  # type: ignore[no-any-return]

@@ -64,7 +64,6 @@ def test_a_folder_stays_when_its_last_file_is_deleted_but_not_when_it_is_deleted
 
 
 def test_ignored_folders_are_not_created(hall):
-    pytest.importorskip("pathspec", reason="needs the extra share")
     a, b = hall.share("a", {".zyreignore": b"private/\n"}), hall.share("b")
     (a / "private" / "doctor").mkdir(parents=True)
     (a / "public").mkdir()

@@ -8,11 +8,12 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Final, NamedTuple
 
+from pathspec import GitIgnoreSpec, RegexPattern
+
 from zyre.share.ignoring.ignore_lines import decode_lines, intended, is_remark, listed, loosely, readings
 from zyre.support.disk.textfiles import read_bytes
 from zyre.support.folders.changes import file_state
 from zyre.support.folders.names import composed
-from zyre.support.installation import how_to_install
 
 __all__ = ["OF_SYNCTHING", "IgnoreFile", "Line"]
 
@@ -40,8 +41,6 @@ class _Patterns:
     """Patterns with the syntax of ``.gitignore``. With ``is_loose``, case and accents do not count."""
 
     def __init__(self, lines: Iterable[Line], *, is_loose: bool = False) -> None:
-        from pathspec import GitIgnoreSpec, RegexPattern
-
         self.lines = list(lines)
         self._spec = GitIgnoreSpec.from_lines(loosely(one.pattern) if is_loose else one.pattern for one in self.lines)
         expressions = (one.regex.pattern for one in self._spec.patterns if isinstance(one, RegexPattern) and one.regex)
@@ -108,8 +107,6 @@ class IgnoreFile:
         self._is_of_syncthing = path.name == OF_SYNCTHING
         try:
             self._read()
-        except ImportError:
-            self.error = f"needs pathspec; {how_to_install('share')}"
         except OSError as error:
             self.error = f"cannot be read: {error}"
         except ValueError as error:
@@ -288,8 +285,6 @@ class IgnoreFile:
 
 
 def _is_valid(pattern: str) -> bool:
-    from pathspec import GitIgnoreSpec
-
     try:
         return any(one.include is not None for one in GitIgnoreSpec.from_lines([pattern]).patterns)
     except (ValueError, re.error):
