@@ -43,7 +43,11 @@ def test_every_command_has_help_and_completion():
 
 @pytest.mark.parametrize(
     ("arguments", "words"),
-    [(["web", "vote", "Q?", "a", "b"], "[web]"), (["web"], "[web]"), (["web", "vot"], "Did you mean 'vote'?")],
+    [
+        (["web", "vote", "Q?", "a", "b"], "extra 'web'"),
+        (["web"], "extra 'web'"),
+        (["web", "vot"], "Did you mean 'vote'?"),
+    ],
 )
 def test_pages_say_what_is_missing(arguments, words):
     with Command(*arguments, first=BARE) as command:

@@ -313,7 +313,7 @@ def test_a_size_without_a_unit_is_refused(size: str) -> None:
 
 def test_without_the_extra_the_error_says_how_to_install_it(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(sys.modules, "distributed", None)
-    with pytest.raises(InvalidConfig, match=r"pip install .*\[compute\]['\"]"):
+    with pytest.raises(InvalidConfig, match="extra 'compute'"):
         client()
 
 

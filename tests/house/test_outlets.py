@@ -34,9 +34,9 @@ RULES = {
         ("cli.common.tables", "cli.top.drawing", "cli.start.demo.live", "cli.start.demo.screen"),
     ),
     "use safe_join, styled or html": Rule(
-        r"\b(SafeText|Html|command_below)\(",
+        r"\b(SafeText|Html)\(",
         "SafeText(name)",
-        ("support.plain_text", "support.markup", "cli.common.terminal", "support.installation"),
+        ("support.plain_text", "support.markup", "cli.common.terminal"),
     ),
     "use a logger that support.log_shield guards": Rule(
         r"getLogger\((?!\"(zyre|zyre\.gossip|zyre\.names|distributed)\"\))|logging\.(debug|info|warning|error|exception)\(",

@@ -2,8 +2,7 @@
 
 from typing import NamedTuple
 
-from tests.installation.requirements import PYTHONS
-from zyre.support.system.wheels import Interpreter
+from tests.installation.requirements import PYTHONS, Interpreter
 
 _NEXT_PYTHON = f"3.{int(PYTHONS[-1].partition('.')[2]) + 1}"
 _SYSTEMS = {"linux": "Linux", "darwin": "Darwin", "win32": "Windows", "android": "Android"}

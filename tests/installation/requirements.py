@@ -1,7 +1,12 @@
 """What README's lines and pyproject.toml ask for."""
 
 import re
+import runpy
+import sys
 import tomllib
+from types import SimpleNamespace
+from typing import NamedTuple
+from unittest.mock import patch
 
 from packaging.requirements import Requirement
 
@@ -15,6 +20,27 @@ README = (ROOT / "README.md").read_text("utf-8")
 INSTALLATION, VOTE = re.findall(r"^```sh\n(.*?)^```", README, re.MULTILINE | re.DOTALL)
 README_EXTRAS = re.search(r"pip install '\.\[(.+?)\]'", INSTALLATION)[1].split(",")
 
+# Only the build has hatchling.
+with patch.dict(sys.modules, {"hatchling.metadata.plugin.interface": SimpleNamespace(MetadataHookInterface=object)}):
+    BUILD_HOOK = SimpleNamespace(**runpy.run_path(str(ROOT / "src/hatch_build.py")))
+
+
+class Interpreter(NamedTuple):
+    """A build of Python. The first three fields are the variables that zyre's markers use."""
+
+    python_version: str
+    sys_platform: str
+    platform_machine: str
+    is_free_threaded: bool = False
+
+    def __str__(self):
+        version = self.python_version + "t" * self.is_free_threaded
+        return f"Python {version} on {self.sys_platform} ({self.platform_machine})"
+
+    def gets(self, requirement):
+        *variables, (_, is_free_threaded) = self._asdict().items()
+        return BUILD_HOOK.is_wanted(requirement, dict(variables), is_free_threaded)
+
 
 def requirements_of(extras, interpreter):
     """The direct requirements that an installation from the source has for this Python, without their markers."""
@@ -23,7 +49,7 @@ def requirements_of(extras, interpreter):
         requirement = Requirement(line)
         if requirement.name == "zyre":
             found += requirements_of(requirement.extras, interpreter)
-        elif requirement.marker is None or interpreter.gets(requirement.name, str(requirement.marker)):
+        elif interpreter.gets(requirement):
             requirement.marker = None
             found.append(requirement)
     return sorted(set(found), key=str)

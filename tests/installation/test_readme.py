@@ -72,7 +72,7 @@ def test_all_ready_pages_start_and_a_photo_of_an_iphone_gets_its_preview(port):
                 assert "<title>" in visitor.http.get(visitor.base).text
         assert guest.upload("a.heic", heic()).is_success
         assert Image.open(io.BytesIO(guest.post("preview", name="a.heic").content)).size == (120, 80)
-        assert "pip install" not in host.stop()
+        assert "with the extra" not in host.stop()
 
 
 @pytest.mark.usefixtures("all_features")

@@ -1,25 +1,41 @@
 """The markers in pyproject.toml. `make wheels` compares them with the package index."""
 
+import platform
 import re
+import sys
+import sysconfig
 
+import pytest
 from packaging.requirements import Requirement
 
-from tests.installation.computers import OTHERS, USUAL
+from tests.installation.computers import USUAL
 from tests.installation.environments import ROOT
-from tests.installation.requirements import PROJECT, PYTHONS, README_EXTRAS, requirements_of
-from zyre.support.system.wheels import Interpreter
-
-REQUIREMENTS = [Requirement(line) for lines in PROJECT["optional-dependencies"].values() for line in lines]
+from tests.installation.requirements import BUILD_HOOK, PROJECT, PYTHONS, README_EXTRAS, Interpreter, requirements_of
 
 
 def names(extras, interpreter):
     return {requirement.name for requirement in requirements_of(extras, interpreter)}
 
 
-def test_zyre_evaluates_its_markers_as_pip_does():
-    for computer in (computer for computer in (*USUAL, *OTHERS) if not computer.interpreter.is_free_threaded):
-        for one in (one for one in REQUIREMENTS if one.marker):
-            assert computer.interpreter.gets(one.name, str(one.marker)) == one.marker.evaluate(computer.markers), one
+@pytest.mark.only_on_linux("has other machines")
+@pytest.mark.parametrize(
+    ("bits", "is_free_threaded", "left_out"),
+    [
+        (64, False, set()),
+        (64, True, {"pycrdt"}),
+        (32, False, {"cryptography", "pillow", "pillow-heif", "spake2"}),
+    ],
+)
+def test_the_build_leaves_out_what_pip_would_try_to_compile(monkeypatch, bits, is_free_threaded, left_out):
+    def installed(lines):
+        return {one.name for one in map(Requirement, lines) if one.marker is None or one.marker.evaluate()}
+
+    monkeypatch.setattr(platform, "machine", lambda: "aarch64")
+    monkeypatch.setattr(sys, "maxsize", 2 ** (bits - 1) - 1)
+    monkeypatch.setattr(sysconfig, "get_config_var", {"Py_GIL_DISABLED": is_free_threaded}.get)
+    written = PROJECT["optional-dependencies"]["web"]
+    BUILD_HOOK.CorrectMarkers().update({"optional-dependencies": {"web": (built := list(written))}})
+    assert installed(written) - installed(built) == left_out
 
 
 def test_usual_computers_get_every_feature_of_the_guides_for_hosts():

@@ -7,12 +7,11 @@ from packaging.utils import canonicalize_name
 
 from tests.cli.command import Command, run
 from tests.installation.computers import USUAL
-from tests.installation.requirements import README_EXTRAS, requirements_of
+from tests.installation.requirements import README_EXTRAS, Interpreter, requirements_of
 from tests.pages.content import heic, photo
 from tests.pages.host import Guest, Host
 from tests.support.nodes import until
 from zyre.cli import READY_PAGES
-from zyre.support.system.wheels import Interpreter
 
 pytestmark = pytest.mark.slow
 
@@ -26,7 +25,7 @@ NEEDED_BY = {"notes": "pycrdt", "camera": "cryptography", "review": "pillow"}
 
 
 def without(*packages):
-    """Code that makes a process run on the unknown computer, and hides packages from it."""
+    """Code that makes a process lack packages."""
     wanted = set(map(canonicalize_name, packages))
     modules = [
         module for module, names in packages_distributions().items() if wanted & {*map(canonicalize_name, names)}
@@ -34,8 +33,6 @@ def without(*packages):
     return f"""if True:
         import sys
         sys.modules.update(dict.fromkeys({modules!r}))
-        from zyre.support.system import wheels
-        wheels.this_interpreter = lambda: wheels.Interpreter(*{tuple(UNKNOWN)!r})
 """
 
 
@@ -47,7 +44,8 @@ def home(tmp_path, monkeypatch):
 
 def assert_names_the_cause(text, package):
     text = " ".join(text.split())
-    assert f"there is no wheel of {package}" in text
+    assert {"pillow": "PIL", "pillow-heif": "pillow_heif"}.get(package, package) in text
+    assert "with the extra" in text
     assert "pip install" not in text
     assert "Traceback" not in text
 
@@ -89,7 +87,7 @@ def test_private_computers_name_their_missing_package(port):
     code, _, error = run("private", "invite", "--port", port, first=without(*LEFT_OUT))
     assert code == 2
     assert_names_the_cause(error, "cryptography")
-    assert_names_the_cause("".join(run("doctor", "--port", port, first=without(*LEFT_OUT))[1]), "cryptography")
+    assert_names_the_cause("".join(run("doctor", "--port", port, first=without(*LEFT_OUT))[1]), "security")
 
 
 def test_a_folder_is_shared_and_changed_with_a_computer_that_has_all_packages(port, tmp_path):

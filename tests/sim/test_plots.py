@@ -31,7 +31,7 @@ __all__ = ["matplotlib"]  # a fixture
 
 def test_an_error_without_matplotlib_names_the_extra(monkeypatch):
     monkeypatch.setitem(sys.modules, "matplotlib", None)
-    with pytest.raises(PicturesMissing, match=r"pip install .*\[pictures\]['\"]"):
+    with pytest.raises(PicturesMissing, match="extra 'pictures'"):
         require_pictures()
 
 

@@ -128,7 +128,7 @@ class TestRefusals:
         monkeypatch.setattr("zyre.payload._made", {})
         monkeypatch.setitem(sys.modules, "msgspec", ModuleType("msgspec"))
         monkeypatch.setitem(sys.modules, "msgspec.msgpack", None)
-        with pytest.raises(zyre.InvalidConfig, match=r"pip install .*\[codecs\]['\"]"):
+        with pytest.raises(zyre.InvalidConfig, match="extra 'codecs'"):
             codec_of("msgpack")
 
 

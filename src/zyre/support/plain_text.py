@@ -10,15 +10,13 @@ import re
 from collections.abc import Iterable
 from typing import Final
 
-__all__ = ["SafeText", "command_below", "counted", "safe", "safe_join", "safe_json", "text_of"]
+__all__ = ["SafeText", "counted", "safe", "safe_join", "safe_json", "text_of"]
 
 #: The characters that ``safe`` escapes: those that control a terminal, end a line, change the direction of the
 #: surrounding text, or cannot be encoded. We do not escape everything that ``str.isprintable`` rejects, because that
 #: includes ordinary characters: Japanese and French spaces, and the joiners in emoji and Persian words.
 _KEPT_BY_JSON: Final = "\x7f-\x9f\u2028\u2029\u202a-\u202e\u2066-\u2069"
 _CONTROLS: Final = f"[\0-\x1f{_KEPT_BY_JSON}\ud800-\udfff]"
-
-_own_commands: Final[set[str]] = set()
 
 
 class SafeText(str):
@@ -36,9 +34,6 @@ def safe(text: str) -> str:
     """Replace control characters, which terminals would execute, and line breaks, which could forge a message."""
     if text.isprintable() or isinstance(text, SafeText):
         return text
-    message, _, last = text.rpartition("\n")
-    if last in _own_commands:
-        return f"{re.sub(_CONTROLS, _escape, message)}\n{last}"
     return re.sub(_CONTROLS, _escape, text)
 
 
@@ -51,14 +46,6 @@ def safe_join(parts: Iterable[str], separator: str = "\n") -> SafeText:
     escaped later.
     """
     return SafeText(separator.join(map(safe, parts)))
-
-
-def command_below(command: str) -> str:
-    """Format a shell command as an indented last line of a message, and register the line so that ``safe`` keeps the
-    line break before it. Use this only for the few commands that contain no text from peers.
-    """
-    _own_commands.add(line := f"    {safe(command)}")
-    return f"\n{line}"
 
 
 def safe_json(text: str) -> bytes:

@@ -19,13 +19,13 @@ def without_cryptography(monkeypatch):
 
 @pytest.mark.usefixtures("without_cryptography")
 @pytest.mark.parametrize("secret", ["", "correct horse battery staple"])
-def test_the_cost_and_the_command_are_named(port, secret):
+def test_the_cost_and_the_extra_are_named(port, secret):
     with zyre.Node(interface="lo", port=port, secret=secret) as node:
         (finding,) = (one for one in node.diagnose(0.1) if one.code == "no-security-extra")
     assert finding.severity == "note"
     assert "twice as long" in finding.sentence
     assert "install" in finding.remedy
-    assert "[security]" in finding.remedy
+    assert "extra 'security'" in finding.remedy
 
 
 def test_with_the_ciphers_alone_only_enrolment_is_missing(monkeypatch):

@@ -42,7 +42,7 @@ def test_a_signing_key_is_not_shown():
 
 def test_without_the_library_the_error_names_the_extra(monkeypatch):
     monkeypatch.setitem(sys.modules, "cryptography.hazmat.primitives.asymmetric.ed25519", None)
-    with pytest.raises(InvalidConfig, match=r"pip install .*\[security\]"):
+    with pytest.raises(InvalidConfig, match="extra 'security'"):
         SigningKey(SEED)
-    with pytest.raises(InvalidConfig, match=r"pip install .*\[security\]"):
+    with pytest.raises(InvalidConfig, match="extra 'security'"):
         VerifyingKey(PUBLIC)

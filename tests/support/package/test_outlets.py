@@ -18,7 +18,6 @@ from zyre.jobs import JobFailed
 from zyre.support.environment import environment_with
 from zyre.support.event_json import json_line
 from zyre.support.http_server import LocalHandler, LocalHttpServer
-from zyre.support.installation import how_to_install
 from zyre.support.markup import html
 
 
@@ -55,13 +54,6 @@ def test_an_exception_escapes_its_text_and_keeps_its_details(error):
     assert_harmless(str(copy))
     assert shown(ERROR) in str(copy)
     assert ERROR in copy.args
-
-
-def test_only_an_own_command_gets_its_own_line():
-    advice = how_to_install("web")
-    assert "\n" in advice
-    assert str(zyre.UsageError(advice)) == advice
-    assert "\n" not in str(zyre.UsageError(f"{advice} other"))
 
 
 @pytest.mark.slow

@@ -13,12 +13,11 @@ import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from tests.installation.requirements import requirements_of
+from tests.installation.requirements import Interpreter, requirements_of
 from tests.support.conda import NotInstalled
 from tests.systems.arm.debian import output_of
 from tests.systems.arm.machines import CLONE, MACHINES, PROJECT, QEMU_RELEASE, TEST_PACKAGES, native_root
 from tests.systems.arm.wheels import WHEELS, provide_wheels
-from zyre.support.system.wheels import Interpreter
 
 AUTHORITIES = "/etc/ssl/certs/ca-certificates.crt"
 APT = "sudo apt install "

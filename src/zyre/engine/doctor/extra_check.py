@@ -8,7 +8,7 @@ from importlib.util import find_spec
 
 from zyre.diagnosis import Finding
 from zyre.engine.direct.ciphers import ciphers
-from zyre.support.installation import install_command, missing_wheels
+from zyre.support.installation import how_to_install
 
 __all__ = ["check_extra"]
 
@@ -24,7 +24,5 @@ def check_extra() -> Iterator[Finding]:
     cost = "'zyre invite' and 'zyre enroll' do not work"
     if not ciphers():
         cost = f"encrypted messages between computers take about twice as long, and {cost}"
-    if obstacle := missing_wheels("security"):
-        yield Finding.of("no-security-extra", "security", detail=f"{cost}; {obstacle}")
-    else:
-        yield replace(Finding.of("no-security-extra", "security", detail=cost), remedy=install_command("security"))
+    finding = Finding.of("no-security-extra", "security", detail=cost)
+    yield replace(finding, remedy=f"To add it, {how_to_install('security')}.")

@@ -16,7 +16,7 @@ from PIL import Image, UnidentifiedImageError
 from PIL.JpegImagePlugin import JpegImageFile
 
 from zyre.process.thread_warnings import without_warnings
-from zyre.support.installation import missing_module_for_guests
+from zyre.support.installation import missing_module
 from zyre.web.files.media.reading import Unreadable
 from zyre.web.files.media.segments import jpeg_segments
 
@@ -68,7 +68,7 @@ def _open_heif(source: Path | BinaryIO) -> Image.Image:
     try:
         from pillow_heif import HeifImageFile
     except ModuleNotFoundError as error:
-        raise Unreadable(f"the computer lacks {missing_module_for_guests(error.name, 'web')}") from None
+        raise Unreadable(f"the computer lacks {missing_module(error.name, 'web')}") from None
     picture: Image.Image = HeifImageFile(source)  # type: ignore[no-untyped-call]
     limit = Image.MAX_IMAGE_PIXELS
     if limit is not None and picture.width * picture.height > 2 * limit:  # the rule of Image.open

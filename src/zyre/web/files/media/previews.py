@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Final
 from zyre.support.disk.busy_files import remove_file, replace_file
 from zyre.support.folders.changes import file_state
 from zyre.support.folders.walk import files_in
-from zyre.support.installation import missing_module_for_guests
+from zyre.support.installation import missing_module
 from zyre.support.system.dates import local_time
 from zyre.support.system.processors import usable_processors
 from zyre.web.files.media.endings import FILMS, PICTURES
@@ -33,7 +33,7 @@ except ModuleNotFoundError:
         UNREADABLE = (OSError,)
 
         def shrink(*arguments: object) -> bytes:
-            raise Unreadable(f"the computer lacks {missing_module_for_guests('PIL', 'web')}")
+            raise Unreadable(f"the computer lacks {missing_module('PIL', 'web')}")
 
         open_picture = shrink
 

@@ -10,7 +10,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import Any, Final
 
-from zyre.support.installation import missing_module_for_guests
+from zyre.support.installation import missing_module
 from zyre.web.files.media.reading import IDLE_SECONDS, Unreadable
 
 #: Memory limit of this process. A slide with a photo of 50 megapixels needs less than half of it.
@@ -42,7 +42,7 @@ def _answer(function: Callable[..., object], arguments: tuple[Any, ...]) -> obje
     except Unreadable as error:
         return error
     except ModuleNotFoundError as error:
-        return Unreadable(f"the computer lacks {missing_module_for_guests(error.name, 'web')}")
+        return Unreadable(f"the computer lacks {missing_module(error.name, 'web')}")
     except MemoryError:
         return Unreadable("it needs too much memory")
     except Exception as error:  # libraries raise errors of any type for damaged files
