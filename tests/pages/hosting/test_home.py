@@ -106,7 +106,7 @@ def test_the_start_loads_no_reader_of_files(web, guest, tmp_path):
     (folder / "program.py").write_text(MODULES)
     loaded = guest(web("--add", folder).url, "probe").call("modules")
     assert "zyre.web.pages.films.program" in loaded
-    assert {"charset_normalizer", "pysubs2", "tinytag", "pypdfium2"}.isdisjoint(loaded)
+    assert {"chardet", "pysubs2", "tinytag", "pypdfium2"}.isdisjoint(loaded)
 
 
 @pytest.mark.full

@@ -22,7 +22,6 @@ EXEMPT = {
     "the terminal shows it": ("web/stores/lineage.py", "No phone yet", "guests= gives more", "process has no more"),
     "the page reconnects, and does not show it": ("too slow", "another gateway serves", "no hello in time"),
     "only the console shows it": ("skips a message", "zyre-elements.js"),
-    "it is no sentence": ("code_pages.py",),
     "the answer has begun, so it just breaks off": ("it has changed while it was sent",),
     "the page says it in its own words": ("has no link for guests", "not the address of a page"),
     "it is for an app or a script, not for a page": ("no WebSocket at this path", "inbox/dav.py", "inbox/logins.py"),

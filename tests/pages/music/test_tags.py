@@ -36,18 +36,18 @@ def test_tags_in_a_code_page(tmp_path, version, encoding, title, artist):
     first, second = title.encode(encoding), artist.encode(encoding)
     at_end = bytes(500) + b"TAG" + first.ljust(30, b"\0") + second.ljust(95, b"\0")
     (path := tmp_path / "old.mp3").write_bytes(at_end if version == 1 else id3(TIT2=b"\0" + first, TPE1=b"\0" + second))
-    assert read_tags(path, "en-US") == {"title": title, "artist": artist}
+    assert read_tags(path) == {"title": title, "artist": artist}
 
 
-@pytest.mark.parametrize("hints", [("he-IL", "a.mp3"), ("en", "01 שלום עולם.mp3")])
-def test_the_phone_or_the_file_name_decides_a_doubt(tmp_path, hints):
-    (path := tmp_path / "a.mp3").write_bytes(id3(TIT2=b"\0" + "שלום עולם".encode("cp1255")))
-    assert read_tags(path, *hints) == {"title": "שלום עולם"}
+@pytest.mark.parametrize(("encoding", "title"), [("cp1255", "שלום עולם"), ("cp1252", "Tiësto"), ("cp1251", "ДДТ")])
+def test_the_file_name_decides_a_doubt(tmp_path, encoding, title):
+    (path := tmp_path / "a.mp3").write_bytes(id3(TIT2=b"\0" + title.encode(encoding)))
+    assert read_tags(path, f"01 {title}.mp3") == {"title": title}
 
 
 def test_unicode_is_not_guessed_again_and_a_text_is_one_bounded_line(tmp_path):
     (path := tmp_path / "a.mp3").write_bytes(id3(TIT2="\3Àéîõü".encode(), TPE1=b"\3a\x1b\r\nb" + b"c" * 100_000))
-    assert read_tags(path, "ru") == {"title": "Àéîõü", "artist": "a b" + "c" * 195}
+    assert read_tags(path) == {"title": "Àéîõü", "artist": "a b" + "c" * 195}
 
 
 @needs_ffmpeg
@@ -55,7 +55,7 @@ def test_unicode_is_not_guessed_again_and_a_text_is_one_bounded_line(tmp_path):
 @pytest.mark.parametrize("ending", ["mp3", "m4a", "flac", "ogg", "opus", "wav"])
 def test_each_format(tmp_path, ending):
     path = tagged(tmp_path / f"a.{ending}", "Été 夏", "Zoë", has_cover=ending != "wav")
-    assert read_tags(path, "") == {"title": "Été 夏", "artist": "Zoë"}
+    assert read_tags(path) == {"title": "Été 夏", "artist": "Zoë"}
     if ending != "wav":
         cover = Image.open(io.BytesIO(read_cover(path)))
         assert (cover.format, cover.size) == ("JPEG", (480, 480))
@@ -66,7 +66,7 @@ def test_each_format(tmp_path, ending):
 @pytest.mark.parametrize(("real", "ending"), [("m4a", "mp3"), ("mp3", "m4a"), ("opus", "mp3"), ("mp3", "flac")])
 def test_a_wrong_ending(tmp_path, real, ending):
     path = tagged(tmp_path / f"a.{real}", "Été", "Zoë").rename(tmp_path / f"a.{ending}")
-    assert read_tags(path, "") == {"title": "Été", "artist": "Zoë"}
+    assert read_tags(path) == {"title": "Été", "artist": "Zoë"}
     assert read_cover(path)
 
 

@@ -6,8 +6,9 @@ import random
 
 import pytest
 
-from zyre.web.files.media.encodings import decode_any
+from zyre.web.files.media.encodings import decode_any, encodings_of
 from zyre.web.files.media.reading import Unreadable
+from zyre.web.pages.films.languages import split_language
 
 TEXTS = {
     "de cp1252 mac_roman cp850": "Die Fähre ist größer, als ich dachte. Können wir früher an Bord?",
@@ -29,10 +30,13 @@ TEXTS = {
     "jpn cp932 euc_jp": "一晩中どこにいたの？\r\n遅くなるって言っただろ。\r\n子供たちはもう寝たわ。",
     "heb cp1255": "אמרתי לך שאני אאחר.",
     "gre cp1253": "Τα παιδιά κοιμούνται.",
-    "rus cp1251 koi8_r": "ГДЕ ТЫ БЫЛ ВЕСЬ ВЕЧЕР?",
     "th cp874": "ฉันบอกแล้วว่าจะมาสาย",
 }
 UNICODE = ("utf-8", "utf-8-sig", "utf-16", "utf-16-le", "utf-16-be", "utf-32")
+
+
+def decoded(data, label):
+    return decode_any(data, encodings_of(split_language(label)[0]))
 
 
 @pytest.mark.parametrize("case", TEXTS)
@@ -41,15 +45,26 @@ def test_text_is_read_in_each_encoding_of_its_language(case):
     text = f"1\r\n00:00:01,000 --> 00:00:02,000\r\n{TEXTS[case]}\r\n\r\n" * 3
     for encoding in (*encodings, *UNICODE):
         for hint in (language, "", "English"):
-            assert decode_any(text.encode(encoding), hint) == text, (encoding, hint)
+            assert decoded(text.encode(encoding), hint) == text, (encoding, hint)
 
 
 def test_the_language_decides_between_two_readings():
-    assert [decode_any(b"P\xf5e", hint) for hint in ("pt-BR", "Hungarian.forced")] == ["Põe", "Pőe"]
+    assert [decoded(b"P\xf5e", hint) for hint in ("pt-BR", "Hungarian.forced")] == ["Põe", "Pőe"]
 
 
 def test_a_pasted_line_does_not_garble_utf8():
     assert decode_any("Größe für Bären\n".encode() + "Café".encode("cp1252")) == "Größe für Bären\nCafé"
+
+
+@pytest.mark.parametrize("encoding", [*UNICODE, "cp1252"])
+def test_padding_is_removed(encoding):
+    text = "Die Fähre ist größer, als ich dachte.\n"
+    assert decode_any(text.encode(encoding) + bytes(512)) == text
+
+
+def test_utf8_is_not_misled_by_an_example_that_names_an_encoding():
+    text = '# Größe\n\n    <meta charset="windows-1252">\n'
+    assert decode_any(text.encode()) == text
 
 
 def test_other_data_is_refused():

@@ -88,9 +88,9 @@ def serve_subtitles(page: Page) -> None:
         film = page.file(name)
         if (path := subtitles_of(film).get(label)) is None:
             raise Refusal(_GONE, code="subtitles-gone")
-        hint = f"{split_language(label)[0]} {label}"
+        language = split_language(label)[0]
         try:
-            return read_apart(read_subtitles, path.absolute(), hint, probe(film).frame_rate)
+            return read_apart(read_subtitles, path.absolute(), language, probe(film).frame_rate)
         except Unreadable as cause:
             file = _file_name(page, name, path)
             raise Refusal(page.unreadable(file, cause), code="unreadable", name=file, cause=str(cause)) from None

@@ -14,7 +14,7 @@ from itertools import pairwise
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from zyre.web.files.media.encodings import decode_any
+from zyre.web.files.media.encodings import decode_any, encodings_of
 from zyre.web.files.media.reading import Unreadable
 
 if TYPE_CHECKING:
@@ -87,7 +87,7 @@ def read_subtitles(path: Path, language: str, frame_rate: float) -> str:
 
 def as_webvtt(data: bytes, language: str = "", frame_rate: float = 0.0) -> str:
     """Return subtitles of any format as WebVTT. ``language`` helps to guess the encoding. Raises Unreadable."""
-    text = re.sub(r"\r*\n|\r", "\n", decode_any(data, language)).replace("\ufeff", "").lstrip()
+    text = re.sub(r"\r*\n|\r", "\n", decode_any(data, encodings_of(language))).replace("\ufeff", "").lstrip()
     # Check the limits first, because the parser is slow.
     if text.count("-->") > _MAX_CUES or max(map(len, text.split("\n"))) > _MAX_TEXT_CHARS:
         raise Unreadable(_TOO_MUCH)

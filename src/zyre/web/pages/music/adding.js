@@ -55,7 +55,7 @@ export async function addSong({ room, queue, names }, song, progress) {
   const at = room.clock.now();
   const id = `${at.toFixed(3)}-${room.uuid.slice(0, 6)}`;
   const file = await room.files.add(song, { progress, name: `${id}${ENDING.exec(name) ?? ""}` });
-  const facts = await ask(room, "prepare", { file, name, language: navigator.language });
+  const facts = await ask(room, "prepare", { file, name });
   const seconds = facts.seconds ?? (await lengthOf(song));
   if (!(seconds > 0 && seconds < MOST_SECONDS)) {
     await ask(room, "discard", { file, name });

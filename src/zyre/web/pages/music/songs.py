@@ -39,11 +39,11 @@ class Songs:
         if size > MAX_SONG_BYTES:
             raise self._refusal(name, f"it has more than {MAX_SONG_BYTES // 10**6} MB")
 
-    def prepare(self, guest: Caller, file: str, name: str, language: str = "") -> dict[str, Any]:
+    def prepare(self, guest: Caller, file: str, name: str) -> dict[str, Any]:
         """Examine an uploaded song, and return the fields of its queue entry. If it cannot be played, delete it and
         raise Refusal."""
         try:
-            return self.read(file, one_line(name), language, may_rewrite=True)
+            return self.read(file, one_line(name), may_rewrite=True)
         except Unreadable as cause:
             self.delete({"file": file})
             raise self._refusal(name, cause) from None
@@ -58,12 +58,12 @@ class Songs:
         self._page.unreadable(one_line(name), cause)
         return Refusal(f"This is no song that can be played: {cause}.", code="no-song", cause=str(cause))
 
-    def read(self, file: str, name: str, language: str = "", may_rewrite: bool = False) -> dict[str, Any]:
+    def read(self, file: str, name: str, may_rewrite: bool = False) -> dict[str, Any]:
         """Read a song's file, and return the fields for its queue entry. The length (``seconds``) is included only if
         ffmpeg is installed. Raises Unreadable, Refusal."""
         path = self._page.file(file).absolute()
         sound = read_apart(measure, path, seconds=_CHILD_TIMEOUT) if has_ffmpeg() else None
-        fields: dict[str, Any] = {"isRead": True, **self._description(path, name, language, sound)}
+        fields: dict[str, Any] = {"isRead": True, **self._description(path, name, sound)}
         if sound is None:
             return fields
         if sound.is_cut:
@@ -75,13 +75,13 @@ class Songs:
             self.delete({"file": file})
         return fields | {"seconds": sound.seconds}
 
-    def _description(self, path: Path, name: str, language: str, sound: Sound | None) -> dict[str, str]:
+    def _description(self, path: Path, name: str, sound: Sound | None) -> dict[str, str]:
         """Return the title, artist and cover, as far as they can be read. A song plays without them."""
         probed, stream = (sound.tags, sound.cover_stream) if sound else ({}, None)
         fields = {field: line for field, text in probed.items() if (line := one_line(text))}
         part = "tags"
         try:
-            fields |= read_apart(read_tags, path, language, name)
+            fields |= read_apart(read_tags, path, name)
             part = "cover"
             if cover := read_apart(read_cover, path, stream, seconds=_CHILD_TIMEOUT):
                 fields["cover"] = _cover_of(path.name)

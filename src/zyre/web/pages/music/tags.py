@@ -14,7 +14,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from zyre.web.pages.music.old_tags import decode_tags
+from zyre.web.files.media.encodings import decode_any
 from zyre.web.pages.music.sound import copy_cover
 
 if TYPE_CHECKING:
@@ -30,6 +30,11 @@ _COVER_PIXELS: Final = 480
 #: White space, control characters, and marks that reverse the text around them.
 _BLANKS: Final = re.compile(r"[\s\x00-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069\ufeff]+")
 _UNDECODED: Final = "\N{REPLACEMENT CHARACTER}"
+#: The code pages of Windows, in which old tagging programs wrote.
+_CODE_PAGES: Final = (
+    *("cp1252", "cp1250", "cp1251", "cp1253", "cp1254", "cp1255", "cp1256", "cp1257", "cp1258"),
+    *("cp874", "cp932", "cp949", "gb18030", "big5"),
+)
 
 
 def one_line(text: str) -> str:
@@ -53,9 +58,20 @@ def _open(path: Path, encoding: str | None = None, image: bool = False) -> TinyT
         return TinyTag()
 
 
-def read_tags(path: Path, language: str, file_name: str = "") -> dict[str, str]:
-    """Return the song's ``title`` and ``artist``, if it has them. ``language`` and ``file_name`` help to guess the code
-    page of old tags."""
+def _decode(lines: bytes, file_name: str) -> str:
+    """Decode the old tags of one song. A few words are little for a guess, but the file name often repeats the title.
+    So first look for a code page in which the two agree."""
+    for encoding in _CODE_PAGES:
+        text = lines.decode(encoding, "replace")
+        first = text.partition("\n")[0]
+        if first in file_name and not first.isascii():
+            return text
+    return decode_any(lines, _CODE_PAGES)
+
+
+def read_tags(path: Path, file_name: str = "") -> dict[str, str]:
+    """Return the song's ``title`` and ``artist``, if it has them. ``file_name`` helps to guess the code page of old
+    tags."""
 
     def texts_in(encoding: str) -> dict[str, str]:
         tags = _open(path, encoding=encoding)
@@ -69,7 +85,7 @@ def read_tags(path: Path, language: str, file_name: str = "") -> dict[str, str]:
     if legacy := [name for name in texts if texts[name] != in_ascii[name]]:
         # Decode all tags together, including the album, because more text makes the guess of the code page better.
         together = "\n".join(texts[name] for name in legacy).encode("latin-1", "replace")
-        texts.update(zip(legacy, decode_tags(together, file_name, language).split("\n"), strict=False))
+        texts.update(zip(legacy, _decode(together, file_name).split("\n"), strict=False))
     # ID3v1 truncates a text at 30 bytes, even in the middle of a character. Strip that broken character.
     lines = {name: one_line(texts[name]).rstrip(_UNDECODED) for name in ("title", "artist")}
     return {name: line for name, line in lines.items() if line.strip("? ") and _UNDECODED not in line}
