@@ -106,6 +106,18 @@ def test_odd_metadata_does_no_harm(tmp_path):
         assert stated(tmp_path / "cut.jpg") in (None, "2025-08-14T10:00:00")
 
 
+def test_a_photo_above_the_limit_of_pillow_tells_its_time(tmp_path, monkeypatch):
+    path = shot(tmp_path / "a.jpg", "10:00:00")
+    monkeypatch.setattr(Image, "MAX_IMAGE_PIXELS", 100)
+    assert stated(path) == "2025-08-14T10:00:00"
+
+
+def test_no_pixels_are_decoded(tmp_path, monkeypatch):
+    landscape(1, (8, 8)).save(tmp_path / "a.png")
+    monkeypatch.setattr("PIL.ImageFile.ImageFile.load", lambda picture: pytest.fail("the picture was decoded"))
+    assert stated(tmp_path / "a.png") is None
+
+
 def trip(folder):
     """The files of a day in Tokyo, in their true order. Neither their names nor their dates have that order."""
     paths = [

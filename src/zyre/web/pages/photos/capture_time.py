@@ -1,38 +1,34 @@
 """Finds out when a photo or film was taken. A file's own date is no evidence, because most ways of copying reset it.
 
-We parse the few fields ourselves, so that a large folder needs no decoder and no ffprobe process for each file.
+We parse the few fields of films ourselves, so that a large folder needs no ffprobe process for each file.
 """
 
 from __future__ import annotations
 
 import os
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from datetime import UTC, datetime, timedelta, timezone
-from itertools import islice
 from pathlib import Path
 from typing import BinaryIO, Final, NamedTuple
 
+from zyre.process.thread_warnings import without_warnings
 from zyre.support.system.dates import local_time, utc_time
 from zyre.web.files.media.endings import PICTURES
 from zyre.web.files.media.place_removal.matroska import MATROSKA
-from zyre.web.files.media.tiff import EXIF, Tiff
+from zyre.web.files.media.reading import Unreadable
+from zyre.web.files.media.tiff import EXIF
 
 __all__ = ["CaptureTime", "read_capture_time"]
 
-#: Bytes that are read first. The Exif data of a JPEG has at most 64 KiB, and few other segments come before it.
+#: Bytes that are searched for a date, at the start of a film or of one of its boxes.
 _HEAD_BYTES: Final = 80 << 10
-#: Bytes that are searched in other picture formats, which may have their Exif data behind the pixels.
-_MAX_SEARCHED_BYTES: Final = 64 << 20
-#: These limit the work for a malformed file: the TIFF headers that we try, and the MP4 boxes in one parent.
-_MAX_TIFF_HEADERS: Final = 16
+#: Most MP4 boxes that are read in one parent. This limits the work for a malformed file.
 _MAX_BOXES: Final = 1000
 
-_TIFF_HEADER: Final = re.compile(rb"II\*\0|MM\0\*")
 #: The Exif tags of a date, its UTC offset and its subseconds: for DateTimeOriginal, DateTimeDigitized and DateTime.
 _EXIF_DATES: Final = ((0x9003, 0x9011, 0x9291), (0x9004, 0x9012, 0x9292), (0x0132, 0x9010, 0x9290))
-_EXIF_TAGS: Final = frozenset(tag for tags in _EXIF_DATES for tag in tags)
 _ISO_DATE: Final = rb"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?"
 _OFFSET: Final = rb"[+-]\d\d:?\d\d"
 _XMP_DATE: Final = re.compile(
@@ -71,8 +67,7 @@ def read_capture_time(path: Path, modified: float) -> CaptureTime | None:
     """Return the time in a file's metadata, or else in its name. ``modified`` is the file's modification time."""
     named = _time_in_name(path.name)
     with suppress(OSError, OverflowError), path.open("rb") as file:
-        head = file.read(_HEAD_BYTES)
-        if found := _of_picture(file, head) if path.suffix.lower() in PICTURES else _of_film(file, head):
+        if found := _of_picture(file) if path.suffix.lower() in PICTURES else _of_film(file):
             return _with_zone_of_name(found, named)
     return named or _day_in_name(path.name, modified)
 
@@ -85,27 +80,29 @@ def _parse(text: str) -> CaptureTime | None:
     return None
 
 
-def _of_picture(file: BinaryIO, head: bytes) -> CaptureTime | None:
-    if (found := _in_metadata(head)) or head.startswith(b"\xff\xd8"):
-        return found
-    return _in_metadata(head + file.read(_MAX_SEARCHED_BYTES))
+def _of_picture(file: BinaryIO) -> CaptureTime | None:
+    try:
+        from PIL import Image
+
+        from zyre.web.files.media.opening import UNREADABLE, open_huge_jpeg, open_picture
+    except ModuleNotFoundError:  # Pillow has no wheel for some computers
+        return None
+    with suppress(Unreadable, *UNREADABLE), without_warnings():
+        try:
+            picture = open_picture(file)
+        except Image.DecompressionBombError:
+            picture = open_huge_jpeg(file)
+        with picture:
+            exif = Image.Image.getexif(picture)  # the method of a PNG would decode all pixels to look behind them
+            if found := _in_exif({**exif, **exif.get_ifd(EXIF)}):
+                return found
+            if date := _XMP_DATE.search(picture.info.get("xmp") or b""):
+                return _parse(date[1].decode())
+    return None
 
 
-def _in_metadata(content: bytes) -> CaptureTime | None:
-    """Search for Exif and XMP by their own headers, which works for each picture format."""
-    data = bytearray(content)
-    for header in islice(_TIFF_HEADER.finditer(content), _MAX_TIFF_HEADERS):
-        if found := _in_exif(Tiff(data, header.start())):
-            return found
-    date = _XMP_DATE.search(content)
-    return _parse(date[1].decode()) if date else None
-
-
-def _in_exif(tiff: Tiff) -> CaptureTime | None:
-    entries = tiff.tags(tiff.first)
-    for directory in tiff.numbers(entries.get(EXIF))[:1]:
-        entries |= tiff.tags(directory)
-    texts = {tag: tiff.data[entries[tag].value].decode("latin-1").strip("\0 ") for tag in _EXIF_TAGS & entries.keys()}
+def _in_exif(values: Mapping[int, object]) -> CaptureTime | None:
+    texts = {tag: value.strip("\0 ") for tag, value in values.items() if isinstance(value, str)}
     for tags in _EXIF_DATES:
         date, offset, subseconds = (texts.get(tag, "") for tag in tags)
         clock = date[:19].replace(":", "-", 2) + (f".{subseconds}" if subseconds.isdecimal() else "")
@@ -114,7 +111,8 @@ def _in_exif(tiff: Tiff) -> CaptureTime | None:
     return None
 
 
-def _of_film(file: BinaryIO, head: bytes) -> CaptureTime | None:
+def _of_film(file: BinaryIO) -> CaptureTime | None:
+    head = file.read(_HEAD_BYTES)
     if head.startswith(MATROSKA) and (date := _MATROSKA_DATE.search(head, 0, 4096)):
         nanoseconds = int.from_bytes(date[1], signed=True)
         return CaptureTime(_MATROSKA_EPOCH + timedelta(microseconds=nanoseconds // 1000)) if nanoseconds > 0 else None
