@@ -15,22 +15,6 @@ from zyre.web.pages.door.gate import Gate
 pytestmark = pytest.mark.lan
 
 DOCKER = "policy drop; counter jump user; oifname docker0 ct state established accept; iifname docker0 accept"
-#: The rules of a forward chain and of the chain "user", and whether they block guests.
-FIREWALLS = [
-    (DOCKER, "return", True),
-    (DOCKER, 'iifname "wlan*" accept', False),
-    (DOCKER, "iifname { wlan0, eth7 } oifname != eth0 accept", True),
-    (DOCKER, "ip saddr 10.42.0.0/16 accept", False),
-    ("policy drop; iifname vmap { wlan0 : jump user }", "accept", False),
-    ("ct state established,related accept; jump user; reject", "log", True),
-    (DOCKER, "ip saddr 192.168.0.0/16 accept", True),
-    (DOCKER, "udp dport 443 accept; tcp dport { 22, 1000-2000 } accept; ct status dnat accept", True),
-    (DOCKER, "tcp dport 400-500 accept", False),
-    (DOCKER, "meta mark 7 accept", False),
-    ("policy drop; ct state vmap { established : accept, invalid : drop }", "return", True),
-    ("goto user; drop", "counter", False),
-    ("ip daddr 192.168.0.0/16 drop", "drop", False),
-]
 
 
 def firewall(rules, user="return", hook="forward"):
@@ -44,11 +28,7 @@ def test_settings_that_keep_guests_from_the_internet_are_found(hotel):
         with inside(hotel.router):
             return " ".join(find_obstacle("wlan0", "10.42.1.1") or ())
 
-    for rules, user, blocks in FIREWALLS:
-        hotel.nft(firewall(rules, user))
-        assert ("'ip other first'" in found()) == blocks, (rules, user)
-    hotel.nft(firewall("policy drop; iif lo accept", hook="input"))
-    assert "blocks this page" in found()
+    assert not found()
     hotel.forward(False)
     assert "does not route" in found()
     hotel.router.cables[0].pull()
@@ -102,9 +82,6 @@ def test_the_page_claims_no_internet_that_is_not_there(hotel):
 
     hotel.nft(firewall(DOCKER))
     door, phone = hotel.door(), hotel.phone()
-    assert "DOCKER-USER" in door.record("obstacle")["remedy"]
-    assert "firewall of the host" in phone.post(door.url, "enter").text
-    hotel.nft(firewall("tcp dport 443 drop"))  # only the counters show this one
     phone.tap()
     after_tries("passes nothing on")
     hotel.internet.run("nft", "-f", "-", text=firewall("drop", hook="input"))

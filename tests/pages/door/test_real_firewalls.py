@@ -75,9 +75,9 @@ class Router:
         assert self.works(obstacle["remedy"].partition("un: ")[2].replace("sudo ", "") or "false"), obstacle
 
 
-def record(said, kind, number=0):
+def record(said, kind):
     def found():
-        return [one for one in map(json.loads, said()) if one["type"] == kind][number:]
+        return [one for one in map(json.loads, said()) if one["type"] == kind]
 
     until(found, kind)
     return found()[0]
@@ -99,15 +99,14 @@ def check_dhcp_and_dns(hotel, phone, address):
             assert server.recv(1) == b"?"
 
 
-@pytest.mark.parametrize(("firewall", "steps"), [("ufw", 1), ("nm-shared", 1), ("public", 2)])
-def test_the_commands_of_a_door_give_guests_internet(hotel, stack, tmp_path, firewall, steps):
+@pytest.mark.parametrize("firewall", ["ufw", "nm-shared", "public"])
+def test_the_commands_of_a_door_give_guests_internet(hotel, stack, tmp_path, firewall):
     router, phone = Router(hotel, stack, tmp_path), hotel.phone()
     router.switch_on(firewall)
     _, said = router.start(*ZYRE, "door", "--internet", "wlan0", *OPTIONS)
     host_url = record(said, "host")["url"]
     assert is_blocked(phone, "10.42.1.1")
-    for step in range(steps):
-        router.obey(record(said, "obstacle", step))
+    router.obey(record(said, "obstacle"))
     check_dhcp_and_dns(hotel, phone, "10.42.1.1")
     assert not phone.passes()
     phone.tap()
@@ -127,7 +126,7 @@ def test_the_command_of_a_hotspot_lets_phones_in(hotel, stack, tmp_path, firewal
     user = () if is_root else ("setpriv", "--bounding-set=-net_admin", "--inh-caps=-net_admin")
     _, said = router.start(*user, *ZYRE, "chat", "--hotspot", "--http-address", "0.0.0.0", *OPTIONS)
     obstacle = record(said, "obstacle")
-    assert ("blocks" in obstacle["text"], is_blocked(phone, "10.42.1.1")) == (is_root, True)
+    assert is_blocked(phone, "10.42.1.1")
     router.obey(obstacle)
     check_dhcp_and_dns(hotel, phone, "10.42.1.1")
     assert phone.get(record(said, "serving")["url"]).status_code == 200

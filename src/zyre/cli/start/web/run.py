@@ -114,13 +114,13 @@ def show_codes(
 
 
 def check_hotspot(screen: Screen, site: Site, wifi: Wifi | None, name: str) -> None:
-    """If the site runs on our own hotspot, and a firewall blocks phones from reaching it, report that as a problem of
-    the page ``name``."""
+    """If the site runs on our own hotspot, and a firewall may keep phones from reaching it, report that as a problem
+    of the page ``name``."""
     if wifi is None or not wifi.address:
         return
-    from zyre.web.site.firewalls.advice import hotspot_obstacle
+    from zyre.web.site.firewalls.advice import firewall_obstacle
 
-    if found := hotspot_obstacle(wifi.address, [site.port, *([site._setup.port] if site._setup else [])]):
+    if found := firewall_obstacle(wifi.address, [site.port, *([site._setup.port] if site._setup else [])]):
         screen.result("obstacle", " ".join(found), page=name, text=found.sentence, remedy=found.remedy)
 
 
@@ -313,7 +313,7 @@ def run_pages(
 
         def show() -> None:
             show_codes(screen, site, shown, host, pages[0].link_end, "--tls" if interfaces else "--encrypt")
-            # A door with --internet checks the firewalls itself.
+            # A door with --internet prints the commands for firewalls itself.
             if not interfaces:
                 check_hotspot(screen, site, wifi, name)
             for page in pages:

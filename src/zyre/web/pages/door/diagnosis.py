@@ -2,15 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from typing import Final, NamedTuple
+from typing import Final
 
 from zyre.web.pages.door.firewall import Traffic
 from zyre.web.pages.door.network import addresses_of, is_forwarding, ways_out
-from zyre.web.site.firewalls.advice import Firewalls
 from zyre.web.site.page import Obstacle
 
-__all__ = ["NOT_ROUTING", "Findings", "TrafficWatch", "examine", "find_obstacle"]
+__all__ = ["NOT_ROUTING", "TrafficWatch", "find_obstacle"]
 
 #: If guests send this many TCP SYNs to web ports without any reply, we report the Internet as lost. A single dead
 #: server causes fewer SYNs at first.
@@ -27,46 +25,20 @@ _NOT_PASSED: Final = Obstacle(
 )
 
 
-class Findings(NamedTuple):
-    """The problems in this computer's settings that keep guests from reaching the Internet, and from reaching the
-    page."""
-
-    internet: Obstacle | None = None
-    page: Obstacle | None = None
-
-    @property
-    def for_host(self) -> Obstacle | None:
-        """The obstacle that the host should remove first. If ufw causes both, their remedies are joined into one
-        command line."""
-        if not self.internet or not self.page:
-            return self.internet or self.page
-        if all(one.remedy.startswith("Run: sudo ufw") for one in (self.internet, self.page)):
-            return self.page._replace(remedy=self.page.remedy + self.internet.remedy.replace("Run:", " &&"))
-        # This one comes first: its remedy may change the interface's firewall zone, which would change the remedy for
-        # the page.
-        return self.internet
-
-
-def examine(interface: str, address: str, had_uplink: bool, ports: Sequence[int]) -> Findings:
-    """Check whether this computer's routes and firewalls let guests reach the Internet, and the door's TCP ``ports``.
+def find_obstacle(interface: str, address: str, had_uplink: bool = False) -> Obstacle | None:
+    """Check whether this computer's routes let guests reach the Internet.
 
     ``had_uplink`` says that there was a default route at the start. If that route is gone, the computer counts as
     offline, even if it still reaches other networks. Raises NetworkError.
     """
     if address not in addresses_of(interface):
         remedy = f"{interface} has lost the address {address}. Restore it, or start the door again."
-        return Findings(Obstacle("The network for guests is down.", remedy))
+        return Obstacle("The network for guests is down.", remedy)
     if not (targets := ways_out(interface, had_uplink)):
-        return Findings(_OFFLINE)
+        return _OFFLINE
     if not is_forwarding(interface) or not any(map(is_forwarding, targets)):
-        return Findings(NOT_ROUTING)
-    firewalls = Firewalls(interface, address)
-    return Findings(firewalls.before_internet(targets), firewalls.before_page(ports))
-
-
-def find_obstacle(interface: str, address: str, had_uplink: bool = False) -> Obstacle | None:
-    """Return the first obstacle that the host should remove, for a door on ports 80 and 8080. Raises NetworkError."""
-    return examine(interface, address, had_uplink, (80, 8080)).for_host
+        return NOT_ROUTING
+    return None
 
 
 class TrafficWatch:

@@ -16,11 +16,12 @@ from zyre.node.computer import clock
 from zyre.support.plain_text import counted
 from zyre.web.connection.guest_names import tidy_name
 from zyre.web.pages.door.command import run_command
-from zyre.web.pages.door.diagnosis import Findings, examine
+from zyre.web.pages.door.diagnosis import find_obstacle
 from zyre.web.pages.door.fence import private_networks
 from zyre.web.pages.door.gate import Gate
 from zyre.web.pages.door.guests import Guest, GuestList
 from zyre.web.pages.door.network import hardware_address, neighbours, routes_from
+from zyre.web.site.firewalls.advice import firewall_obstacle
 from zyre.web.site.page import Caller, Obstacle, Page, Refusal
 
 __all__ = ["start_internet_door"]
@@ -28,7 +29,7 @@ __all__ = ["start_internet_door"]
 #: Seconds between two checks of our nftables table. If another program reloads the firewall and so deletes the table,
 #: the door is missing for up to this time.
 _TABLE_CHECK_INTERVAL: Final = 1.0
-#: Seconds between two checks of the routes and of other firewalls. Each check reads the whole ruleset.
+#: Seconds between two checks of the routes.
 _DIAGNOSIS_INTERVAL: Final = 3.0
 #: Seconds between two saves of the guests' remaining times. After a power cut, a guest gains at most this much time.
 _SAVE_INTERVAL: Final = 300.0
@@ -83,8 +84,7 @@ class _InternetDoor:
         self._entering = threading.Lock()
         """Lets only one guest's command run at a time. It is separate from ``_lock``, so that a slow command does not
         delay the removal of a guest."""
-        self._in_settings = Findings()
-        self._ports = [gate.portal.port]
+        self._in_settings: Obstacle | None = None
         self._in_table: Obstacle | None = None
         self._reachable = private_networks(routes_from(gate.interface, 4))
         self._online = self._changes = 0
@@ -96,9 +96,7 @@ class _InternetDoor:
         """Return the terms of access and the calling device's entry in the guest list. The host also gets all other
         entries."""
         device = hardware_address(caller.address, self._gate.interface)
-        # A guest that calls us has evidently reached the page, so it is shown only obstacles on the way to the
-        # Internet.
-        obstacle = self.obstacle() if caller.is_host else self._before_internet()
+        obstacle = self.obstacle()
         with self._lock:
             own = self._guests.owner(device, caller.uuid)
             return {
@@ -118,7 +116,7 @@ class _InternetDoor:
             with self._lock:
                 self._guests.check_newcomer(device, caller.uuid, clock.now())
             self.diagnose()
-            if obstacle := self._in_settings.internet:
+            if obstacle := self._in_settings:
                 # Refuse, or the guest would use up its time without having Internet.
                 raise Refusal(f"{obstacle.sentence} Ask the host.", code="no-internet", cause=obstacle.sentence)
             said = run_command(self._command, caller) if self._command else ""
@@ -216,8 +214,6 @@ class _InternetDoor:
         """Make the portal redirect new devices to ``url``, the link for guests, and report the portal in the
         terminal."""
         self._gate.portal.lead_to(url)
-        self._ports = [self._gate.portal.port, urlsplit(url).port or 443]
-        self.diagnose()
         interface, table = self._gate.interface, self._gate.table_name
         sentence = f"While this runs, new devices at {interface} must tap (table {table})."
         self._page.report("portal", sentence, interface=interface, table=table, url=self._gate.portal.url)
@@ -225,6 +221,10 @@ class _InternetDoor:
             named = ", ".join(networks[:_MAX_LISTED_NETWORKS]) + " and more" * (len(networks) > _MAX_LISTED_NETWORKS)
             sentence = f"Guests also reach your own devices in {named}, unless your firewall keeps them out."
             self._page.report("reachable", sentence, networks=networks)
+        ports = [self._gate.portal.port, urlsplit(url).port or 443]
+        if found := firewall_obstacle(self._gate.address, ports, with_internet=True):
+            fields = {"page": self._page.name, "text": found.sentence, "remedy": found.remedy}
+            self._page.report("obstacle", " ".join(found), **fields)
 
     def keep_table(self) -> None:
         """Update the firewall for expired guests and new IP addresses, and restore our table if it was removed."""
@@ -241,9 +241,9 @@ class _InternetDoor:
     def diagnose(self) -> None:
         """Look for a setting that keeps guests from the Internet."""
         try:
-            self._in_settings = examine(self._gate.interface, self._gate.address, self._gate.had_uplink, self._ports)
+            self._in_settings = find_obstacle(self._gate.interface, self._gate.address, self._gate.had_uplink)
         except NetworkError as error:
-            self._in_settings = Findings(Obstacle("The door cannot check its network.", str(error)))
+            self._in_settings = Obstacle("The door cannot check its network.", str(error))
 
     def save(self) -> None:
         """Store the remaining times."""
@@ -254,10 +254,7 @@ class _InternetDoor:
     def obstacle(self) -> Obstacle | None:
         """Return the most important problem that the last checks have found. This runs no new check, so it never
         blocks."""
-        return self._in_table or self._in_settings.for_host or self._gate.traffic.obstacle
-
-    def _before_internet(self) -> Obstacle | None:
-        return self._in_table or self._in_settings.internet or self._gate.traffic.obstacle
+        return self._in_table or self._in_settings or self._gate.traffic.obstacle
 
     def status(self) -> str:
         """Return the number of admitted guests, as text for the terminal's status line."""

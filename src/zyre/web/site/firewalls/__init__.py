@@ -1,1 +1,1 @@
-"""Reads the firewalls of a Linux computer, and tells the host how to let guests through. It changes nothing."""
+"""Tells the host of a Linux computer how to let guests through its firewall."""
