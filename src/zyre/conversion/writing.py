@@ -139,10 +139,10 @@ def _simplifier_of(kind: type) -> Callable[[Any], Any] | None:
 
 def _field_reader(names: tuple[str, ...]) -> Callable[[Any], dict[str, Any]]:
     def read_fields(value: object) -> dict[str, Any]:
-        fields = {}
+        values = {}
         for name in names:  # for a few fields, a loop is faster than a comprehension
-            fields[name] = getattr(value, name)
-        return fields
+            values[name] = getattr(value, name)
+        return values
 
     return read_fields
 
