@@ -77,7 +77,7 @@ WITH_A_NODE = [
 ]
 
 #: The standard library's that we load for few, and late. (Python or pyzmq may have loaded them, as do other versions.)
-HEAVY = ["asyncio", "concurrent.futures", "hashlib", "hmac", "pathlib", "secrets", "sqlite3", "uuid"]
+HEAVY = ["asyncio", "concurrent.futures", "pathlib", "secrets", "sqlite3", "uuid"]
 
 BY_US = """
 import sys

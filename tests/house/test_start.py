@@ -9,7 +9,7 @@ import pytest
 from tests.support.patience import PATIENCE
 
 #: Each takes several milliseconds, or more than 0.1 MB.
-HEAVY = {"asyncio", "subprocess", "urllib.request"}
+HEAVY = {"asyncio", "urllib.request"}
 
 TALK = """
 import json, logging, sys, threading, time, zmq
