@@ -171,7 +171,7 @@ def leaves_whole_lines(damage):
 
 
 Log = partial(Format, "event log")
-SharedFolder = partial(Format, "shared folder", is_secret=False, needs="pathspec")
+SharedFolder = partial(Format, "shared folder", is_secret=False)
 
 FORMATS = [
     Format("shared state", write_state, read_state, ("show.state", "*.lock"), touched(60)),

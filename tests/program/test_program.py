@@ -34,7 +34,7 @@ def start(page):
     for name in {modules!r}:
         importlib.import_module(name)
 """
-LAZY = ["msgspec.msgpack", "dns.resolver", "dns.rdtypes.IN.SRV", "mcap.writer", "spake2", "pathspec", "watchfiles"]
+LAZY = ["msgspec.msgpack", "dns.resolver", "dns.rdtypes.IN.SRV", "mcap.writer", "spake2", "chardet", "watchfiles"]
 LAZY += ["pyfastcdc.cy"]
 
 
