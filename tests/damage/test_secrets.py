@@ -138,6 +138,13 @@ def test_a_person_can_edit_a_recording(tmp_path):
     assert str(read_recording(tmp_path)).count("to the mill") == 30
 
 
+def test_a_secret_certificate_without_its_last_line_is_damaged(tmp_path):
+    path = Path(shutil.copy(SAMPLES / "keys" / "alice.cert_secret", tmp_path))
+    os.truncate(path, path.read_bytes().index(b"    secret-key"))
+    with pytest.raises(zyre.StoreError, match="secret key is missing"):
+        zyre.load_certificate(path)
+
+
 def test_a_changed_key_is_noticed_in_a_secret_certificate(tmp_path):
     path = Path(shutil.copy(SAMPLES / "keys" / "alice.cert_secret", tmp_path))
     edit(path, zyre.load_certificate(path).secret_key, zyre.new_certificate().secret_key)

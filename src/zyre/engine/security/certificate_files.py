@@ -121,8 +121,10 @@ def load_one_file(path: Pathname, remedy: str = _REMEDY) -> Certificate:
         certificate = _certificate_in(settings, path)
     except InvalidKey as error:
         raise InvalidKey(f"{error.what} in {path}", error.why) from None
-    # Files that CZMQ or earlier versions have stored have no checksum, so detect damage by checking that the two keys
-    # match.
+    # A truncated file can lack its last line. If there is no secret key on purpose, CZMQ writes zeros.
+    if os.fspath(path).endswith(SECRET_SUFFIX) and not settings.get("curve/secret-key"):
+        raise DamagedSettings(path, "its secret key is missing", _LOSS, remedy)
+    # The file has no checksum, so detect damage by checking that the two keys match.
     secret = certificate.secret_key
     if secret is not None and pair_from(decode_key(secret)).public != certificate.public_key:
         raise DamagedSettings(path, "its two keys do not belong together", _LOSS, remedy)
