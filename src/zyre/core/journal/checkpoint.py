@@ -148,7 +148,7 @@ class _Freezer(pickle.Pickler):
     def reducer_override(self, item: Any) -> Any:
         """Describe an object as the call of a builder. Pickle asks once for each object, except for the built-in
         scalars and containers."""
-        kind = type(item)
+        kind: Any = type(item)
         if kind is FunctionType and item in _BUILDERS.values():
             return NotImplemented
         if isinstance(item, type):
@@ -179,7 +179,8 @@ class _Freezer(pickle.Pickler):
             return list(item)
         if isinstance(item, dict):
             return dict(item.items())
-        names = [*(name for name in _slots(type(item)) if hasattr(item, name)), *getattr(item, "__dict__", ())]
+        kind: type = type(item)
+        names = [*(name for name in _slots(kind) if hasattr(item, name)), *getattr(item, "__dict__", ())]
         return {name: self._attribute(item, name) for name in names}
 
     def _attribute(self, item: object, name: str) -> object:
@@ -298,7 +299,8 @@ class _Thawer(pickle._Unpickler):
     def _fill(self, made: Any, state: Any) -> None:
         """Give a mutable object its state. Classes and the members of enumerations must not change, because the whole
         process shares them."""
-        _require_admitted(type(made))
+        kind: type = type(made)
+        _require_admitted(kind)
         if isinstance(made, Enum) or type(state) not in (bytes, dict, list):
             raise pickle.PickleError("an object cannot have this state")
         self._count_copies(len(state))
