@@ -288,7 +288,11 @@ def test_a_damaged_file_of_an_earlier_version_keeps_its_other_records(stored, co
         assert lost <= 3 * stores.most_lost(damage), damage  # its rows are smaller
         assert not lost or "is damaged" in caplog.text, damage
         if damage.kind == "cut":
-            assert found.items() <= expected.items(), damage
+            changed = [key for key in found if found[key] != expected[key]]
+            # SQLite pads the cut row with zeros. That cannot be noticed in the numbers after a message's content.
+            assert len(changed) <= (stored is MESSAGES), damage
+            assert all(found[key].content == expected[key].content for key in changed), damage
+            assert not changed or "without checksums" in caplog.text, damage
 
 
 def test_a_file_that_is_damaged_again_and_again_blames_the_disk(tmp_path, monkeypatch):

@@ -33,7 +33,7 @@ from zyre.engine.storage.sqlite_rows import (
 
 __all__ = ["SealedTables"]
 
-#: Largest number of ids in one statement. Older versions of SQLite allow 999 values.
+#: Largest number of ids in one statement. Before 3.32, SQLite allows 999 values.
 _MAX_IDS_PER_STATEMENT: Final = 500
 
 #: "secure_delete" overwrites deleted rows, so that a repair can't bring them back. On macOS, fsync() leaves data in the
