@@ -1,8 +1,11 @@
 """Leases: distributed locks (mutexes) and group leaderships that a majority of the group's members grants to one node
 for a limited time.
 
-All members with the protocol extension ``leases`` vote; lease_state.py has the rules. Other peers get no messages about
-leases and do not count. In a large group, ``polling.campaigns`` carries the requests and votes.
+All members with extensions vote; lease_state.py has the rules. Plain 36/ZRE peers get no messages about leases and do
+not count. In a large group, ``polling.campaigns`` carries the requests and votes.
+
+Members with another version of zyre's protocol hold votes of their own, which this node cannot see. While they are
+enough for a majority, this node neither requests nor renews a lease, because both sides could have a holder.
 
 A term is a number that increases with each new holder. Terms start at the time of day in milliseconds, so that they
 increase even if all voters have restarted and forgotten the last one.
@@ -17,6 +20,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from zyre.core.effects import Warn
 from zyre.core.elections.lease_state import LEADER, MAX_TERM, Claim, VoterState, token_of
 from zyre.core.elections.polling.large_groups import LargeGroups, has_polling
 from zyre.core.elections.terms import Terms
@@ -28,6 +32,7 @@ from zyre.core.states import PeerState
 from zyre.core.timers import NEVER
 from zyre.events import Leader, Leaderless
 from zyre.identity import LeaderId, PeerId
+from zyre.peer_versions import speaks_other_protocol, upgrade_advice
 from zyre.roster import Leadership
 from zyre.wire.elections import leases
 from zyre.wire.extensions import decode_extension, encode_extension
@@ -119,6 +124,8 @@ class Leases(Part):
         self._last_term: dict[str, int] = {}
         """The term of each group's last known leader, a number that increases with each new leader. A late message with
         a lower term is ignored; otherwise it would bring back an earlier leader."""
+        self._warned_of: set[tuple[str, bool]] = set()
+        """The groups in which a warning has named members of another version, each with whether a lease was held."""
 
     def start(self, locality: Locality, now: float) -> None:
         """Request the leases that the application asked for before the node started."""
@@ -264,15 +271,15 @@ class Leases(Part):
         If this node has voted for another claimant, the request is postponed until that vote has expired. If the group
         is large and this node cannot use polls, the request is postponed until the group has shrunk.
         """
+        if self._yields_to_other_version(claim):
+            self._postpone(claim, now)
+            return
         if self._large.is_polled(claim.group):
             self._polling().ask(claim, now)
             return
         voter_state = self.voter_state(claim.group, claim.name)
         if self._large.is_large(claim.group):
-            if not claim.held:
-                claim.give_up()
-            again_at = now + _VOTE_TIMEOUT / _REQUESTS_PER_LEASE
-            self.ask_at(claim, min(again_at, claim.held_until) if claim.held else again_at)
+            self._postpone(claim, now)
             return
         if not claim.held and voter_state.holder not in (None, self._own) and now < voter_state.until:
             claim.give_up()
@@ -297,6 +304,29 @@ class Leases(Part):
         self.ask_at(claim, min(again_at, claim.held_until) if claim.held else again_at)
         if voter_state.vote(self._own, term, claim.seconds, now, is_alone or self.may_vote(claim.seconds, now)):
             self._count(claim, self._own, now)
+
+    def _postpone(self, claim: Claim, now: float) -> None:
+        """Try again later. A lease that this node holds ends unless it can be renewed in time."""
+        if not claim.held:
+            claim.give_up()
+        again_at = now + _VOTE_TIMEOUT / _REQUESTS_PER_LEASE
+        self.ask_at(claim, min(again_at, claim.held_until) if claim.held else again_at)
+
+    def _yields_to_other_version(self, claim: Claim) -> bool:
+        """Whether the members with another protocol could grant this lease among themselves. If so, warn once."""
+        plain = (record.to_public() for record in self._groups.connected(claim.group).values() if not record.extensions)
+        others = list(filter(speaks_other_protocol, plain))
+        if len(others) < claim.needed(len(others)):
+            return False
+        if (claim.group, claim.held) not in self._warned_of:
+            self._warned_of.add((claim.group, claim.held))
+            lease = "the leadership" if claim.name == LEADER else f"the lock {claim.name!r}"
+            text = (
+                f"this node {'gives up' if claim.held else 'waits for'} {lease} of the group {claim.group!r}, because "
+                f"members that vote separately could hold it at the same time{upgrade_advice(others)}"
+            )
+            self._delivery.effects.append(Warn(text))
+        return True
 
     def next_term(self, claim: Claim, now: float) -> int:
         voter_state = self.voter_state(claim.group, claim.name)

@@ -13,6 +13,7 @@ from zyre.eventlog.log import EventLog
 from zyre.eventlog.reading import Reading, Since
 from zyre.eventlog.receipt import Receipt
 from zyre.payload import Codec
+from zyre.peer_versions import upgrade_advice
 from zyre.support.deadline import require_seconds
 
 if TYPE_CHECKING:
@@ -138,7 +139,8 @@ class AgreedLog(EventLog):
 
     def _require_capacity(self) -> None:
         if self._number - self._replica.agreed > self._replica.history.keep // 4:
-            raise NoMajority(self.group, self.status, self.missing)
+            advice = upgrade_advice(self._bell.host.roster.in_group(self.group))
+            raise NoMajority(self.group, self.status + advice, self.missing)
 
     def read(self, since: Since = "beginning", order: str = "agreed") -> Reading:
         """Read old records and then new ones, in the order of the log. Only agreed records are read."""
