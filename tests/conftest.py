@@ -3,8 +3,10 @@
 import gc
 import inspect
 import os
+import shutil
 import signal
 import sys
+import tempfile
 import threading
 import time
 from contextlib import suppress
@@ -48,6 +50,9 @@ gc.set_threshold(50_000)
 
 # The computer of a developer may be private, but other implementations meet only open nodes.
 os.environ["ZYRE_PRIVATE"] = "off"
+# The nodes of a test process and of its children are paired with each other, and not with the developer's computers.
+PAIRINGS = os.environ["ZYRE_PAIRINGS"] = tempfile.mkdtemp(prefix="zyre-pairings-")
+os.environ.pop("ZYRE_OPEN", None)
 
 # For pytest-timeout: a hanging test is a failure, but one test may contain several long waits.
 os.environ.setdefault("PYTEST_TIMEOUT", str(6 * PATIENCE))
@@ -97,6 +102,10 @@ def pytest_configure(config):
     config.pluginmanager.register(left_out)
     # Tests fork beside running nodes on purpose. Python warns of that since 3.12, and since 3.15 the warning can raise.
     config.addinivalue_line("filterwarnings", r"ignore:.*multi-threaded, use of fork:DeprecationWarning")
+
+
+def pytest_unconfigure():
+    shutil.rmtree(PAIRINGS, ignore_errors=True)
 
 
 def pytest_report_header():

@@ -43,6 +43,7 @@ __all__ = [
     "require_positive",
     "require_ttl",
     "peer_ports",
+    "OPEN",
 ]
 
 #: The UDP port on which nodes find each other, as registered for the protocol ZRE (service name ZRE-DISC).
@@ -118,7 +119,9 @@ SAME_UUID: Final = "same-uuid"
 #: The notice of a node whose program relies on the order of messages, as programs for pyre do. Messages from and to it
 #: are never sent in pieces, because a small message could then overtake a large one.
 IN_ORDER: Final = "in-order"
-NOTICES: Final = frozenset({PRIVATE, SAME_UUID, IN_ORDER})
+#: The notice of a node that serves and chooses strangers like paired peers.
+OPEN: Final = "open"
+NOTICES: Final = frozenset({PRIVATE, SAME_UUID, IN_ORDER, OPEN})
 
 
 @dataclass(frozen=True, slots=True)

@@ -5,7 +5,8 @@
 
 libzyre prints IPv6 endpoints without brackets (``tcp://fe80::1%eth0:49152``), so the parser accepts both spellings and
 takes the text after the last colon as the port. If a node requires CURVE encryption, its public key follows the
-endpoint after a ``|``, as in libzyre's gossip: ``tcp://192.168.1.7:49152|KEY``.
+endpoint after a ``|``, as in libzyre's gossip: ``tcp://192.168.1.7:49152|KEY``. A node that also speaks plain
+36/ZRE encrypts on a second port, which follows the key: ``tcp://192.168.1.7:49152|KEY:49215``.
 """
 
 from __future__ import annotations
@@ -15,13 +16,22 @@ from dataclasses import dataclass, field, replace
 
 from zyre.errors import InvalidEndpoint
 
-__all__ = ["Endpoint"]
+__all__ = ["Endpoint", "KEY_AND_PORT", "public_key_in"]
 
 _CIRCUIT = re.compile(r"circuit://[0-9a-f]{32}")
 _LOCAL_TRANSPORTS = ("ipc", "inproc")
 _ANY_HOST = ("*", "0.0.0.0", "::", "")
 _PORT_DIGITS = 5
-_KEY = re.compile(r"[0-9a-zA-Z.\-:+=^!/*?&<>()\[\]{}@%$#]{40}")
+_KEY_LENGTH = 40
+_PUBLIC_KEY = r"[0-9a-zA-Z.\-:+=^!/*?&<>()\[\]{}@%$#]{40}"
+#: The pattern of a key that is followed by a port. An endpoint without ports, such as ipc, has the port 0.
+KEY_AND_PORT = _PUBLIC_KEY + ":[0-9]{1,5}"
+_KEY = re.compile(f"{KEY_AND_PORT}|{_PUBLIC_KEY}")
+
+
+def public_key_in(key: str) -> str:
+    """Return the public key in an ``Endpoint.key``, without the port that may follow it."""
+    return key[:_KEY_LENGTH]
 
 
 @dataclass(frozen=True, slots=True)
@@ -30,7 +40,8 @@ class Endpoint:
 
     ``transport`` is "tcp", "ipc" or "inproc". ``host`` is a host, a path or a name. ``port`` is 0 if there is none. For
     tcp, host ``*`` means every interface, and port 0 (written ``*``) any free port. ``key`` is the CURVE public key of
-    the node at this address, in Z85, or "". Endpoints that differ only in their key are equal.
+    the node at this address, in Z85, or "". The node's encrypted port follows it after a colon, if ``port`` is a
+    plain one. Endpoints that differ only in their key are equal.
     """
 
     transport: str
@@ -94,6 +105,19 @@ class Endpoint:
         if not _KEY.fullmatch(key):
             raise InvalidEndpoint(str(self), "has no valid public key after the '|': a key is 40 characters of Z85")
         return replace(self, key=key)
+
+    @property
+    def public_key(self) -> str:
+        return public_key_in(self.key)
+
+    @property
+    def is_paired_port(self) -> bool:
+        """Whether the key belongs to a second port of the node, at which it encrypts for paired computers."""
+        return len(self.key) > _KEY_LENGTH
+
+    @property
+    def paired_port(self) -> int:
+        return int(self.key[_KEY_LENGTH + 1 :])
 
     @property
     def contact(self) -> str:

@@ -61,6 +61,12 @@ class Peer:
     """The number of the peer's protocol: 1 up to zyre 1.1, and 2 since. If it differs from this node's, the two nodes
     exchange only whispers and shouts. It is 0 for other implementations, guests and nodes without extensions.
     """
+    paired: bool = field(default=False, compare=False)
+    """Whether the peer runs on a computer that you have paired, or as your user on this one. In a cluster with a secret
+    or certificates, every peer is paired.
+    """
+    paired_for: frozenset[str] = field(default=frozenset(), compare=False)
+    """If the peer's computer was paired with ``zyre pair --only``, the names that it may use."""
 
     @property
     def private(self) -> bool:

@@ -80,6 +80,8 @@ class Dispatch(Part):
             return
         (record.counters_if_any or record.counters).received += 1
         if len(frames) > 3 and frames[2][:4] == MARK and is_service_message(frames[2:]):
+            if not self._directory.trust.admits_to_any(record):
+                return
             if (handler := self.core_services.get(frames[2][-1])) is not None:
                 handler(record, frames, now)
                 return

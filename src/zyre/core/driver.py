@@ -30,6 +30,7 @@ from zyre.core.effects import (
     Effect,
     ExpectDirect,
     HelloFrom,
+    ItemOpened,
     Keep,
     LinkBlocked,
     LinkFailed,
@@ -300,6 +301,10 @@ class Driver:
         self._group_users.discard((group, user))
         if all(other != group for other, _ in self._group_users):
             self.leave(group)
+
+    def open_item(self, kind: str, name: str) -> None:
+        """Admit strangers to one item, such as a function."""
+        self.on_report(ItemOpened(kind, name))
 
     def has_program_joined(self, group: str) -> bool:
         """Whether the program itself has joined a group, and not only a service."""

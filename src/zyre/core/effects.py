@@ -75,12 +75,16 @@ __all__ = [
     "TryWay",
     "WayTried",
     "TimeLink",
+    "ItemOpened",
+    "PairingsChanged",
+    "Redirected",
 ]
 
 from zyre.core.circuits.effects import CircuitEffect, CircuitReport
 from zyre.core.own_addresses import Locality
 from zyre.identity import PeerId
 from zyre.refusals import RefusalCode
+from zyre.security.grants import Grant
 
 
 class OpenLink(NamedTuple):
@@ -491,6 +495,28 @@ class PeerJudged(NamedTuple):
     groups: tuple[str, ...] | None
 
 
+class PairingsChanged(NamedTuple):
+    """The rights of all computers that are paired with this one, by their public keys, and the text by which this
+    computer introduces itself to them."""
+
+    grants: tuple[tuple[str, Grant], ...]
+    introduction: str = ""
+
+
+class ItemOpened(NamedTuple):
+    """The program has opened an item to strangers. The subscribers of the node get this report, too."""
+
+    kind: str
+    name: str
+
+
+class Redirected(NamedTuple):
+    """The peer of a plain link wants this node to connect to its encrypted port. ``key`` is that of ``Endpoint``."""
+
+    link: int
+    key: str
+
+
 class PeerRefused(NamedTuple):
     """The I/O layer has refused ``times`` connections from an address."""
 
@@ -597,6 +623,9 @@ Report: TypeAlias = (
     | LocalityChanged
     | HelloFrom
     | NameResolved
+    | ItemOpened
+    | PairingsChanged
+    | Redirected
     | PeerJudged
     | PeerRefused
     | Pressure

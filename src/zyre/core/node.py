@@ -14,6 +14,7 @@ from typing import Final
 from zyre.config import IN_ORDER, Timing
 from zyre.core.admission.access import AccessControl
 from zyre.core.admission.own_hello import OwnHello
+from zyre.core.admission.trust import Trust
 from zyre.core.beacon import OwnEcho, Source
 from zyre.core.circuits.circuits import Circuits
 from zyre.core.discovery.announcer import Announcer
@@ -35,6 +36,7 @@ from zyre.core.membership.group_and_header_sync import StateSync
 from zyre.core.membership.handshake import Handshake
 from zyre.core.membership.link_state import Links
 from zyre.core.membership.membership import GroupSnapshot, Membership
+from zyre.core.membership.pairing import Pairing
 from zyre.core.messaging.bundles import Bundles
 from zyre.core.messaging.chunks import ChunkedTransfers
 from zyre.core.messaging.delivery_reports import DeliveryReports
@@ -99,7 +101,7 @@ class NodeMachine:
         "direct_links", "directory", "dispatch", "durable", "effects", "events", "extensions", "guests", "handshake",
         "identity", "introductions", "leases", "name", "outgoing", "overlay", "reliable", "settled", "state_sync",
         "gaps", "transfers", "circuits", "_exits", "lost_peers", "newest_receiver", "newest_sender", "port",
-        "roll_calls", "_ways", "slow_peers",
+        "roll_calls", "_ways", "slow_peers", "trust",
     )  # fmt: skip
 
     def __init__(self, profile: NodeProfile, signer: Signer | None = None) -> None:
@@ -119,7 +121,8 @@ class NodeMachine:
             groups.join(group)
         self.counters = Counters()
         self.deadlines = self._timers = Deadlines[object]()
-        self.directory = Directory(profile.config.limits.peers, proven=profile.proven)
+        self.trust = Trust(profile)
+        self.directory = Directory(profile.config.limits.peers, self.trust, proven=profile.proven)
         self._own_hello = OwnHello(profile, groups)
         self._delivery = Delivery(
             profile.config.limits, self.counters, self.asides, is_in_order=IN_ORDER in profile.extensions
@@ -179,6 +182,7 @@ class NodeMachine:
         key_rotation = KeyRotation(shared, membership, self._announcer, links)
         self._ways = Switching(shared, membership.dialling, key_rotation, self.direct_links, self._recover)
         revocations = Revocations(shared, await_entries=membership.await_entries)
+        pairing = Pairing(shared, membership, self._access_control, self.asides)
         self.handshake = Handshake(
             shared,
             members.opening,
@@ -188,6 +192,7 @@ class NodeMachine:
             key_rotation=key_rotation,
             revocations=revocations,
             ways=self._ways,
+            pairing=pairing,
         )
         self.circuits = Circuits(shared, membership, key_rotation, self._is_large)
         self.introductions = Introductions(shared, membership)
@@ -211,6 +216,7 @@ class NodeMachine:
             self.leases,
             collisions,
             self.handshake,
+            pairing,
             self.introductions,
             self._gossip,
             self._delivery_reports,

@@ -139,6 +139,8 @@ class Locality:
     # processes.
     wired: frozenset[str] = field(default=frozenset(), repr=False)
     """Names of the interfaces that are known to have a cable."""
+    key: str = field(default="", repr=False)
+    """If the node has an encrypted port beside its plain one: its key and that port, as in ``Endpoint.key``."""
 
     @property
     def addresses(self) -> tuple[str, ...]:

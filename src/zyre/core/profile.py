@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 from zyre.config import (
     DISCOVERY_PORT,
+    OPEN,
     PRIVATE,
     SAME_UUID,
     ClusterConfig,
@@ -47,6 +48,11 @@ class NodeProfile(NamedTuple):
     version: str = ""
     """The version of this package that the node announces to its peers. It is empty for a plain 36/ZRE node. It is
     also empty in simulations, so that the result of a seed does not change with each release."""
+    presumes_paired: bool = True
+    """Whether a peer counts as paired without a key from the list of pairings. That is so if nobody else can become a
+    peer: in a secured cluster, within one process, and in the simulator."""
+    is_open: bool = False
+    """Whether the node serves and chooses strangers like paired peers."""
 
     @classmethod
     def make(
@@ -68,6 +74,7 @@ class NodeProfile(NamedTuple):
         durable: bool = False,
         private: bool = False,
         same_uuid: bool = False,
+        is_open: bool = False,
     ) -> NodeProfile:
         """Check the arguments of an application and create the settings. ``durable`` tells whether the node can store
         messages on disk. With ``private``, other nodes can read the node's counters, but no text such as its log.
@@ -86,8 +93,9 @@ class NodeProfile(NamedTuple):
         if config.relay is False:
             offered -= {"circuits"}
         if offered:
-            # ``private`` and ``same_uuid`` are announced in the list of extensions, so a plain 36/ZRE node omits them.
-            offered |= {name for name, applies in ((PRIVATE, private), (SAME_UUID, same_uuid)) if applies}
+            # These facts are announced in the list of extensions, so a plain 36/ZRE node omits them.
+            notices = (PRIVATE, private), (SAME_UUID, same_uuid), (OPEN, is_open)
+            offered |= {name for name, applies in notices if applies}
         return cls(
             identity=identity,
             name=identity.short if name is None else check_name(name),
@@ -99,4 +107,5 @@ class NodeProfile(NamedTuple):
             public_key=public_key,
             incarnation=incarnation,
             proven=proven,
+            is_open=is_open,
         )

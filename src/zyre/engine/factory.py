@@ -15,6 +15,7 @@ from zyre.endpoint import Endpoint
 from zyre.engine.direct.watchers import POSSIBLE
 from zyre.engine.network.interfaces import Selection
 from zyre.engine.node_host import NodeHost
+from zyre.engine.pairing.pairings import shared_pairings
 from zyre.engine.security.arguments_and_environment import check_key
 from zyre.errors import InvalidConfig
 from zyre.support.disk.textfiles import make_folder_of, user_path
@@ -66,6 +67,10 @@ def open_host(
         profile = profile._replace(extensions=profile.extensions - {"direct"})
     if profile.extensions:  # a plain 36/ZRE node sends only the headers of its program
         profile = profile._replace(version=VERSION)
+    pairings = None
+    if protection is None and not (profile.config.endpoint or "").startswith("inproc://"):
+        profile = profile._replace(presumes_paired=False)
+        pairings = shared_pairings() if profile.extensions else None
     record = None
     if journal.path is not None:
         # imported only here, because most nodes have no journal
@@ -81,6 +86,7 @@ def open_host(
         interface,
         record=record,
         protection=protection,
+        pairings=pairings,
         join=seeds,
         store=_new_store(store, profile),
         known_peers=_known_peers(remember),

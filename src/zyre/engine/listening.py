@@ -30,6 +30,7 @@ from zyre.config import NodeConfig, peer_ports
 from zyre.core.own_addresses import Interface
 from zyre.endpoint import Endpoint
 from zyre.engine.network.taken_ports import refuse_overlap
+from zyre.engine.pairing.paired_port import place_of
 from zyre.errors import AddressInUse, NetworkError
 from zyre.support import rebind
 
@@ -44,6 +45,7 @@ __all__ = [
     "listening_host",
     "wanted_endpoints",
     "was_used_lately",
+    "paired_endpoints",
 ]
 
 _EVERY_ADDRESS: Final = "*"
@@ -75,6 +77,15 @@ def wanted_endpoints(config: NodeConfig, host: str, beacon_port: int) -> list[st
     ports = peer_ports(beacon_port)
     unused = next((port for port in ports if not was_used_lately(host, port)), "*")
     return [f"tcp://{host}:{port}" for port in dict.fromkeys((unused, *ports, "*"))]
+
+
+def paired_endpoints(bound: Endpoint, beacon_port: int) -> list[str]:
+    """Return the endpoints that a node tries for its encrypted port, given the plain one. The search begins at the end
+    of the range, so that the first nodes of a computer keep the first ports, which people type.
+    """
+    if not bound.is_tcp:
+        return [place_of(bound).text]
+    return [Endpoint("tcp", bound.host, port).text for port in (*reversed(peer_ports(beacon_port)), 0)]
 
 
 def was_used_lately(host: str, port: int) -> bool:

@@ -44,6 +44,8 @@ from zyre.engine.gossip.endpoint_publisher import NodeGossip
 from zyre.engine.network.dns_lookup import AddressChoice
 from zyre.engine.network.interfaces import Selection
 from zyre.engine.optional_parts import new_driver, new_store_link
+from zyre.engine.pairing.paired_port import PairedPort
+from zyre.engine.pairing.redirects import Redirects
 from zyre.engine.receiving.backpressure import Backpressure
 from zyre.engine.receiving.catching_up import CatchingUp
 from zyre.engine.receiving.event_queue import EventQueue
@@ -61,6 +63,7 @@ from zyre.engine.transport.connector import Connector
 from zyre.engine.transport.descriptor_budget import explained
 from zyre.engine.transport.network_watch import NetworkWatch
 from zyre.engine.transport.probing import Prober
+from zyre.engine.transport.replies import read_reply
 from zyre.engine.transport.transport import ZmqTransport
 from zyre.events import Event
 from zyre.identity import PeerId
@@ -75,6 +78,7 @@ if TYPE_CHECKING:
     from zyre.engine.discovery.beacon_sockets import BeaconSockets
     from zyre.engine.discovery.join_addresses import Seed, Seeds
     from zyre.engine.discovery.known_peers import KnownPeers
+    from zyre.engine.pairing.pairings import Pairings
     from zyre.engine.security.curve_protection import Protection
     from zyre.engine.storage.durable_messages import SqliteStore
     from zyre.engine.storage.identity_file import KeptIdentity
@@ -140,6 +144,7 @@ class NodeHost(Host):
         *,
         record: Callable[[NodeMachine], Recorder] | None = None,
         protection: Protection | None = None,
+        pairings: Pairings | None = None,
         join: tuple[Seed, ...] = (),
         store: SqliteStore | None = None,
         known_peers: Callable[[Host], KnownPeers] | None = None,
@@ -148,6 +153,10 @@ class NodeHost(Host):
         self.config = profile.config
         self.endpoint = ""
         self.protection = protection
+        self.paired_port = None
+        """The node's second port, for paired computers. A secured node has only one port."""
+        if pairings is not None:
+            self.paired_port = PairedPort(pairings, profile.identity.octets, self._follow_pairings)
         self.machine = NodeMachine(profile, None if protection is None else protection.signatures)
         self.seed_addresses = join
         """The addresses at which this node was told to find others (``join=``)."""
@@ -198,6 +207,8 @@ class NodeHost(Host):
             self.protection.attach(report=self._report_soon, roster=self._present_nodes, waiting=self._waiting_peers)
         self.circuits = NodeCircuits(self.transport, self._lock, report=self._report_soon, nudge=self._nudge_soon)
         self._direct = self._new_direct_links(profile)
+        self._redirects = Redirects(self._lock, self.config.timing.handshake, self._read_redirect)
+        self.transport.dealers.on_plain_link = self._redirects.expect
 
     def _build_driver(
         self, profile: NodeProfile, record: Callable[[NodeMachine], Recorder] | None, store: SqliteStore | None
@@ -281,8 +292,8 @@ class NodeHost(Host):
         self._alarms = [self._alarm, self._closing, self._dropping, *self._alarms_of_parts()]
 
     def _alarms_of_parts(self) -> list[EngineAlarm]:
-        timed = (self._backpressure, self.event_reader, self._beacon_reception, self.sending)
-        rare = (self._seeds, self._known_peers, self.protection, self.flight_recorder)
+        timed = (self._backpressure, self.event_reader, self._beacon_reception, self.sending, self._redirects)
+        rare = (self.paired_port, self._seeds, self._known_peers, self.protection, self.flight_recorder)
         present = (part for part in rare if part is not None)
         alarms = [part.alarm for part in (*timed, *present, self._backpressure.drop_notices, self.transport.trials)]
         return [*alarms, *(() if self._direct is None else self._direct.alarms)]
@@ -294,6 +305,7 @@ class NodeHost(Host):
             interface=interface,
             beacon_port=profile.cluster.port,
             protection=self.protection,
+            paired_port=self.paired_port,
             on_blocked=self._full_links.on_blocked,
             on_closed=self._on_link_closed,
             on_maybe_writable=self._full_links.on_maybe_writable,
@@ -339,7 +351,7 @@ class NodeHost(Host):
             limits=self._limits,
             direct_links=self._direct,
             protection=self.protection,
-            learn_route=self._connector.learn_route,
+            before_hello=self._before_hello,
             after_hello=self._beacon_reception.adjust_buffers,
             on_defect=self._fail,
         )
@@ -431,6 +443,30 @@ class NodeHost(Host):
         """
         self._engine.call_soon(partial(self._apply_address_change, LocalityChanged(locality)))
 
+    def _before_hello(self, address: str) -> None:
+        """Tell the protocol code what it must know to answer a HELLO from an address. The caller holds the lock."""
+        self._connector.learn_route(address)
+        self._report_pairings()
+
+    def _report_pairings(self) -> None:
+        if self.paired_port is not None and (change := self.paired_port.take_change()) is not None:
+            self._driver.on_report(change)
+
+    def _follow_pairings(self) -> None:
+        with self._lock:
+            if self.lifecycle is Lifecycle.RUNNING:
+                self._guarded(self._report_pairings)
+
+    def _read_redirect(self, link: int) -> bool:
+        """Pass a peer's reply on a new link to the protocol code. Returns whether the link is still open. The caller
+        holds the lock.
+        """
+        if self.lifecycle is not Lifecycle.RUNNING:
+            return False
+        if (reply := read_reply(self.transport.dealers, link)) is not None:
+            self._guarded(partial(self._driver.on_report, reply))
+        return link in self.transport.dealers.endpoints
+
     def _on_peer_refused(self, code: RefusalCode, address: str) -> None:
         self._report_soon(PeerRefused(code, address))
 
@@ -511,6 +547,7 @@ class NodeHost(Host):
                     self._direct.prepare(self._engine)
                 if self.protection is not None and self.protection.has_address_rules:
                     self._driver.on_report(AddressRulesSet())
+                self._report_pairings()
                 self._driver.start()
             # Catch KeyboardInterrupt, too: a socket that stayed open would delay the exit of the program.
             except BaseException:

@@ -221,7 +221,7 @@ class DataServer:
         possible.
         """
         own_node = self._own_node
-        handshake = SecuredOffering(own_node.parties(peer)) if own_node.is_secured else Offering()
+        handshake = SecuredOffering(own_node.parties(peer)) if own_node.encrypts_to(peer) else Offering()
         try:
             handshake.accept(bytes.fromhex(acceptance))
         except (DecodeError, ValueError):
@@ -507,7 +507,7 @@ class DataConnections:
         if (known := self._own_node.peers.get(peer)) is None:
             raise ConnectionResetError("the peer has left")
         own_node, host = self._own_node, Endpoint.parse(known.address).host
-        handshake = SecuredAccepting(own_node.parties(peer)) if own_node.is_secured else Accepting()
+        handshake = SecuredAccepting(own_node.parties(peer)) if own_node.encrypts_to(peer) else Accepting()
         timeout = _opening_time(self.adaptive_timeout.timeout(0.0))
         seconds = math.ceil(timeout) if timeout > _OPEN_TIMEOUT else 0
         request = Message("open", self._transfer, content=handshake.acceptance.hex(), length=seconds)

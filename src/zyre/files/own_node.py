@@ -96,6 +96,11 @@ class OwnNode:
         """Whether the node is secured: then all its peers have proved that they belong to the cluster."""
         return runtime_of(self._node).protection is not None
 
+    def encrypts_to(self, peer: PeerId) -> bool:
+        """Whether the messages to a peer are encrypted. A separate connection to it must then be encrypted, too."""
+        record = runtime_of(self._node).host.machine.directory.by_id.get(peer)
+        return self.is_secured or (record is not None and record.endpoint.is_paired_port)
+
     @property
     def peers(self) -> Roster:
         return self._node.peers

@@ -15,7 +15,7 @@ from zyre.config import DISCOVERY_PORT, NodeConfig
 from zyre.core.host import Closed, Host, Lifecycle, identify, require_own_process, why_ended
 from zyre.core.profile import NodeProfile
 from zyre.endpoint import Endpoint
-from zyre.engine.security.arguments_and_environment import protect_if_asked, target_of
+from zyre.engine.security.arguments_and_environment import chosen_secret, protect_if_asked, target_of
 from zyre.engine.security.secured_marks import Privacy, privacy_of, using_store
 from zyre.engine.storage.identity import choose_identity
 from zyre.errors import InvalidType, NodeNotStarted, UsageError, WouldBlock
@@ -151,7 +151,9 @@ class BaseNode(Offering, Registering, Sends, Services):
         journal_contents: bool = True,
         journal_limit: int | None = None,
         private: bool = False,
+        open: bool = False,
     ) -> None:
+        secret = chosen_secret(secret, open, is_secured=any(one is not None for one in (certificate, membership)))
         life = choose_identity(uuid, identity, store)
         try:
             profile = NodeProfile.make(
@@ -168,6 +170,7 @@ class BaseNode(Offering, Registering, Sends, Services):
                 incarnation=life.incarnation,
                 durable=store is not None,
                 private=private,
+                is_open=secret is False,
                 same_uuid=uuid is not None or life.kept is not None,
             )
             # these modules take time to load, so load them only when a program creates a node

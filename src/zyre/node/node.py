@@ -99,6 +99,8 @@ class Node(BaseNode, Bulk, Caller, Topics, Functions):
         journal_limit: maximum size of the two files of the journal together, in bytes; by default 64 MiB.
         private: True lets other nodes observe only the counters of this node, and no text, such as log lines. It
             keeps no peer out: for that, give ``secret``, or run ``zyre private``.
+        open: True serves and chooses every computer in the network as if it were paired. Use it only in a network that
+            you trust. By default, computers that are not paired only exchange messages with this node.
     """
 
     # -- lifecycle -------------------------------------------------------------------------------------------------

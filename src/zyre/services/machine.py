@@ -33,6 +33,10 @@ class ServiceMachine:
 
     service: ClassVar[int]
     """Number of the service in zyre.wire.services."""
+    has_items: ClassVar[bool] = False
+    """Whether the service has items that can be opened or granted one by one, such as states. Its machine is then told
+    of every peer that is admitted to some item, and must ask ``Trust.admits`` for each use of one. Other machines are
+    told only of peers that are admitted to the whole node."""
     sends_bursts: ClassVar[bool] = False
     """Whether the service may send megabytes without getting a reply. The ``Runner`` then requests delivery reports
     during such a burst, so that the link does not seem dead."""

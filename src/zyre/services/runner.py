@@ -17,6 +17,7 @@ from itertools import groupby
 from operator import itemgetter
 from typing import Any, Final, Generic, TypeVar
 
+from zyre.core.effects import ItemOpened
 from zyre.core.host import Host, Waker
 from zyre.core.messaging.send_queue import MessagesLost, PeerLate, UsesChanged
 from zyre.errors import NodeStopped
@@ -139,7 +140,7 @@ class Runner(Generic[M]):
                     self._arrived.append((self._host.unadjusted_time(), (event.peer, tuple(frames[1:]))))
             elif type(event) is UsesChanged:
                 users.append(event.peer)
-            elif isinstance(event, (Enter, Exit, Join, Leave, MessagesLost, PeerLate)):
+            elif isinstance(event, (Enter, Exit, Join, Leave, MessagesLost, PeerLate, ItemOpened)):
                 now = self._host.unadjusted_time()
                 self._arrived.append((now, event))
                 if isinstance(event, Exit):
@@ -335,6 +336,8 @@ class Runner(Generic[M]):
                 peer, frames = item
                 if peer in self._members:
                     self._pass_message(peer, frames, now)
+            elif type(item) is ItemOpened:
+                self._enter_strangers(now)
             elif type(item) is list:
                 self._machine.uses_changed(item, now)
             else:
@@ -395,11 +398,22 @@ class Runner(Generic[M]):
                 machine.peer_left(event.peer, event.group, now)
         else:  # an Enter event, or a Peer that was already connected when the service started
             peer = self._find(event.peer) if isinstance(event, Enter) else event
-            if peer is not None and EXTENSION in peer.extensions:
-                members[peer.uuid] = peer.groups
-                machine.peer_entered(peer.uuid, peer.name, peer.groups, now)
-            elif peer is not None:
-                self.other_versions.on_enter(peer)
+            if peer is not None:
+                self._enter(peer, now)
+
+    def _enter(self, peer: Peer, now: float) -> None:
+        trust = self._node.trust
+        if EXTENSION not in peer.extensions:
+            self.other_versions.on_enter(peer)
+        elif trust.admits_to_any(peer) if self._machine.has_items else trust.admits(peer):
+            self._members[peer.uuid] = peer.groups
+            self._machine.peer_entered(peer.uuid, peer.name, peer.groups, now)
+
+    def _enter_strangers(self, now: float) -> None:
+        """Tell the machine of the peers that it may see now, because the program has opened an item."""
+        for peer in self._host.roster.nodes if self._machine.has_items else ():
+            if peer.extensions and peer.uuid not in self._members:
+                self._enter(peer, now)
 
     def _find(self, peer: PeerId) -> Peer | None:
         """Look up a peer. Try the directory's listed peers first, because ``roster`` makes a new copy after each

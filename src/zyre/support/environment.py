@@ -37,6 +37,8 @@ _SETTINGS: Final = (
     "INTERFACE",
     "JOIN",
     "MEMBERSHIP",
+    "OPEN",
+    "PAIRINGS",
     "PRIVATE",
     "PROCESS_HOOKS",
     "RELAY",

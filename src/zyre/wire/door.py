@@ -16,17 +16,30 @@ from typing import Final, NamedTuple
 from zyre.errors import DecodeError
 from zyre.wire.circuits import TOKEN_SIZE
 
-__all__ = ["CALL_SIZE", "DIRECT", "INBOX", "LENT", "Call", "Purpose", "decode_call", "encode_call", "trial_words"]
+__all__ = [
+    "CALL_SIZE",
+    "DIRECT",
+    "INBOX",
+    "LENT",
+    "Call",
+    "Purpose",
+    "decode_call",
+    "encode_call",
+    "trial_words",
+    "PAIRED_INBOX",
+]
 
 _START: Final = b"ZYC1"
 _CALL: Final = struct.Struct(f">4sBH{TOKEN_SIZE}s")
 CALL_SIZE: Final = _CALL.size
 
 #: The channel says what a connection through a circuit carries: ZeroMQ traffic (INBOX), a direct connection (DIRECT),
-#: or a single other connection, such as a file transfer, for which a node assigns a number from LENT.
+#: ZeroMQ traffic for the encrypted port (PAIRED_INBOX), or a single other connection, such as a file transfer, for
+#: which a node assigns a number from LENT.
 INBOX: Final = 0
 DIRECT: Final = 1
-LENT: Final = range(2, 1 << 16)
+PAIRED_INBOX: Final = 0xFFFF
+LENT: Final = range(2, PAIRED_INBOX)
 
 
 class Purpose(IntEnum):

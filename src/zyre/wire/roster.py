@@ -91,7 +91,7 @@ USES_HEADER: Final = "X-ZYRE-USES"
 
 #: The option or notice for each bit of ``Details.extensions``, starting with the lowest bit. The positions are part of
 #: the wire format, so new names must be appended. Every member has the base set of extensions.
-_EXTENSIONS: Final = ("circuits", "direct", "durable", "memory", "roster", "private", "same-uuid", "in-order")
+_EXTENSIONS: Final = ("circuits", "direct", "durable", "memory", "roster", "private", "same-uuid", "in-order", "open")
 
 _STATUS: Final = struct.Struct(">BIQ16sB")
 ENTRIES_AT: Final = HEADER_SIZE + _STATUS.size

@@ -75,7 +75,7 @@ class AccessControl(Part):
         already known for that node, the beacon must have the same key. Refused beacons are counted."""
         if isinstance(verdict, (FoundPeer, GoodbyeBeacon)):
             known = directory.by_id.get(verdict.peer)
-            if known is None or known.is_presumed or known.endpoint.key in ("", verdict.key):
+            if known is None or known.is_presumed or not self.secured or known.endpoint.key in ("", verdict.key):
                 return True
             self.refuse("wrong key", source, verdict.peer, known.name)
         elif isinstance(verdict, IncompatibleSecurity):

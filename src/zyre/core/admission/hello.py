@@ -21,6 +21,7 @@ from zyre.wire import zre
 from zyre.wire.discovery.envelope import CLUSTER_HEADER
 from zyre.wire.extensions import application_headers, offered_extensions, told_protocol, told_version
 from zyre.wire.incarnations import read_dialled, read_incarnation
+from zyre.wire.security.pairing import read_claim
 
 __all__ = [
     "IDENTITY_SIZE",
@@ -73,6 +74,8 @@ class HelloFields:
     """The sender's conflated subscriptions: the messages of which it wants only the newest. See ``core.newest``."""
     version: str = ""
     protocol: int = 0
+    claimed_key: str = ""
+    """The key and the encrypted port that the sender claims to have, as in ``Endpoint.key``; or empty."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -168,6 +171,7 @@ def decode_fields(frame: bytes) -> HelloFields | Violation:
         subscriptions=hello.headers.get(SUBSCRIPTIONS_HEADER, ""),
         version=told_version(hello.headers),
         protocol=told_protocol(hello.headers),
+        claimed_key="" if (claim := read_claim(hello.headers)) is None else claim.key,
     )
 
 

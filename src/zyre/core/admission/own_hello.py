@@ -20,6 +20,7 @@ from zyre.wire.extensions import (
     with_version,
 )
 from zyre.wire.incarnations import INCARNATION_HEADER, format_incarnation
+from zyre.wire.security.pairing import PAIRING_HEADER, Claim
 
 __all__ = ["PUBLIC_KEY_HEADER", "OwnHello"]
 
@@ -55,6 +56,7 @@ class OwnHello:
         "public_headers",
         "version",
         "subscriptions",
+        "_introduction",
     )
 
     def __init__(self, profile: NodeProfile, groups: Groups) -> None:
@@ -71,6 +73,7 @@ class OwnHello:
         self._package_version = profile.version
         self._cluster = profile.cluster.name
         self._certificate = profile.certificate
+        self._introduction = ""
         self._extensions = profile.extensions
         self._groups = groups
         self.locality: Locality | None = None
@@ -102,6 +105,10 @@ class OwnHello:
     def withhold(self, extension: str) -> None:
         """Do not offer an extension from now on."""
         self._extensions -= {extension}
+        self._hellos.clear()
+
+    def set_introduction(self, introduction: str) -> None:
+        self._introduction = introduction
         self._hellos.clear()
 
     def set_subscriptions(self, subscriptions: str) -> None:
@@ -181,6 +188,8 @@ class OwnHello:
             headers[CLUSTER_HEADER] = self._cluster
         if self._certificate:
             headers[CERTIFICATE_HEADER] = self._certificate
+        if self.locality is not None and self.locality.key:
+            headers[PAIRING_HEADER] = str(Claim(self.locality.key, self._introduction))
         if self._incarnation:
             headers[INCARNATION_HEADER] = format_incarnation(self._incarnation, answer=answer, dialled=dialled)
         return zre.encode_hello(

@@ -88,6 +88,8 @@ class ConnectBack(Component):
             return
         if not self._rules.abstention() and self._table.ensure_listener(hidden) and self._table.can_add_end:
             identity = zre.identity_frame(hidden.peer.octets)
+            if record is not None and record.endpoint.is_paired_port:
+                identity = self._directory.frame_of(record)
             self._delivery.effects.append(Reply(identity, CODEC.encode(self.new_offer(hidden, now))))
 
     def new_offer(self, hidden: Hidden, now: float) -> Offer:

@@ -28,6 +28,7 @@ from zyre.core.effects import (
     FewDescriptors,
     HelloFrom,
     Intercepted,
+    ItemOpened,
     KeysChanged,
     KeysComing,
     LinkAnswered,
@@ -40,10 +41,12 @@ from zyre.core.effects import (
     LocalityChanged,
     NameResolved,
     NotPersisted,
+    PairingsChanged,
     PeerJudged,
     PeerRefused,
     Persisted,
     Pressure,
+    Redirected,
     Report,
     Restored,
     RouteFound,
@@ -56,6 +59,7 @@ from zyre.core.peers.outqueue import limited_bytes_of
 from zyre.endpoint import Endpoint
 from zyre.errors import DecodeError
 from zyre.identity import PeerId
+from zyre.security.grants import Grant
 from zyre.wire import guests, relay
 from zyre.wire.batch import BATCH
 from zyre.wire.bundle import BUNDLE, Content
@@ -228,11 +232,12 @@ def _pack_locality(locality: Locality) -> object:
         locality.scope,
         sorted(locality.far_hosts),
         sorted(locality.wired),
+        locality.key,
     ]
 
 
 def _unpack_locality(value: Any) -> Locality:
-    bound, faces, advertise, restricted, unplugged, scope, far_hosts, wired = value
+    bound, faces, advertise, restricted, unplugged, scope, far_hosts, wired, *key = value
     interfaces = tuple(Interface(*face) for face in faces)
     return Locality(
         Endpoint.parse(bound),
@@ -243,6 +248,7 @@ def _unpack_locality(value: Any) -> Locality:
         str(scope),
         frozenset(far_hosts),
         frozenset(wired),
+        *key,
     )
 
 
@@ -265,7 +271,10 @@ def _pack_report(report: Report) -> bytes:
         return _json(["PeerJudged", list(report)])
     if isinstance(report, PeerRefused):
         return _json(["PeerRefused", list(report)])
-    if isinstance(report, (Pressure, Dropped, Intercepted, WayTried)):
+    if isinstance(report, PairingsChanged):
+        grants = [[key, grant.everything, sorted(grant.names)] for key, grant in report.grants]
+        return _json(["PairingsChanged", [grants, report.introduction]])
+    if isinstance(report, (Pressure, Dropped, Intercepted, WayTried, Redirected, ItemOpened)):
         return _json([type(report).__name__, list(report)])
     if isinstance(report, Restored):
         return _json(["Restored", [list(map(_pack_letter, report.letters)), report.streams, report.taken]])
@@ -323,6 +332,10 @@ def _unpack_judged(peer: str, refused: Any, groups: Any) -> PeerJudged:
     return PeerJudged(PeerId.parse(peer), refused, None if groups is None else tuple(groups))
 
 
+def _unpack_pairings(grants: Any, introduction: str) -> PairingsChanged:
+    return PairingsChanged(tuple((key, Grant(whole, frozenset(names))) for key, whole, names in grants), introduction)
+
+
 _REPORTS: Final[Mapping[str, Callable[[Any], Report]]] = {
     "LocalityChanged": lambda value: LocalityChanged(_unpack_locality(value)),
     "HelloFrom": lambda value: _unpack_hello_from(*value),
@@ -332,6 +345,9 @@ _REPORTS: Final[Mapping[str, Callable[[Any], Report]]] = {
     "ListProven": lambda value: ListProven(value[0], bytes.fromhex(value[1])),
     "NameResolved": lambda value: NameResolved(value[0], tuple(value[1])),
     "PeerJudged": lambda value: _unpack_judged(*value),
+    "PairingsChanged": lambda value: _unpack_pairings(*value),
+    "ItemOpened": lambda value: ItemOpened(*value),
+    "Redirected": lambda value: Redirected(*value),
     "PeerRefused": lambda value: PeerRefused(*value),
     "Pressure": lambda value: Pressure(*value),
     "Restored": lambda value: _unpack_restored(*value),

@@ -125,6 +125,8 @@ def encode_profile(profile: NodeProfile, **about: object) -> bytes:
         "proven": profile.proven,
         "certificate": profile.certificate,
         "told_version": profile.version,
+        "presumes_paired": profile.presumes_paired,
+        "is_open": profile.is_open,
     }
     return json.dumps(about, ensure_ascii=False).encode()
 
@@ -147,6 +149,8 @@ def decode_profile(about: Mapping[str, Any]) -> NodeProfile:
             proven=about["proven"] is True,
             certificate=str(about["certificate"]),
             version=str(about["told_version"]),
+            presumes_paired=about["presumes_paired"] is True,
+            is_open=about["is_open"] is True,
         )
     except (AttributeError, KeyError, TypeError, ValueError, UsageError) as error:
         raise DecodeError(f"the profile of the node makes no sense ({error!r})") from error

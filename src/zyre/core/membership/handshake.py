@@ -17,6 +17,7 @@ from zyre.core.beacon import FoundPeer, GoodbyeBeacon, Verdict
 from zyre.core.effects import HelloFrom, PeerJudged
 from zyre.core.membership.collisions import Collisions
 from zyre.core.membership.membership import Membership
+from zyre.core.membership.pairing import Pairing
 from zyre.core.membership.translated import TranslatedHellos
 from zyre.core.part import Part, ReportHandler, Shared
 from zyre.core.peers.peer import PeerRecord
@@ -52,6 +53,7 @@ class Handshake(Part):
         "_ways",
         "senders",
         "translated",
+        "_pairing",
     )
 
     def __init__(
@@ -65,6 +67,7 @@ class Handshake(Part):
         key_rotation: KeyRotation,
         revocations: Revocations,
         ways: Switching,
+        pairing: Pairing,
     ) -> None:
         super().__init__(shared)
         self._reach = reach
@@ -78,6 +81,7 @@ class Handshake(Part):
         self._key_rotation = key_rotation
         self._revocations = revocations
         self._ways = ways
+        self._pairing = pairing
         self.translated = TranslatedHellos(shared, membership)
         self.senders: dict[bytes, HelloFrom] = {}
         """What the I/O layer has reported about the sender of each HELLO in the current batch, by identity frame.
@@ -234,6 +238,10 @@ class Handshake(Part):
                 previous = None
         if previous is not None and self._is_superseded(hello, previous):
             return
+        if not self._access_control.secured:
+            if (vetted := self._pairing.check(hello, frame, source, now)) is None:
+                return
+            hello, previous = vetted, self._directory.by_id.get(hello.peer)
         if permitted is not None:
             hello = self._access_control.remove_forbidden_groups(hello, permitted, source)
         self._counters.received += 1

@@ -248,7 +248,8 @@ class Membership(Part):
         if locality is None or (locality.restricted and not locality.covers(endpoint.host)):
             return
         if endpoint.is_tcp and record.elsewhere_since == NEVER:
-            self._directory.remember(beacon_of(hello.peer, endpoint.port, endpoint.key, self._envelope), record)
+            key = "" if endpoint.is_paired_port else endpoint.key
+            self._directory.remember(beacon_of(hello.peer, endpoint.port, key, self._envelope), record)
 
     def on_found(self, found: FoundPeer, found_by: str, now: float) -> None:
         """Handle a peer that discovery has found, or to which the application wants to connect."""
@@ -551,6 +552,7 @@ class Membership(Part):
     def say_hello(self, record: PeerRecord, answer: str | None) -> None:
         """Connect to a peer and send HELLO."""
         own_hello, endpoint = self._own_hello, record.endpoint
+        self._directory.trust.judge(record)
         record.confirmed = own_hello.version
         record.announced_endpoint = told = own_hello.endpoint_for(endpoint)
         dialled = endpoint.text if record.identity is None else ""
@@ -590,12 +592,17 @@ class Membership(Part):
         if record is None:  # the node already has the maximum number of peers
             return
         hello_fields = hello.hello_fields
-        record.permitted = hello.permitted
+        if hello_fields.endpoint.is_paired_port and record.endpoint.key != hello_fields.endpoint.key:
+            # The program had dialled this peer's plain port, and the redirect hasn't arrived yet.
+            self.reopen(record, record.endpoint.with_key(hello_fields.endpoint.key), hello_fields.dialled)
+        record.permitted, record.claimed_key = hello.permitted, hello_fields.claimed_key
         if hello.peer in self._directory.listed and self.large.on_hello(record, hello_fields, now):
             return
         record.state = READY
         record.name = hello_fields.name or record.peer.short
         record.extensions = common_extensions(self._extensions, hello_fields.extensions)
+        if "roster" in record.extensions and not self._directory.trust.shares_roster(record):
+            record.extensions -= {"roster"}
         record.headers, record.version = hello_fields.headers, hello_fields.version
         record.protocol = hello_fields.protocol
         # The header with the incarnation is the same in every protocol. A peer with another protocol number reads ours,
@@ -639,7 +646,9 @@ class Membership(Part):
                 self._firewalled.warn(record, record.name)
                 self._delivery.effects.append(Probe(record.link, record.endpoint.text))
         dialled = self.dialling.claim_answer(record.peer, hello_fields.answered) if hello_fields.answered else None
-        if dialled is not None:
+        if dialled is not None and record.endpoint.is_paired_port and dialled.endpoint.key != record.endpoint.key:
+            self._delivery.close(dialled)  # it leads to the plain port, or to another computer
+        elif dialled is not None:
             self._relink(record, dialled.endpoint, dialled.link)
             record.adopt(dialled)
         # Messages may still arrive on the peer's previous connection, so remember its last sequence number. If that
@@ -659,6 +668,11 @@ class Membership(Part):
         self._relink(record, endpoint, self._delivery.new_link())
         self.say_hello(record, answer)
 
+    def begin_again(self, record: PeerRecord, endpoint: Endpoint, now: float) -> None:
+        """Remove a peer, and connect to it like a new one."""
+        self.discard(record, "replaced")
+        self._start_handshake(record.peer, endpoint, record.found_by, now)
+
     def restart_handshake(self, record: PeerRecord) -> None:
         """Reconnect to a peer that has not replied, because this node's address or key in HELLO has changed."""
         if record.identity is not None:
@@ -669,6 +683,9 @@ class Membership(Part):
         self.say_hello(record, None)
 
     def _relink(self, record: PeerRecord, endpoint: Endpoint, link: int) -> None:
+        # A peer keeps its key at a new address. A beacon has none, and must not move a paired peer to a plain port.
+        if endpoint.key != record.endpoint.key and not self.access_control.secured:
+            endpoint = replace(endpoint, key=record.endpoint.key)
         self._directory.forget_beacon(record)
         self._directory.remove(record)
         self._delivery.close(record)

@@ -16,6 +16,7 @@ from functools import lru_cache
 from hashlib import blake2b
 from typing import Final, NamedTuple, cast, get_args
 
+from zyre.config import OPEN
 from zyre.core.admission.hello import is_group
 from zyre.core.admission.own_hello import PUBLIC_KEY_HEADER
 from zyre.core.peers.groups import permits
@@ -145,6 +146,7 @@ def _decode(ours: frozenset[str], encoded: bytes) -> Entry:
         link="on demand",
         version=told_version(details.headers),
         protocol=PROTOCOL,  # entries travel only between nodes with the same protocol number
+        paired=OPEN not in ours,  # see ``Trust.shares_roster``
     )
     return Entry(
         octets=encoded,

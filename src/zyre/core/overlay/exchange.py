@@ -144,11 +144,11 @@ class Exchange(Component):
         self.send(link, self._connections.now)
 
     def _endpoint(self) -> str:
-        """Return the endpoint for this node's own entry. In a secured cluster, the public key is appended."""
+        """Return the endpoint for this node's own entry. If the node has a public key, that is appended."""
         locality = self._own_hello.locality
         assert locality is not None
         endpoint, key = locality.told_to_all or self._choose(locality), self._own_hello.headers.get(PUBLIC_KEY_HEADER)
-        return f"{endpoint}|{key}" if key else endpoint
+        return f"{endpoint}|{key or locality.key}" if key or locality.key else endpoint
 
     def _choose(self, locality: Locality) -> str:
         """Choose which of this node's endpoints to publish: the one that most connected peers were sent in HELLO.

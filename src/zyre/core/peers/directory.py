@@ -18,6 +18,7 @@ from zyre.wire.bundle import Content
 from zyre.wire.zre import identity_frame
 
 if TYPE_CHECKING:
+    from zyre.core.admission.trust import Trust
     from zyre.core.circuits.circuit import Circuit
     from zyre.core.overlay.entry import Entry, Owner
 
@@ -72,9 +73,11 @@ class Directory:
         "listed_followers",
         "_knows_followers",
         "owners",
+        "trust",
     )
 
-    def __init__(self, max_vanished: int, *, proven: bool = False) -> None:
+    def __init__(self, max_vanished: int, trust: Trust, *, proven: bool = False) -> None:
+        self.trust = trust
         self._proven = proven
         self._vanished: dict[PeerId, tuple[Endpoint, str]] = {}
         self._max_vanished = max_vanished
@@ -150,6 +153,7 @@ class Directory:
         peer = record.peer
         if self._vanished:
             self._vanished.pop(peer, None)
+        self.trust.judge(record)
         self.by_id[peer] = record
         self.by_frame[self.frame_of(record)] = record
         self._by_link[record.link] = record
@@ -196,8 +200,8 @@ class Directory:
 
     def frame_of(self, record: PeerRecord) -> bytes:
         """The first frame of a peer's messages; see ``by_frame``."""
-        frame = _frame_of(record.peer)
-        return frame + record.endpoint.key.encode() if self._proven else frame
+        frame, endpoint = _frame_of(record.peer), record.endpoint
+        return frame + endpoint.public_key.encode() if self._proven or endpoint.is_paired_port else frame
 
     def remember_vanished(self, record: PeerRecord, reason: ExitReason) -> None:
         """Remember the address of a peer that has disappeared without a goodbye, because it may still run."""

@@ -70,6 +70,8 @@ class _RareAttributes:
     owes_total = False
     """Whether to send the peer the total number of messages to it (see ``messaging.gaps``) as soon as its connection is
     writable."""
+    paired_for: frozenset[str] = frozenset()
+    """See ``Peer.paired_for``."""
     replacements = 0
     """How many times in a row the peer has connected again within a short time."""
     warned: tuple[str, ...] = ()
@@ -163,6 +165,7 @@ class PeerRecord(_RareAttributes, _LivenessAttributes):
     Several modules write some of the attributes. For each attribute, this table names the module that owns it and
     decides its value:
 
+        admission/trust                         paired paired_for
         membership/membership                   state name permitted elsewhere_since resend_hello_at relinked_until
         membership/direct_links                 direct awaits_count
         membership/received_groups_and_headers  headers
@@ -211,6 +214,8 @@ class PeerRecord(_RareAttributes, _LivenessAttributes):
         "announced_endpoint",
         "verified_at",
         "version",
+        "claimed_key",
+        "paired",
     )
 
     def __init__(self, identity: PeerId | None, endpoint: Endpoint, link: int, found_by: str) -> None:
@@ -223,6 +228,10 @@ class PeerRecord(_RareAttributes, _LivenessAttributes):
         self.groups = _NO_GROUPS
         self.permitted: tuple[str, ...] | None = None
         """Patterns of the groups that the peer may join and send to; None for all groups."""
+        self.paired = False
+        """See ``Peer.paired``. ``Trust.judge`` sets it."""
+        self.claimed_key = ""
+        """See ``HelloFields.claimed_key``."""
         self.status = 0
         self.extensions: frozenset[str] = frozenset()
         """See ``Peer.extensions``. It is empty until the peer has sent HELLO."""
@@ -419,6 +428,8 @@ class PeerRecord(_RareAttributes, _LivenessAttributes):
                 relay=relay,
                 version=self.version,
                 protocol=self.protocol,
+                paired=self.paired,
+                paired_for=self.paired_for,
             )
         return self.snapshot
 

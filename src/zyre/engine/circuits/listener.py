@@ -10,7 +10,7 @@ from __future__ import annotations
 import asyncio
 import itertools
 import socket
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from functools import partial
 from queue import SimpleQueue
@@ -34,11 +34,17 @@ _ANY_HOST: Final = {"*": "127.0.0.1", "0.0.0.0": "127.0.0.1", "::": "::1"}
 class CircuitListener:
     """Accepts relayed connections at ``hosts``, on one of ``ports`` if possible.
 
+    ``inboxes`` has the ports of the node's ZeroMQ socket, by channel.
+
     Any thread may call the methods. The constructor raises OSError if it can't listen.
     """
 
     def __init__(
-        self, hosts: Sequence[str], ports: Sequence[int], inbox: int, on_direct: Callable[[socket.socket], object]
+        self,
+        hosts: Sequence[str],
+        ports: Sequence[int],
+        inboxes: Mapping[int, int],
+        on_direct: Callable[[socket.socket], object],
     ) -> None:
         listeners = listen_tcp(hosts, ports)
         self.port: int = listeners[0].getsockname()[1]
@@ -49,7 +55,7 @@ class CircuitListener:
             self._loop = loop = SocketLoop()
             after_failure.callback(loop.stop)
             self._board = Switchboard(
-                loop, lambda: (_ANY_HOST.get(self._hosts[0], self._hosts[0]), inbox), self._deliver
+                loop, lambda channel: (_ANY_HOST.get(self._hosts[0], self._hosts[0]), inboxes[channel]), self._deliver
             )
             after_failure.pop_all()
         self._listening: Tasks = {}
@@ -84,13 +90,13 @@ class CircuitListener:
 
     # -- connections of this node --------------------------------------------------------------------------------
 
-    def open_entrance(self, link: int, token: str) -> Endpoint:
+    def open_entrance(self, link: int, token: str, channel: int) -> Endpoint:
         """Open a loopback port that leads into the circuit ``token``, and return its endpoint for the ZeroMQ socket
         of ``link`` to connect to. Raises OSError.
         """
         listener = socket.create_server(("127.0.0.1", 0))
         endpoint, tasks = Endpoint("tcp", *listener.getsockname()), self._entrances.setdefault(link, {})
-        if not self._loop.call(self._serve, [listener], partial(self._board.on_own_link, token), tasks):
+        if not self._loop.call(self._serve, [listener], partial(self._board.on_own_link, token, channel), tasks):
             listener.close()
             raise OSError("the door is closed")
         return endpoint

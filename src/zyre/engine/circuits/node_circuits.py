@@ -20,8 +20,10 @@ from zyre.core.effects import Report
 from zyre.endpoint import Endpoint
 from zyre.engine.fallback import optional
 from zyre.engine.threads import spawn
+from zyre.engine.transport.replies import read_reply
 from zyre.engine.transport.transport import ZmqTransport
 from zyre.process.late_imports import delaying_forks
+from zyre.wire.door import INBOX, PAIRED_INBOX
 
 if TYPE_CHECKING:
     from zyre.engine.circuits.listener import CircuitListener
@@ -70,9 +72,8 @@ class NodeCircuits:
                 self._transport.replies.append(effect)
                 self._nudge()
             case effects.ReadReply(link):
-                dealers = self._transport.dealers
-                if message := dealers.read_reply(link):
-                    self._report(effects.Replied(link, Endpoint.parse(dealers.endpoints[link]).host, message.hex()))
+                if (reply := read_reply(self._transport.dealers, link)) is not None:
+                    self._report(reply)
             case _ if self.listener is not None:
                 with optional("a relayed connection"):
                     self._perform_at(self.listener, effect)
@@ -104,16 +105,17 @@ class NodeCircuits:
         with optional("relays"):
             from zyre.engine.circuits.listener import CircuitListener
 
-            self.listener = CircuitListener(
-                self._transport.listening_hosts(), self._ports, self._transport.port, self.on_direct
-            )
+            inboxes = {INBOX: self._transport.port, PAIRED_INBOX: self._transport.paired_port}
+            self.listener = CircuitListener(self._transport.listening_hosts(), self._ports, inboxes, self.on_direct)
         self._report(effects.DoorOpened(0 if self.listener is None else self.listener.port, os.urandom(32).hex()))
 
     def _entrance_of(self, link: int, circuit: Endpoint) -> Endpoint | None:
         entrance = None
         if self.listener is not None:
             with optional("a relayed connection"):
-                entrance = self.listener.open_entrance(link, circuit.host)
+                entrance = self.listener.open_entrance(
+                    link, circuit.host, PAIRED_INBOX if circuit.is_paired_port else INBOX
+                )
         return entrance
 
     @property

@@ -15,9 +15,11 @@ from typing import Final
 from zyre.core.circuits.effects import Hop, SetCircuit, TryPath
 from zyre.engine.circuits.loop import OPEN_TIMEOUT, SocketLoop, Tasks
 from zyre.engine.circuits.pump import Pump
-from zyre.wire.door import CALL_SIZE, INBOX, Call, Purpose, decode_call, encode_call, trial_words
+from zyre.wire.door import CALL_SIZE, INBOX, PAIRED_INBOX, Call, Purpose, decode_call, encode_call, trial_words
 
 __all__ = ["Switchboard"]
+
+_INBOXES: Final = INBOX, PAIRED_INBOX
 
 #: Maximum number of accepted connections that haven't said yet which circuit they belong to. If another one arrives,
 #: the oldest is closed.
@@ -55,12 +57,15 @@ class _Circuit:
 class Switchboard:
     """Routes relayed connections by the token of their circuit.
 
-    A connection that ends at this node goes to its ZeroMQ socket, at the address that ``inbox()`` returns. If it asks
-    for another channel, it is passed to ``deliver`` instead.
+    A connection that ends at this node goes to its ZeroMQ socket, at the address that ``inbox(channel)`` returns. If
+    it asks for another channel, it is passed to ``deliver`` instead.
     """
 
     def __init__(
-        self, loop: SocketLoop, inbox: Callable[[], tuple[str, int]], deliver: Callable[[Call, socket.socket], object]
+        self,
+        loop: SocketLoop,
+        inbox: Callable[[int], tuple[str, int]],
+        deliver: Callable[[Call, socket.socket], object],
     ) -> None:
         self._loop, self._inbox, self._deliver = loop, inbox, deliver
         self._pump = Pump()
@@ -108,13 +113,13 @@ class Switchboard:
         if call.purpose is Purpose.STANDBY:
             circuit.clear_standby()
             circuit.standby.put_nowait(self._loop.take_over(connection))
-        elif circuit.hops[call.purpose] is None and call.channel != INBOX:
+        elif circuit.hops[call.purpose] is None and call.channel not in _INBOXES:
             self._deliver(call, socket.socket(fileno=connection.detach()))
         else:
             self._forward(circuit, call, self._loop.take_over(connection))
 
     def _forward(self, circuit: _Circuit, call: Call, connection: socket.socket) -> asyncio.Task[None]:
-        is_extra = call.channel != INBOX
+        is_extra = call.channel not in _INBOXES
         is_full = len(circuit.tasks) >= (
             _MAX_CONNECTIONS_PER_CIRCUIT // 2 if is_extra else _MAX_CONNECTIONS_PER_CIRCUIT
         )
@@ -129,7 +134,7 @@ class Switchboard:
 
     async def _onward(self, call: Call) -> socket.socket:
         hop = self._get_circuit(call.token).hops[call.purpose]
-        return await (self._loop.connect(*self._inbox()) if hop is None else self._call(hop, call))
+        return await (self._loop.connect(*self._inbox(call.channel)) if hop is None else self._call(hop, call))
 
     async def _call(self, hop: Hop, call: Call) -> socket.socket:
         if hop.standby:
@@ -162,12 +167,12 @@ class Switchboard:
     def _outward(self, token: str, channel: int) -> Call:
         return Call(Purpose.BACK if self._get_circuit(token).is_last else Purpose.FORTH, token, channel)
 
-    def on_own_link(self, token: str, connection: socket.socket) -> None:
+    def on_own_link(self, token: str, channel: int, connection: socket.socket) -> None:
         """Forward one of our own ZeroMQ connections to the other end of a circuit."""
         if token not in self._circuits:
             connection.close()
             return
-        task = self._forward(self._circuits[token], self._outward(token, INBOX), connection)
+        task = self._forward(self._circuits[token], self._outward(token, channel), connection)
         self.outgoing[task] = None
         task.add_done_callback(self.outgoing.pop)
 
@@ -190,7 +195,7 @@ class Switchboard:
             # The relay listener has answered, but messages must also get to a ZeroMQ socket. So check that one
             # responds: the peer's if the path has a port, otherwise our own. Relayed connections reach our own socket
             # over loopback, so a circuit is useless if a firewall blocks loopback.
-            place = (path.host, path.port) if path.port else self._inbox()
+            place = (path.host, path.port) if path.port else self._inbox(INBOX)
             with await self._loop.connect(*place) as inbox:
                 await self._loop.read(inbox, 1)
             on_success()

@@ -96,6 +96,8 @@ class OtherEnd(NamedTuple):
     parties: Parties
     shares_memory: bool = False
     """Whether both nodes have the extension ``memory``."""
+    is_encrypted: bool = False
+    """Whether the ZeroMQ connections to the peer are encrypted. The direct one must then be encrypted, too."""
 
 
 def _load_encryption() -> tuple[type[EncryptedConnection], ...]:
@@ -111,7 +113,9 @@ def other_end_of(machine: NodeMachine, link: int) -> OtherEnd | None:
         return None
     parties = Parties(machine.identity.octets, record.peer.octets, record.direct.attempt)
     shares_memory = "memory" in record.extensions
-    return OtherEnd(record.name, machine.directory.frame_of(record), parties, shares_memory)
+    return OtherEnd(
+        record.name, machine.directory.frame_of(record), parties, shares_memory, record.endpoint.is_paired_port
+    )
 
 
 class DirectLinks:
@@ -163,9 +167,7 @@ class DirectLinks:
         self._report = report
         self._is_secured = is_secured
         self._encrypted = _load_encryption() if is_secured else ()
-        """``(EncryptedConnection,)`` for ``isinstance``. Empty without security, to avoid the import."""
-        self._needs_unix = is_secured and not fastest_cipher()
-        """Whether only Unix domain sockets can be used, because the node is secured but has no cipher for TCP."""
+        """``(EncryptedConnection,)`` for ``isinstance``. Empty until it is needed, to avoid the import."""
         self._other_end = other_end
         self._is_near = is_near
         self._get_listener = get_listener
@@ -272,11 +274,14 @@ class DirectLinks:
     def offer(self, link: int) -> bytes:
         host, peer = self.host_of(link), self._other_end(link)
         by_unix = IS_LINUX and self._is_near(host)
-        if not host or peer is None or (self._needs_unix and not by_unix) or not self._take_descriptor():
+        if not host or peer is None:
+            return b""
+        is_encrypted = self._is_secured or peer.is_encrypted
+        if (is_encrypted and not by_unix and not fastest_cipher()) or not self._take_descriptor():
             return b""
         made = b""
         with optional(FEATURE, self._give_descriptor):
-            handshake = SecuredOffering(peer.parties) if self._is_secured else Offering()
+            handshake = SecuredOffering(peer.parties) if is_encrypted else Offering()
             made = self._opener.offer(link, handshake, partial(self._on_ready, link, peer.identity), by_unix=by_unix)
         return made
 
@@ -418,7 +423,7 @@ class DirectLinks:
             self._take_offer(link, peer, endpoint, offer)
 
     def _take_offer(self, link: int, peer: OtherEnd, endpoint: Endpoint, offer: bytes) -> None:
-        handshake = SecuredAccepting(peer.parties) if self._is_secured else Accepting()
+        handshake = SecuredAccepting(peer.parties) if self._is_secured or peer.is_encrypted else Accepting()
         port, name = handshake.take(offer)
         if handshake.acceptance:
             self._report_with_lock(DirectAccepted(link, peer.parties.attempt, handshake.acceptance))
@@ -451,6 +456,8 @@ class DirectLinks:
             max_message_bytes=self._max_message_bytes,
             on_unsent=self._on_unsent,
         )
+        if keys is not None:
+            self._encrypted = _load_encryption()
         if keys is not None and self._check_alarm.deadline == NEVER:
             self._check_alarm.set(clock.now() + _RECORD_CHECK_INTERVAL)
         with self._lock:

@@ -31,7 +31,7 @@ __all__ = ["Intake"]
 class Intake:
     """Reads a node's sockets, and feeds the messages to the protocol code. ``reader`` decides which thread does that.
 
-    For each HELLO, ``learn_route`` is called with the sender's address before the protocol code sees the message, and
+    For each HELLO, ``before_hello`` is called with the sender's address before the protocol code sees the message, and
     ``after_hello`` is called afterwards. Both run with the node's lock held.
     """
 
@@ -46,7 +46,7 @@ class Intake:
         *,
         direct_links: DirectLinks | None,
         protection: Protection | None,
-        learn_route: Callable[[str], None],
+        before_hello: Callable[[str], None],
         after_hello: Callable[[], None],
         on_defect: Callable[[Exception], None],
     ) -> None:
@@ -55,7 +55,7 @@ class Intake:
         self._backpressure, self._event_queue = backpressure, backpressure.event_queue
         self._protection = protection
         self._signatures = None if protection is None else protection.signatures
-        self._learn_route, self._after_hello, self._on_defect = learn_route, after_hello, on_defect
+        self._before_hello, self._after_hello, self._on_defect = before_hello, after_hello, on_defect
         self._engine: Engine | None = None
         self._inbox = -1
         self.reader = InboxReader(
@@ -193,7 +193,7 @@ class Intake:
                 has_hello = bool(senders)
                 while senders:
                     sender = senders.pop(0)
-                    self._learn_route(sender.address)
+                    self._before_hello(sender.address)
                     self._driver.on_hello_from(sender)
                 self._dispatch(messages)
                 if has_hello:

@@ -11,10 +11,10 @@ import logging
 import os
 import re
 from functools import cache, partial
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Literal, TypeVar
 
 from zyre.endpoint import Endpoint
-from zyre.errors import InvalidConfig, InvalidEndpoint, InvalidKey
+from zyre.errors import InvalidConfig, InvalidEndpoint, InvalidKey, InvalidType
 from zyre.security.keys import decode_key
 from zyre.support.disk.textfiles import decode_text, not_utf8, read_bytes, user_path
 from zyre.support.environment import from_environment, misspelt_variables
@@ -35,6 +35,7 @@ __all__ = [
     "protect_if_asked",
     "secret_of_environment",
     "target_of",
+    "chosen_secret",
 ]
 
 #: Environment variables with the shared secret, and with the path of a file that contains it. They apply only to nodes
@@ -54,7 +55,23 @@ _SECURITY_VARIABLES = {
 }
 _ASSIGNMENT = r"(export\s+)?ZYRE_SECRET\s*="
 
+T = TypeVar("T")
+
 _log = logging.getLogger("zyre")
+
+
+def chosen_secret(secret: T, is_open: object, *, is_secured: bool) -> T | Literal[False]:
+    """Return the argument ``secret`` of ``Node``, or False if the whole node is to be open. ``is_secured`` tells
+    whether another argument secures the node. Raises InvalidType and InvalidConfig.
+
+    ZYRE_OPEN opens only a node that nothing else secures, so a forgotten variable cannot turn a secret off.
+    """
+    if not isinstance(is_open, bool):
+        raise InvalidType(f"open is {is_open!r}; it must be True or False")
+    if is_open and (secret or is_secured):
+        raise InvalidConfig("open=True admits every computer, so it cannot go with a secret, certificate or membership")
+    is_asked = from_environment("ZYRE_OPEN").lower() in ("1", "yes", "on", "true")
+    return False if is_open or (is_asked and not (secret or is_secured or is_secured_by_default())) else secret
 
 
 def protect_if_asked(
@@ -261,7 +278,7 @@ def check_key(protection: Protection | None, endpoint: Endpoint) -> None:
     """Check whether a connection to ``endpoint`` is possible with the security settings of this node. Raises InvalidKey
     if the connection can never succeed.
     """
-    if endpoint.key:
+    if endpoint.key and not (endpoint.is_paired_port and protection is None):
         decode_key(endpoint.key)
         if protection is None:
             raise InvalidKey("public key", "needs a node with encryption: create it with Node(certificate=...)")

@@ -20,6 +20,7 @@ from zyre.core.own_addresses import is_address
 from zyre.core.peers.outqueue import share_of_link
 from zyre.endpoint import Endpoint
 from zyre.engine.context import BareSocket, close_bare, free_pending, is_served, new_bare
+from zyre.engine.pairing.paired_port import PairedPort, place_of
 from zyre.engine.transport.descriptor_budget import INPROC_LINK, LINK, budget
 from zyre.engine.transport.large_messages import COUNTED_FROM, LAST, MORE, LargeSends
 from zyre.errors import InvalidEndpoint
@@ -61,7 +62,7 @@ def _connect(dealer: BareSocket, target: Endpoint) -> bool:
     if target.is_ipv6:
         dealer.set(_IPV6, 1)
     try:
-        dealer.connect(target.text)
+        dealer.connect((place_of(target) if target.is_paired_port else target).text)
     except zmq.ZMQError:
         return False
     return True
@@ -79,6 +80,7 @@ class Dealers:
         identity: bytes,
         config: NodeConfig,
         protection: Protection | None,
+        paired_port: PairedPort | None = None,
         *,
         on_blocked: Callable[[int, int], None],
         on_closed: Callable[[int], None],
@@ -92,6 +94,9 @@ class Dealers:
         self.flush_ms = FLUSH_MS
         self._identity = identity
         self._protection = protection
+        self._paired_port = paired_port
+        self.on_plain_link: Callable[[int], None] = lambda link: None
+        """Called with each new link whose peer may redirect this node to its encrypted port."""
         self._handshake_ms = round(config.timing.handshake * 1000)
         self._share = share_of_link(config.limits)
         self._on_blocked = on_blocked
@@ -130,7 +135,7 @@ class Dealers:
             target = Endpoint.parse(endpoint)
         except InvalidEndpoint:
             return False
-        if target.key and self._protection is None:
+        if target.key and (self._paired_port if target.is_paired_port else self._protection) is None:
             return False
         if not self._may_connect(target):
             return False
@@ -144,6 +149,8 @@ class Dealers:
         guarded = self._protection is None or self._protection.guard_link(dealer, target)
         self.endpoints[link] = target.text
         self._set_options(dealer)
+        if self._paired_port is not None and target.key:
+            self._paired_port.guard_link(dealer, target)
         is_named = target.is_tcp and not is_address(target.host)
         # If nothing listens at an inproc endpoint, don't connect yet. libzmq would keep the connection pending, and
         # can't close one pending connection without closing all others to the same endpoint.
@@ -157,6 +164,8 @@ class Dealers:
         self._links[link] = dealer
         self._reserved[link] = descriptors
         self._senders[link] = dealer.send
+        if self._paired_port is not None and not target.key:
+            self.on_plain_link(link)
         if is_named or is_absent:
             self._unresolved[link] = target
             self._on_absent(link, target)

@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING
 import zmq
 
 from zyre.config import NodeConfig
+from zyre.core.admission.hello import IDENTITY_SIZE
 from zyre.core.effects import HelloFrom, RouteFound, WayTried
 from zyre.core.own_addresses import Interface, Locality, is_loopback, without_scope
 from zyre.endpoint import Endpoint
@@ -25,7 +26,7 @@ from zyre.engine import clock
 from zyre.engine.context import new_socket
 from zyre.engine.discovery.beacon_sockets import BeaconSockets, Datagram
 from zyre.engine.discovery.routed_hosts import RoutedHosts
-from zyre.engine.listening import Listener, listening_host, wanted_endpoints
+from zyre.engine.listening import Listener, listening_host, paired_endpoints, wanted_endpoints
 from zyre.engine.network.interfaces import (
     Selection,
     beacon_interfaces,
@@ -35,6 +36,7 @@ from zyre.engine.network.interfaces import (
     without_carrier,
 )
 from zyre.engine.network.routes import Routes, own_address_toward
+from zyre.engine.pairing.paired_port import PairedPort
 from zyre.engine.transport.connections import Connections
 from zyre.engine.transport.dealers import FLUSH_MS, Dealers
 from zyre.engine.transport.descriptor_budget import LINK, NODE, budget
@@ -46,7 +48,8 @@ from zyre.large_content import LARGE_FROM
 from zyre.refusals import RefusalCode
 from zyre.wire.bundle import BUNDLE
 from zyre.wire.discovery.knock import QUESTION, QUESTION_ID
-from zyre.wire.zre import identity_frame
+from zyre.wire.security.pairing import encode_redirect
+from zyre.wire.zre import HELLO, identity_frame
 
 if TYPE_CHECKING:
     from zyre.engine.security.curve_protection import Protection
@@ -69,6 +72,8 @@ _READABLE = int(zmq.POLLIN)
 _KEEPALIVE_INTERVAL = 10
 _KEEPALIVE_PROBES = 3
 _MESSAGE_ID = slice(2, 3)
+_HELLO = bytes((HELLO,))
+_PLAIN_IDENTITY = 1
 _BUNDLE = bytes((BUNDLE,))
 _NEEDS_ACTION = FIRST_MESSAGE_IDS | {_BUNDLE, QUESTION_ID}
 
@@ -107,6 +112,7 @@ class ZmqTransport:
         interface: Selection,
         beacon_port: int,
         protection: Protection | None = None,
+        paired_port: PairedPort | None = None,
         *,
         on_blocked: Callable[[int, int], None],
         on_closed: Callable[[int], None],
@@ -128,6 +134,10 @@ class ZmqTransport:
         self._config = config
         self.selection = interface
         self._protection = protection
+        self._paired_port = paired_port
+        self._paired_listener: Listener | None = None
+        self._redirected: set[bytes] = set()
+        """The identities of the plain connections that were sent to the encrypted port. Their messages are dropped."""
         self._proven = protection is not None and protection.proven
         self.beacon_port = beacon_port
         self._on_moved, self._on_refused, self._on_route = on_moved, on_refused, on_route
@@ -146,6 +156,7 @@ class ZmqTransport:
             self._identity,
             config,
             protection,
+            paired_port,
             on_blocked=on_blocked,
             on_closed=on_closed,
             on_maybe_writable=on_maybe_writable,
@@ -194,9 +205,24 @@ class ZmqTransport:
         self._next_poll_at = self._polled_at + _ADDRESS_POLL_INTERVAL
         self.opened = (clock.now(), time.time())
         self._locality = self._locality_of(bound, interfaces, restricted)
-        self._listener.follow(interfaces)
-        self._listener.adjust()
+        self._follow(interfaces)
+        self._adjust()
         return self._locality
+
+    def _follow(self, interfaces: tuple[Interface, ...]) -> None:
+        self._listener.follow(interfaces)
+        if self._paired_listener is not None:
+            self._paired_listener.follow(interfaces)
+
+    def _adjust(self) -> None:
+        self._listener.adjust()
+        if self._paired_port is not None and self._paired_listener is not None and self._inbox is not None:
+            with self._paired_port.binding(self._inbox):
+                self._paired_listener.adjust()
+
+    @property
+    def _is_complete(self) -> bool:
+        return self._listener.is_complete and (self._paired_listener is None or self._paired_listener.is_complete)
 
     def _choose_interfaces(self) -> tuple[tuple[Interface, ...], bool]:
         """Choose the network interfaces that the node uses at first. The result is empty if the selected interface does
@@ -213,7 +239,8 @@ class ZmqTransport:
     def _locality_of(self, bound: Endpoint, interfaces: tuple[Interface, ...], restricted: bool) -> Locality:
         unplugged, config = without_carrier(interfaces), self._config
         far_hosts, wired = self._far_hosts(restricted), with_cable(interfaces)
-        return Locality(bound, interfaces, config.advertise, restricted, unplugged, config.scope, far_hosts, wired)
+        key = "" if self._paired_port is None else f"{self._paired_port.pairings.keys.public}:{self.paired_port}"
+        return Locality(bound, interfaces, config.advertise, restricted, unplugged, config.scope, far_hosts, wired, key)
 
     def _far_hosts(self, restricted: bool) -> frozenset[str]:
         if not restricted or self.beacons is None:
@@ -250,6 +277,11 @@ class ZmqTransport:
             self._protection.guard_inbox(inbox, self._identity[1:].hex())
         endpoints = wanted_endpoints(self._config, host, self.beacon_port)
         self._listener = Listener(inbox, endpoints, follows=self._config.endpoint is None)
+        if self._paired_port is not None:
+            self._paired_port.open()
+            endpoints = paired_endpoints(self._listener.bound, self.beacon_port)
+            with self._paired_port.binding(inbox):
+                self._paired_listener = Listener(inbox, endpoints, follows=self._config.endpoint is None)
         wary = self._protection is not None and self._protection.admits_strangers
         self.connections = Connections(inbox, count_strangers=wary)
         if self._protection is not None:
@@ -282,6 +314,11 @@ class ZmqTransport:
     def port(self) -> int:
         """The TCP port of the inbox."""
         return self._locality.bound.port
+
+    @property
+    def paired_port(self) -> int:
+        """The TCP port at which the inbox encrypts for paired computers; 0 if there is none."""
+        return 0 if self._paired_listener is None else self._paired_listener.bound.port
 
     def listening_host(self) -> str:
         """The address at which the inbox listens, or ``*``."""
@@ -352,7 +389,7 @@ class ZmqTransport:
         if now < self._next_poll_at:
             return False
         self._next_poll_at = now + _ADDRESS_POLL_INTERVAL
-        amiss = self._rekeying or not self._listener.is_complete or self.beacons is None or self.beacons.is_dead
+        amiss = self._rekeying or not self._is_complete or self.beacons is None or self.beacons.is_dead
         return amiss or not self._is_notified() or not now < self._polled_at + _FALLBACK_POLL_INTERVAL
 
     def refresh_interfaces(self) -> None:
@@ -377,14 +414,14 @@ class ZmqTransport:
             self._on_moved(self._locality)
         unplugged = without_carrier(interfaces)
         if interfaces == self._locality.interfaces:
-            if self._rekeying or not self._listener.is_complete or unplugged != self._locality.unplugged:
+            if self._rekeying or not self._is_complete or unplugged != self._locality.unplugged:
                 self._adjusts = True
                 self._locality = replace(self._locality, unplugged=unplugged)
                 self._on_moved(self._locality)
             return
         if self._listener.is_fixed:
             return
-        self._listener.follow(interfaces)
+        self._follow(interfaces)
         self._adjusts = True
         if self.beacons is not None:
             self.beacons.use(beacon_interfaces(chosen, self.selection))
@@ -429,12 +466,13 @@ class ZmqTransport:
         polls = limit > 1
         if self._adjusts:
             self._adjusts = False
-            self._listener.adjust()
+            self._adjust()
         if self._rekeying:
             self._bind_with_new_keys(self._inbox)
         while self.replies:
-            self._reply(self.replies.popleft())
-        receive, proven = self._inbox.recv, self._proven
+            sender, *reply = self.replies.popleft()
+            self._reply((sender if self._paired_port is None else self._paired_port.identity_of(sender), *reply))
+        receive, proven, paired_port = self._inbox.recv, self._proven, self._paired_port
         messages: list[list[bytes]] = []
         try:
             for _ in range(limit):
@@ -458,8 +496,16 @@ class ZmqTransport:
                     bytes_left -= nbytes
                 if proven:
                     frames[0] += proven_key(frame)
+                message_id = content[_MESSAGE_ID]
+                if paired_port is not None:
+                    if len(identity) != IDENTITY_SIZE or identity[0] != _PLAIN_IDENTITY:
+                        if content != QUESTION:
+                            frames[0] = paired_port.sender_of(identity, frame)
+                    elif message_id != _HELLO and identity in self._redirected:
+                        continue
+                    if message_id == _HELLO and self._redirects(paired_port, frames[0], content):
+                        continue
                 messages.append(frames)
-                message_id = frames[1][_MESSAGE_ID]
                 if message_id in _NEEDS_ACTION:
                     if message_id == _BUNDLE:  # a bundle contains many messages, which is enough for one call
                         break
@@ -477,6 +523,17 @@ class ZmqTransport:
             if self.connections is not None:
                 self.connections.close_replaced()
         return messages
+
+    def _redirects(self, paired_port: PairedPort, sender: bytes, hello: bytes) -> bool:
+        """If the sender of a HELLO belongs on the encrypted port, tell it so, and return True."""
+        if not paired_port.must_redirect(sender, hello):
+            self._redirected.discard(sender)
+            return False
+        if len(self._redirected) >= self._config.limits.peers:
+            self._redirected.clear()
+        self._redirected.add(sender)
+        self._reply((sender, encode_redirect(self._locality.key)))
+        return True
 
     def _answer(self, frames: list[bytes]) -> None:
         """Reply to a query of ``zyre doctor`` on another computer, on the connection by which the query came."""
@@ -519,10 +576,16 @@ class ZmqTransport:
                 listener.announce_release()
                 # Drop the listener, because its reference to the inbox would keep that socket object alive.
                 del self._listener
+            # The next node takes any free TCP port for encryption, so it needs to wait only for a path.
+            if self._paired_listener is not None and not self._paired_listener.bound.is_tcp:
+                self._paired_listener.announce_release()
+            self._paired_listener = None
             self._inbox.close(0)
             self._inbox = None
         if self._protection is not None:
             self._protection.dismiss()
+        if self._paired_port is not None:
+            self._paired_port.close()
         if self.beacons is not None:
             self.beacons.close()
         self.dealers.close_all()

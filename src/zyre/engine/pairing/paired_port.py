@@ -1,0 +1,138 @@
+"""The encrypted port of a node that also speaks plain 36/ZRE.
+
+libzmq reads a socket's security options when it binds an address. So one ROUTER serves both ports, and the node reads
+all messages in one place. The encrypted port accepts any key; ``core.admission.trust`` decides what a key may do.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager
+from typing import Final
+
+import zmq
+
+from zyre.core.admission.hello import IDENTITY_SIZE
+from zyre.core.effects import PairingsChanged
+from zyre.core.timers import NEVER
+from zyre.endpoint import Endpoint, public_key_in
+from zyre.engine import clock
+from zyre.engine.background_thread import EngineAlarm
+from zyre.engine.context import BareSocket
+from zyre.engine.pairing.pairings import Pairings
+from zyre.engine.security.zap_handler import shared_zap_handler
+from zyre.engine.transport.sender_info import proven_key
+from zyre.errors import DecodeError
+from zyre.security.grants import Grant
+from zyre.security.keys import encode_key
+from zyre.wire import zre
+from zyre.wire.security.pairing import ENCRYPTED_IDENTITY, read_claim
+from zyre.wire.security.zap import ZapRequest
+
+__all__ = ["PairedPort", "place_of"]
+
+#: Seconds between two checks whether ``zyre pair`` has changed the pairings.
+_POLL_INTERVAL: Final = 1.0
+#: The encrypted socket of an ipc endpoint has the endpoint's path with this suffix.
+_IPC_SUFFIX: Final = "+"
+
+
+def place_of(endpoint: Endpoint) -> Endpoint:
+    """The address of the encrypted port that belongs to an endpoint."""
+    if endpoint.is_tcp:
+        return Endpoint("tcp", endpoint.host, endpoint.paired_port)
+    return Endpoint(endpoint.transport, endpoint.host + _IPC_SUFFIX)
+
+
+class PairedPort:
+    """Sets the keys of a node's sockets, and tells which computer has sent a message.
+
+    ``on_change`` is called in the engine's background thread when ``take_change`` has something to report.
+    """
+
+    def __init__(self, pairings: Pairings, identity: bytes, on_change: Callable[[], object]) -> None:
+        self.pairings = pairings
+        self.alarm = EngineAlarm(self._poll)
+        self._identity = zre.identity_frame(identity)
+        self._on_change = on_change
+        self._reported: Mapping[str, Grant] | None = None
+        self._token = os.urandom(12).hex()
+        """The start of each ``User-Id`` that we give to a connection, and the name of our ZAP domain. A peer on the
+        plain port can send a ``User-Id`` of its own, but cannot know this token."""
+        self._prefix = self._token.encode()
+
+    def open(self) -> None:
+        """Begin to answer libzmq's questions about connections. Call this before ``binding``."""
+        self.pairings.refresh()
+        shared_zap_handler().register(self._token, self._name_connection)
+        self.alarm.set(clock.now() + _POLL_INTERVAL)
+
+    def close(self) -> None:
+        self.alarm.set(NEVER)
+        shared_zap_handler().unregister(self._token)
+
+    def _name_connection(self, request: ZapRequest) -> str:
+        # A socket's ZAP domain cannot be removed. So libzmq also asks about plain addresses that were bound later.
+        return self._token + encode_key(request.key) if request.key else "plain"
+
+    @contextmanager
+    def binding(self, inbox: zmq.Socket[bytes]) -> Iterator[None]:
+        """Encrypt the addresses that ``inbox`` binds within this block."""
+        inbox.setsockopt_string(zmq.ZAP_DOMAIN, self._token)
+        inbox.curve_secretkey = self.pairings.keys.secret.encode()
+        inbox.curve_server = True
+        try:
+            yield
+        finally:
+            inbox.curve_server = False
+
+    def guard_link(self, dealer: BareSocket, endpoint: Endpoint) -> None:
+        """Encrypt a connection to a peer, so that it works only if the other end has the key in ``endpoint``."""
+        dealer.set(zmq.ROUTING_ID, bytes((ENCRYPTED_IDENTITY,)) + self._identity[1:])
+        dealer.set(zmq.CURVE_SERVERKEY, endpoint.public_key.encode())
+        dealer.set(zmq.CURVE_PUBLICKEY, self.pairings.keys.public.encode())
+        dealer.set(zmq.CURVE_SECRETKEY, self.pairings.keys.secret.encode())
+
+    def sender_of(self, identity: bytes, frame: zmq.Frame) -> bytes:
+        """Translate an identity that isn't that of a plain 36/ZRE peer into the identity frame that the protocol code
+        expects: the plain identity, followed by the key that libzmq has verified. Empty if there is no such key."""
+        user = proven_key(frame)
+        if len(identity) != IDENTITY_SIZE or identity[0] != ENCRYPTED_IDENTITY or not user.startswith(self._prefix):
+            return b""
+        return b"\x01" + identity[1:] + user[len(self._prefix) :]
+
+    @staticmethod
+    def identity_of(sender: bytes) -> bytes:
+        """The reverse of ``sender_of``, for a reply on the sender's own connection."""
+        return bytes((ENCRYPTED_IDENTITY,)) + sender[1:IDENTITY_SIZE] if len(sender) > IDENTITY_SIZE else sender
+
+    def must_redirect(self, sender: bytes, hello: bytes) -> bool:
+        """Whether a HELLO has come to the plain port, but claims the key of a paired computer. If it introduces a new
+        computer, that computer is added first."""
+        try:
+            claim = read_claim(zre.decode_hello(hello).headers)
+        except DecodeError:
+            return False  # the protocol code counts it
+        if claim is None or sender == self._identity:  # a node with our UUID must be noticed; see ``collisions``
+            return False
+        key = public_key_in(claim.key)
+        if key not in self.pairings.grants:
+            self.pairings.refresh()
+            if claim.introduction:
+                self.pairings.learn(key, claim.introduction)
+        return len(sender) == IDENTITY_SIZE and key in self.pairings.grants
+
+    def take_change(self) -> PairingsChanged | None:
+        """Return the pairings, unless they are the same as at the last call. The caller holds the node's lock."""
+        grants = self.pairings.grants
+        if grants is self._reported:
+            return None
+        self._reported = grants
+        return PairingsChanged(tuple(grants.items()), self.pairings.introduction)
+
+    def _poll(self) -> None:
+        self.alarm.set(clock.now() + _POLL_INTERVAL)
+        self.pairings.refresh()
+        if self.pairings.grants is not self._reported:
+            self._on_change()

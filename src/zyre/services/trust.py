@@ -1,0 +1,39 @@
+"""The one check of all services: may this node serve a peer, or choose it? See ``core.admission.trust``.
+
+An *item* is what a program can open with ``open=True``, or a user can grant with ``zyre pair --only``. It has a kind,
+such as "function" or "state", and a name.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from zyre.core.host import Host
+    from zyre.identity import PeerId
+    from zyre.roster import Peer
+
+__all__ = ["admits", "open_item", "pairing_advice"]
+
+
+def admits(host: Host, peer: PeerId, kind: str = "", name: str = "") -> bool:
+    """Whether a peer is present, and admitted to an item; without an item, to the whole node. Any thread may call this,
+    but not with the node's lock."""
+    found = host.roster.get(peer)
+    return found is not None and host.machine.trust.admits(found, kind, name)
+
+
+def open_item(host: Host, kind: str, name: str) -> None:
+    """Admit strangers to an item, for the rest of the node's life."""
+    with host.calling("open") as driver:
+        driver.open_item(kind, name)
+
+
+def pairing_advice(peers: Iterable[Peer]) -> str:
+    """Say why these peers are refused, and what to do about it. Empty without peers."""
+    names = sorted({repr(peer.name) for peer in peers})
+    if not names:
+        return ""
+    listed = ", ".join(names[:3]) + (f" and {len(names) - 3} more" if len(names) > 3 else "")
+    return f"{listed} {'is' if len(names) == 1 else 'are'} here but not paired; run `zyre pair` on both"
