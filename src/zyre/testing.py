@@ -27,12 +27,14 @@ from typing import Any
 from zyre.config import DISCOVERY_PORT, NodeConfig
 from zyre.errors import UsageError
 from zyre.node import Node
+from zyre.security.grants import Grant
 from zyre.sim.checks.checkers import Checker, all_checkers, check_agreement
 from zyre.sim.computer import Box
 from zyre.sim.conditions import LAN, LOSSY_WIFI, PERFECT, WIFI, Conditions
 from zyre.sim.tasks import Task
 from zyre.sim.world import SimNode, World
 from zyre.support.deadline import require_seconds
+from zyre.valid_names import check_collection
 
 __all__ = ["LAN", "LOSSY_WIFI", "PERFECT", "WIFI", "Conditions", "Lan", "Task", "simulated"]
 
@@ -76,12 +78,20 @@ class Lan:
         config: NodeConfig | None = None,
         store: bool = False,
         start: bool = True,
+        paired: bool = True,
+        paired_for: Iterable[str] = (),
+        open: bool = False,
     ) -> Node:
         """Start a ``zyre.Node`` on a simulated computer of its own, or on the computer ``box`` (see ``lan.world.box``).
 
         With ``store=True``, the node has a simulated disk for durable messages. The disk keeps its content when the
         node dies; see ``restart``.
+
+        Simulated nodes are paired with each other. With ``paired=False``, the node is a stranger to the others. With
+        ``paired_for``, it is their friend for these names, as after ``zyre pair --only``. Strangers and friends are
+        paired among themselves only if they share a ``box``. ``open`` is the argument of ``zyre.Node``.
         """
+        names = frozenset(check_collection("paired_for", paired_for))
         sim = self.world.node(
             name,
             box=box,
@@ -94,6 +104,8 @@ class Lan:
             config=config,
             store=store,
             start=start,
+            grant=Grant(paired and not names, names),
+            open=open,
         )
         for boxes in self._separated:
             if sim.box not in boxes:

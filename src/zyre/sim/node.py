@@ -19,6 +19,7 @@ from zyre.fates import Fate
 from zyre.identity import PeerId
 from zyre.payload import Frame, encode_frames
 from zyre.roster import Roster
+from zyre.security.grants import PAIRED, Grant
 from zyre.sim.computer import Box, Power
 from zyre.sim.host import SimHost
 from zyre.sim.reader import Reader
@@ -82,9 +83,11 @@ class SimNode:
     ``zyre.Node``.
     """
 
-    def __init__(self, world: World, host: SimHost) -> None:
+    def __init__(self, world: World, host: SimHost, grant: Grant = PAIRED) -> None:
         self.world = world
         self.host = host
+        self.grant = grant
+        """The rights that this node and the paired nodes of the simulation give each other."""
         self.events: list[Event] = []
         """All events of the node, whether its program has read them or not."""
         self.kept: list[Kept] = []

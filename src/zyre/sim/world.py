@@ -19,6 +19,7 @@ from zyre.core.profile import NodeProfile
 from zyre.errors import UsageError
 from zyre.events import Event
 from zyre.identity import PeerId
+from zyre.security.grants import PAIRED, STRANGER, Grant
 from zyre.sim.clock import Agenda, BoxClock
 from zyre.sim.computer import Box, Port, Power
 from zyre.sim.conditions import LAN, Conditions
@@ -97,6 +98,7 @@ class World:
         self.numbers = count(1)
         """The counter from which actions take the unique numbers of their messages; see ``zyre.sim.actions``."""
         self._by_host: dict[SimHost, SimNode] = {}
+        self._unpaired: list[SimNode] = []
 
     # -- computers and nodes -------------------------------------------------------------------------------------
 
@@ -165,9 +167,11 @@ class World:
         incarnation: int | None = None,
         store: SimStore | bool = False,
         start: bool = True,
+        grant: Grant = PAIRED,
+        open: bool = False,
     ) -> SimNode:
         """Add a node, by default on a computer of its own. With ``store``, it has a simulated disk for durable
-        messages.
+        messages. With another ``grant``, it is a stranger or a friend of the paired nodes.
         """
         profile = NodeProfile.make(
             identity or self.new_identity(),
@@ -180,7 +184,8 @@ class World:
             config=config,
             incarnation=self._new_incarnation() if incarnation is None else incarnation,
             durable=store is not False,
-        )
+            is_open=open,
+        )._replace(presumes_paired=grant.everything)
         host = SimHost(
             self.network,
             box or self.box(),
@@ -191,7 +196,8 @@ class World:
             self._tap_for(profile),
             SimStore(self.agenda) if store is True else store or None,
         )
-        node = SimNode(self, host)
+        node = SimNode(self, host, grant)
+        self._pair(node)
         host.sending.on_blocked = partial(self._on_blocked, node)
         self.nodes.append(node)
         self._by_host[host] = node
@@ -199,6 +205,18 @@ class World:
         if start:
             node.start()
         return node
+
+    def _pair(self, new: SimNode) -> None:
+        """Tell a new node and the others their rights. Two paired nodes presume each other's, and need no entries."""
+        for other in self._unpaired if new.grant.everything else self.nodes:
+            if new.grant.everything or other.grant.everything:
+                grant = other.grant if new.grant.everything else new.grant
+            else:
+                grant = PAIRED if new.box is other.box else STRANGER
+            for node, peer in ((new, other), (other, new)):
+                node.machine.trust.grants = {**node.machine.trust.grants, peer.uuid: grant}
+        if not new.grant.everything:
+            self._unpaired.append(new)
 
     def new_identity(self) -> PeerId:
         """Return a random identity for a node, which depends only on the seed. Its UUID version field is 0, so it
@@ -240,6 +258,8 @@ class World:
             incarnation=max(len(self.nodes), self._new_incarnation() - int(behind * 1e9)),
             store=(node.host.store or False) if same_identity else node.host.store is not None,
             start=False,
+            grant=node.grant,
+            open=profile.is_open,
         )
         if port and port not in node.box.inboxes:
             again.transport.wanted_port = port
