@@ -51,7 +51,9 @@ def check_groups(machine: NodeMachine) -> None:
     for record in machine.directory:
         assert len(record.groups) <= limit
         assert record.state is PeerState.READY or not record.groups
-    assert 0 <= groups.status < 256
+    for view in map(machine.views.of, machine.directory):
+        assert 0 <= view.status < 256
+        assert set(view.groups) == {group for group in groups.own if not machine.views.hides(view, group)}
 
 
 def check_timers(machine: NodeMachine) -> None:

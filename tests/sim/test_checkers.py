@@ -209,14 +209,14 @@ def test_wrong_receivers_and_contents_are_detected(defect, why, monkeypatch):
 
 def test_repeated_greetings_are_detected():
     world, a, b = pair()
-    hello = [b.transport.identity, zre.pack_header(zre.HELLO, 1) + a.machine._own_hello.hello_to(_endpoint(a))]
+    hello = [b.transport.identity, zre.pack_header(zre.HELLO, 1) + a.machine._own_hello.hello_to(_record(a))]
     with pytest.raises(CheckFailed, match="no storm of greetings"):
         a.host.on_messages([hello] * 30)
     assert world.now() == 2.0
 
 
-def _endpoint(node):
-    return next(iter(node.machine.directory.by_id.values())).endpoint
+def _record(node):
+    return next(iter(node.machine.directory.by_id.values()))
 
 
 def _set_a_timer_far_ahead(a):

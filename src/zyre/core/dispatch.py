@@ -18,7 +18,7 @@ from zyre.identity import PeerId
 from zyre.large_content import LargeFrames
 from zyre.wire import zre
 from zyre.wire.extensions import decode_extension
-from zyre.wire.services import MARK, is_service_message
+from zyre.wire.services import FOR_STRANGERS, MARK, is_service_message
 from zyre.wire.zre import HEADER_SIZE
 
 __all__ = ["Dispatch", "ForGuests"]
@@ -80,7 +80,7 @@ class Dispatch(Part):
             return
         (record.counters_if_any or record.counters).received += 1
         if len(frames) > 3 and frames[2][:4] == MARK and is_service_message(frames[2:]):
-            if not self._directory.trust.admits_to_any(record):
+            if frames[2][-1] not in FOR_STRANGERS and not self._directory.trust.admits_to_any(record):
                 return
             if (handler := self.core_services.get(frames[2][-1])) is not None:
                 handler(record, frames, now)
@@ -124,6 +124,9 @@ class Dispatch(Part):
     def _on_shout(self, record: PeerRecord, frames: Sequence[bytes], now: float) -> None:
         group = zre.decode_shout_group(frames[1])
         if record.permitted is not None and not self._access_control.admits(record, group):
+            self._delivery.losses.on_forbidden(record, 1)
+            return
+        if not record.paired and not self._views.accepts(record, group):
             self._delivery.losses.on_forbidden(record, 1)
             return
         (record.counters_if_any or record.counters).received += 1

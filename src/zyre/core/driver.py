@@ -12,6 +12,8 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from itertools import count
 from typing import TYPE_CHECKING, Any, Final, Protocol, TypeAlias, TypeVar
 
+from zyre.core.admission.trust import Item
+from zyre.core.admission.views import PROGRAM
 from zyre.core.beacon import Source
 from zyre.core.circuits.effects import CircuitEffect
 from zyre.core.effects import (
@@ -115,7 +117,7 @@ class Driver:
 
     __slots__ = (
         "_alarm", "_alarm_at", "_bundles", "_clock", "_deliver", "_direct_links", "_directory", "_dispatch",
-        "_durable", "_effects", "_group_users", "_guests", "_handshake", "_is_observed", "_links", "_on_settled",
+        "_durable", "_effects", "_guests", "_handshake", "_is_observed", "_links", "_on_settled",
         "_outgoing", "_reliable", "_roster", "_sinks", "_store", "_take_events", "_tap", "_tickets", "_traffic",
         "_transport", "_warn", "_circuits", "flooded", "machine", "now", "subscriptions", "_skip_unread",
         "_on_refusal", "_last_receivers",
@@ -184,8 +186,6 @@ class Driver:
         self.now = clock.now()
         """The time of the last input."""
         self.subscriptions = Subscriptions()
-        self._group_users = {(group, "") for group in machine.own_groups}
-        """Pairs of a group and its user: the service that needs the group, or "" for the program."""
 
     def _record(self, name: str, *arguments: object) -> float:
         """Return the present time. If inputs are being recorded, pass this input to the recorder."""
@@ -279,17 +279,21 @@ class Driver:
 
     # -- calls of the program: membership ------------------------------------------------------------------------
 
-    def join(self, group: str, user: str = "") -> None:
-        """Join a group, and tell all peers. ``user`` is the service that needs the group, or "" for the program."""
-        self._group_users.add((group, user))
-        joined = self.machine.join(group, self._record("join", group))
+    def join(self, group: str, user: str = PROGRAM, item: Item | None = None) -> None:
+        """Join a group, and tell the peers; see ``Host.join``."""
+        is_plain = user == PROGRAM and item is None
+        now = self._record("join", group) if is_plain else self._record("change", "join", (group, user, item))
+        joined = self.machine.join(group, now, user, item and (item[0], item[1]))  # a journal replays it as a list
         self._settle()
         if joined:
             self._notify_own_change(Join, group)
 
+    def join_seen(self, group: str, user: str) -> None:
+        """See ``Host.join_seen``."""
+        self.join(group, user, None if self.machine.has_stranger(group) else ("group", group))
+
     def leave(self, group: str) -> None:
         """Leave a group, and tell all peers."""
-        self._group_users.discard((group, ""))
         left = self.machine.leave(group, self._record("leave", group))
         self._settle()
         if left:
@@ -298,9 +302,14 @@ class Driver:
     def release_group(self, group: str, user: str) -> None:
         """Leave a group that the service ``user`` does not need any more, unless another service or the program needs
         it."""
-        self._group_users.discard((group, user))
-        if all(other != group for other, _ in self._group_users):
+        self.remove_user(group, user)
+        if not self.machine.views.is_used(group):
             self.leave(group)
+
+    def remove_user(self, group: str, user: str) -> None:
+        """The first step of ``release_group``. A journal records the second one by itself."""
+        self.machine.release(group, user, self._record("change", "remove_user", (group, user)))
+        self._settle()
 
     def open_item(self, kind: str, name: str) -> None:
         """Admit strangers to one item, such as a function."""
@@ -308,11 +317,10 @@ class Driver:
 
     def has_program_joined(self, group: str) -> bool:
         """Whether the program itself has joined a group, and not only a service."""
-        return (group, "") in self._group_users
+        return self.machine.views.has_program_joined(group)
 
     def contest(self, group: str) -> None:
         """Join a group and become a candidate for its leadership."""
-        self._group_users.add((group, ""))
         joined = self.machine.contest(group, self._record("contest", group))
         self._settle()
         if joined:
@@ -346,6 +354,12 @@ class Driver:
         if former is not None:
             self._notify_own_headers({}, frozenset((name,)))
 
+    def restrict_header(self, name: str, kind: str, item: str | None) -> None:
+        """See ``Host.restrict_header``."""
+        now = self._record("change", "restrict_header", (name, kind, item))
+        self.machine.state_sync.restrict_header(name, kind, item, now)
+        self._settle()
+
     def _notify_own_headers(self, changed: Mapping[str, str], removed: frozenset[str]) -> None:
         self.subscriptions.notify([Updated(self.machine.identity, self.machine.name, FrozenDict(changed), removed)])
 
@@ -375,10 +389,10 @@ class Driver:
         self._record("change", "make_live", (group, keep_last))
         self._outgoing.live_groups.add(group, keep_last=keep_last)
 
-    def make_private(self, group: str) -> None:
-        """Send the shouts of a group to no node with another version of zyre's protocol."""
-        self._record("change", "make_private", (group,))
-        self.machine.make_private(group)
+    def make_private(self, group: str, item: Item) -> None:
+        """See ``Host.make_private``."""
+        self.machine.make_private(group, item, self._record("change", "make_private", (group, item)))
+        self._settle()
 
     def take_service_messages(self) -> None:
         """Deliver messages for services, for example the cluster clock, to subscribers from now on. Until then they are
@@ -437,10 +451,10 @@ class Driver:
         self.machine.reliable.refuse(messages)
         self._settle()
 
-    def call_roll(self, group: str) -> None:
+    def call_roll(self, group: str, only_admitted: bool = False) -> None:
         """Ask peers for the members of a group; see ``RollCalls``."""
-        self._record("change", "call_roll", (group,))
-        self.machine.roll_calls.ask(group)
+        self._record("change", "call_roll", (group, only_admitted))
+        self.machine.roll_calls.ask(group, only_admitted)
         self._settle()
 
     def ask_for_reports(self, peers: Sequence[PeerId]) -> dict[PeerId, tuple[int, int]]:
@@ -584,14 +598,14 @@ class Driver:
         """The peers that get the shouts to a group: its members, and the peers with a pattern that matches it."""
         roster, followers = self.roster, self.machine.followers(group)
         if not followers:
-            return roster.in_group(group)
+            return self.machine.without_excluded(roster.in_group(group), group)
         known_roster, known_key, receivers = self._last_receivers
         key = group, followers
         if roster is not known_roster or key != known_key:
             wanted = set(followers)
             receivers = Roster({peer.uuid: peer for peer in roster if group in peer.groups or peer.uuid in wanted})
             self._last_receivers = roster, key, receivers
-        return receivers
+        return self.machine.without_excluded(receivers, group)
 
     def miss_shouts(self, group: str, shouts: int) -> None:
         """Count shouts as missed by the absent members of a group, which get a Gap event if they return. A caller that

@@ -18,6 +18,7 @@ from zyre.support.deadline import require_seconds
 from zyre.support.haste import is_in_haste
 
 if TYPE_CHECKING:  # ``import zyre`` loads this module, but should not load the protocol itself
+    from zyre.core.admission.trust import Item
     from zyre.core.driver import Driver, Sink
     from zyre.core.messaging.outcome import Outcome
     from zyre.core.newest.slots import Slots
@@ -591,10 +592,30 @@ class Host(ABC):
         """Hold the node's lock while a method of the driver is called. Works before the start, too. Raises NodeStopped,
         with ``method`` in its message."""
 
-    def join(self, group: str, user: str = "") -> None:
-        """Join a group. ``user`` is the service that needs it, or "" for the program."""
+    def join(self, group: str, user: str = "", item: Item | None = None) -> None:
+        """Join a group. ``user`` is the service that needs it, or "" for the program. With ``item``, only the peers
+        that are admitted to this item see the membership, unless another user shows it to more peers."""
         with self.calling("join") as driver:
-            driver.join(group, user)
+            driver.join(group, user, item)
+
+    def join_seen(self, group: str, user: str) -> None:
+        """Join a group because a peer has joined it. That peer may hide the group from strangers, so this node shows
+        it to them only if one of them is a member. Call this again when a further peer joins."""
+        with self.calling("join") as driver:
+            driver.join_seen(group, user)
+
+    def make_private(self, group: str, item: Item = ("", "")) -> None:
+        """Keep a group from the peers that are not admitted to ``item``; by default, to the whole node. They do not see
+        it, whoever joins it, and no shout passes in either direction. Call this before anything joins the group."""
+        with self.calling("join") as driver:
+            driver.make_private(group, item)
+
+    def restrict_header(self, name: str, kind: str = "", item: str | None = "") -> None:
+        """Show a header only to the peers that are admitted to an item; by default, to the whole node. If ``item`` is
+        None, the header lists the names of items, separated by spaces, and each peer sees those that it may use. Call
+        this before the header is set."""
+        with self.calling("set_header") as driver:
+            driver.restrict_header(name, kind, item)
 
     def leave(self, group: str) -> None:
         with self.calling("leave") as driver:
@@ -715,7 +736,7 @@ class Host(ABC):
 
     def receivers(self, group: str) -> Roster:
         """The peers that get the shouts to a group: its members, and the peers with a pattern that matches it."""
-        if not self.machine.may_have_followers:
+        if not self.machine.may_have_followers and not self.machine.is_private(group):
             return self.roster.in_group(group)
         return self._find_receivers(group)
 
@@ -736,7 +757,7 @@ class Host(ABC):
         ("reliable" or "durable"). Shouts in that mode are buffered for them."""
         if not self.machine.gaps.absences.may_miss(group):
             return []
-        return self.ask(lambda machine: machine.gaps.absences.awaited(group, mode, self.protocol_time() - keep))
+        return self.ask(lambda machine: machine.gaps.awaited(group, mode, self.protocol_time() - keep))
 
     def refuse(self, messages: int) -> None:
         """Count messages that were not sent, because their receivers do not support reliable or durable messages."""

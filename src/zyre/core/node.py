@@ -13,8 +13,10 @@ from typing import Final
 
 from zyre.config import IN_ORDER, Timing
 from zyre.core.admission.access import AccessControl
+from zyre.core.admission.kept_values import may_get_kept
 from zyre.core.admission.own_hello import OwnHello
-from zyre.core.admission.trust import Trust
+from zyre.core.admission.trust import Item, Trust
+from zyre.core.admission.views import PROGRAM, Views
 from zyre.core.beacon import OwnEcho, Source
 from zyre.core.circuits.circuits import Circuits
 from zyre.core.discovery.announcer import Announcer
@@ -24,7 +26,7 @@ from zyre.core.discovery.lost_peers import LostPeers
 from zyre.core.discovery.network_change import NetworkChange
 from zyre.core.discovery.roll_call import RollCalls
 from zyre.core.dispatch import Dispatch
-from zyre.core.effects import Effect, LinkRefused, PeerRefused, Report
+from zyre.core.effects import Effect, ItemOpened, LinkRefused, PeerRefused, Report
 from zyre.core.elections.election_messages import Elections
 from zyre.core.elections.lease_voting import Leases
 from zyre.core.elections.polling.large_groups import LargeGroups
@@ -101,7 +103,7 @@ class NodeMachine:
         "direct_links", "directory", "dispatch", "durable", "effects", "events", "extensions", "guests", "handshake",
         "identity", "introductions", "leases", "name", "outgoing", "overlay", "reliable", "settled", "state_sync",
         "gaps", "transfers", "circuits", "_exits", "lost_peers", "newest_receiver", "newest_sender", "port",
-        "roll_calls", "_ways", "slow_peers", "trust",
+        "roll_calls", "_ways", "slow_peers", "trust", "views",
     )  # fmt: skip
 
     def __init__(self, profile: NodeProfile, signer: Signer | None = None) -> None:
@@ -115,15 +117,18 @@ class NodeMachine:
         """New events for the application."""
         self.asides: list[object] = []
         """New events that only subscribers (objects inside this package) get, not the application."""
-        self._groups = groups = Groups()
+        self.trust = Trust(profile)
+        self._groups = groups = Groups(self.trust)
+        self.views = Views(groups, self.trust)
         self._group_changes = groups.changes
         for group in profile.groups:
             groups.join(group)
+            self.views.use(group, PROGRAM, None)
+            self.views.update(group)
         self.counters = Counters()
         self.deadlines = self._timers = Deadlines[object]()
-        self.trust = Trust(profile)
         self.directory = Directory(profile.config.limits.peers, self.trust, proven=profile.proven)
-        self._own_hello = OwnHello(profile, groups)
+        self._own_hello = OwnHello(profile, self.views)
         self._delivery = Delivery(
             profile.config.limits, self.counters, self.asides, is_in_order=IN_ORDER in profile.extensions
         )
@@ -149,7 +154,7 @@ class NodeMachine:
         if not profile.extensions:
             self._ignore_patterns()
         self._exits = self.circuits.exits
-        self._report_handlers: dict[type, ReportHandler] = {}
+        self._report_handlers: dict[type, ReportHandler] = {ItemOpened: self._on_opened}
         self._timer_handlers: dict[type, ReportHandler] = {}
         for part in self._parts:
             self._handlers.update(part.handlers())
@@ -182,7 +187,7 @@ class NodeMachine:
         key_rotation = KeyRotation(shared, membership, self._announcer, links)
         self._ways = Switching(shared, membership.dialling, key_rotation, self.direct_links, self._recover)
         revocations = Revocations(shared, await_entries=membership.await_entries)
-        pairing = Pairing(shared, membership, self._access_control, self.asides)
+        pairing = Pairing(shared, membership, self._access_control)
         self.handshake = Handshake(
             shared,
             members.opening,
@@ -390,26 +395,30 @@ class NodeMachine:
 
     # -- calls of the application ----------------------------------------------------------------------------------
 
-    def join(self, group: str, now: float) -> bool:
-        """Join a group and tell all peers. Returns False if this node is already a member."""
-        if not self._groups.join(group):
-            return False
-        self._own_hello.changed()
-        self._announce(zre.JOIN, group)
-        self.state_sync.on_change(now)
-        self._elections.stand(group, now)
-        return True
+    def join(self, group: str, now: float, user: str = PROGRAM, item: Item | None = None) -> bool:
+        """Join a group and tell the peers; see ``Host.join``. Returns False if this node is already a member."""
+        self.views.use(group, user, item)
+        is_new = self._groups.join(group)
+        self.state_sync.announce(group, now)
+        if is_new:
+            self._elections.stand(group, now)
+        return is_new
+
+    def release(self, group: str, user: str, now: float) -> None:
+        """Note that a service does not need a group any more. If nobody else does, the caller must leave the group."""
+        self.views.release(group, user)
+        if self.views.is_used(group):
+            self.state_sync.announce(group, now)
 
     def leave(self, group: str, now: float) -> bool:
         """Leave a group, and tell all peers. Also ends this node's leadership and locks there. Returns False if this
         node is not a member."""
+        self.views.release(group, PROGRAM)
         if not self._groups.leave(group):
             return False
-        self._own_hello.changed()
         self._elections.withdraw(group)
         self.leases.withdraw(group)
-        self._announce(zre.LEAVE, group)
-        self.state_sync.on_change(now)
+        self.state_sync.announce(group, now)
         return True
 
     def is_candidate(self, group: str) -> bool:
@@ -420,19 +429,23 @@ class NodeMachine:
         """Join a group and become a candidate for its leadership, like libzyre's set_contest_in_group. Returns False if
         this node was already a member."""
         self._elections.enlist(group)
-        if group in self._groups.own:
+        is_new = self.join(group, now)
+        if not is_new:
             self._elections.stand(group, now)
-            return False
-        return self.join(group, now)
+        return is_new
 
-    def _announce(self, message_id: int, group: str) -> None:
-        fields = zre.encode_group_change(group, self._groups.status)
-        subscriptions = self._own_hello.subscriptions.encode() if message_id == zre.JOIN else b""
-        for record in self._membership.everyone():
-            # A peer that has not completed the handshake has not been sent a WANT message, which lists the groups of
-            # which we want only the newest shouts. So append that list to the JOIN.
-            self._delivery.keep_order(record)
-            self._delivery.send(record, message_id, fields if record.state is READY else fields + subscriptions)
+    def _on_opened(self, report: ItemOpened, now: float) -> None:
+        if report in self.trust.opened:
+            return
+        outsiders = self._elections.outsiders()
+        self.trust.opened |= {(report.kind, report.name)}
+        self.asides.append(report)
+        self.state_sync.on_opened(report.kind, now)
+        new_voters = sorted(outsiders - self._elections.outsiders())
+        self._group_changes += new_voters
+        # This node has ignored their votes so far. After an ASK, they treat it as a new member, too.
+        for peer in dict.fromkeys(voter.peer for voter in new_voters if voter.peer is not None):
+            self.state_sync.ask(self.directory.by_id[peer])
 
     def connect(self, endpoint: Endpoint, peer: PeerId | None, now: float) -> None:
         """Connect to the node at ``endpoint``, and reconnect whenever the connection is lost. ``peer`` is the node's
@@ -523,9 +536,33 @@ class NodeMachine:
         date, so the caller may keep them."""
         return self._groups.followers.by_id, self.guests.table.followers.by_id
 
-    def make_private(self, group: str) -> None:
+    def make_private(self, group: str, item: Item, now: float) -> None:
         """See ``Groups.private``."""
-        self._groups.private.add(group)
+        self._groups.private[group] = item
+        self.state_sync.announce(group, now)
+
+    @property
+    def networks(self) -> set[str]:
+        """See ``OwnHello.networks``."""
+        return self._own_hello.networks
+
+    def may_get_kept(self, record: PeerRecord, group: str, networks: set[str]) -> bool:
+        """Whether a peer may get a retained value of a group; see ``kept_values``."""
+        return not self._groups.excludes(record, group) and may_get_kept(record, networks, self._own_hello, self.trust)
+
+    def is_private(self, group: str) -> bool:
+        return group in self._groups.private
+
+    def without_excluded(self, peers: Roster, group: str) -> Roster:
+        """Remove the peers that a private group excludes, and their guests."""
+        if group not in self._groups.private:
+            return peers
+        excluded = {record.peer for record in self.directory if self._groups.excludes(record, group)}
+        return Roster({peer.uuid: peer for peer in peers if (peer.via or peer.uuid) not in excluded})
+
+    def has_stranger(self, group: str) -> bool:
+        """See ``Groups.has_stranger``."""
+        return self._groups.has_stranger(group)
 
     def followers(self, group: str) -> tuple[PeerId, ...]:
         """The present peers with a pattern that matches a group. They may also be members of it."""

@@ -48,10 +48,11 @@ class Shared(NamedTuple):
 class Component:
     """An object with direct access to the shared state."""
 
-    __slots__ = ("_counters", "_delivery", "_directory", "_events", "_groups", "_own_hello", "_timers")
+    __slots__ = ("_counters", "_delivery", "_directory", "_events", "_groups", "_own_hello", "_timers", "_views")
 
     def __init__(self, shared: Shared) -> None:
         self._own_hello = shared.own_hello
+        self._views = shared.own_hello.views
         self._groups = shared.groups
         self._directory = shared.directory
         self._delivery = shared.delivery

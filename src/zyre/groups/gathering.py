@@ -36,12 +36,22 @@ _POLL_INTERVAL: Final = 0.02
 class Gathering:
     """One wait for the members of ``group``, or for all peers if that is empty. It takes at least ``settle`` seconds.
 
-    The result has the name and address of each member that is still missing at the ``timeout``.
+    The result has the name and address of each member that is still missing at the ``timeout``. With
+    ``only_admitted``, strangers are not asked.
     """
 
-    def __init__(self, node: ServiceNode, group: str, timeout: float | None, settle: float = SETTLE) -> None:
+    def __init__(
+        self,
+        node: ServiceNode,
+        group: str,
+        timeout: float | None,
+        settle: float = SETTLE,
+        *,
+        only_admitted: bool = False,
+    ) -> None:
         require_started(runtime_of(node).host, "wait_for_all")
         self._host, self._group, self._settle = runtime_of(node).host, group, settle
+        self._only_admitted = only_admitted
         self._began = self._host.now()
         self._deadline = deadline_of(self._host.now, timeout)
         self._since = self._host.ask(lambda machine: machine.roll_calls.count)
@@ -66,10 +76,10 @@ class Gathering:
         now = self._host.now()
         with self._host.calling("wait_for_all") as driver:
             machine = driver.machine
-            witnesses = machine.roll_calls.witnesses()
+            witnesses = machine.roll_calls.witnesses(self._group, self._only_admitted)
             if witnesses != self._asked or (self._missing and now >= self._asked_at + _ROLL_CALL_INTERVAL):
                 self._asked, self._asked_at = witnesses, now
-                driver.call_roll(self._group)
+                driver.call_roll(self._group, self._only_admitted)
             answers = [machine.roll_calls.undiscovered(peer, self._group, self._since) for peer in witnesses]
             is_in_doubt = answers[0] is None if answers else is_connecting(machine)
             expects_far_peers = machine.circuits.expects_peers

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar
 from zyre.core.elections.lease_voting import FEATURE, LEADER
 from zyre.core.host import require_own_process
 from zyre.errors import GroupTimeout, InvalidConfig, InvalidType, LockTimeout, RecvTimeout
+from zyre.groups.admission import advice_for, is_admitted, open_if_asked
 from zyre.groups.changes import AsyncChanges, BaseChanges, Changes
 from zyre.groups.leaders import leader_watch
 from zyre.groups.lock_table import LockTable
@@ -50,10 +51,11 @@ _log = logging.getLogger("zyre")
 class BaseGroup:
     """The methods that Group and AsyncGroup have in common. None of the public ones waits."""
 
-    def __init__(self, node: Member, name: str, *, include_self: bool = False) -> None:
+    def __init__(self, node: Member, name: str, *, include_self: bool = False, open: bool = False) -> None:
         self.name = check_group(name)
         self.include_self = include_self
         self._node = node
+        open_if_asked(runtime_of(node).host, open, self.name)
 
     def join(self, *, newest: bool | None = None) -> None:
         """Join the group. ``Node.join`` explains ``newest``."""
@@ -63,25 +65,28 @@ class BaseGroup:
         """Leave the group."""
         self._node.leave(self.name)
 
-    def contest(self, size: int | None = None, lease: float = 3.0) -> None:
+    def contest(self, size: int | None = None, lease: float = 3.0, *, open: bool = False) -> None:
         """Join the group and become a candidate for its leadership.
 
-        Without ``size``, libzyre's election decides: plain ZRE peers take part, and the lowest UUID wins. If the
-        network splits, each side has its own leader.
+        Without ``size``, libzyre's election decides: the lowest UUID wins. If the network splits, each side has its own
+        leader.
 
         With ``size``, the largest number of members that the group can have, a leader needs the votes of a majority of
         ``size``. So there is at most one leader, even if the network splits. It leads for ``lease`` seconds, and renews
         this lease automatically. Only nodes of this package take part, and all candidates must use equal values for
         ``size`` and ``lease``.
 
+        Only paired members take part. With ``open=True``, strangers do, too; nodes of libzyre need that.
+
         In both cases the Leader event contains a term and a fencing token, which increase with each leader. Raises
         InvalidConfig, and UsageError if a large group has far more members than ``size``.
         """
         if size is None:
-            self._node.contest(self.name)
+            self._node.contest(self.name, open=open)
             return
         _check_vote(size, lease)
         VoteLimit(self._node, "group.contest").require(self.name, size)
+        open_if_asked(runtime_of(self._node).host, open, self.name, LEADER)
         self._node.join(self.name)
         if FEATURE not in runtime_of(self._node).host.machine.extensions:
             _log.warning("%s cannot become the leader of %r: %s", self._node.name, self.name, NO_VOTE)
@@ -119,34 +124,43 @@ class BaseGroup:
             peers[node.uuid] = Peer(node.uuid, node.name, node.endpoint, headers, node.groups, "self")
         return runtime_of(node).last_messages.seen(Roster(peers))
 
-    async def _wait_for(self, members: int, timeout: float | None, new_parker: NewParker) -> Roster:
+    @property
+    def _admitted(self) -> Roster:
+        host = runtime_of(self._node).host
+        return Roster({peer.uuid: peer for peer in self.members if is_admitted(host, peer, self.name)})
+
+    async def _wait_for(
+        self, members: int, timeout: float | None, new_parker: NewParker, *, only_admitted: bool = False
+    ) -> Roster:
         _check_members(members)
         runtime_of(self._node).last_messages.on_wait()
         if timeout is None:
             try:
-                return await self._wait_for(members, SILENCE, new_parker)
+                return await self._wait_for(members, SILENCE, new_parker, only_admitted=only_admitted)
             except GroupTimeout as cause:
                 explain_wait(cause)
         host = require_own_process(runtime_of(self._node).host, "group")
         deadline = deadline_of(host.now, timeout)
         with BaseChanges(host, self.name, self.include_self) as changes:
-            while len(changes.members) < members:
+            while (count := len(self._admitted if only_admitted else changes.members)) < members:
                 try:
                     left = seconds_until(host.now, deadline)
                     await take_in_task(changes.get_nowait, changes, host.now, left, new_parker)
                 except RecvTimeout:
-                    raise GroupTimeout(self.name, members, len(changes.members)) from None
+                    advice = advice_for(host, self.name) if only_admitted else ""
+                    raise GroupTimeout(self.name, members, count, advice=advice) from None
         return self.members
 
     async def _wait_for_all(self, timeout: float | None, new_parker: NewParker) -> Roster:
         from zyre.groups.gathering import Gathering
 
-        now = runtime_of(self._node).host.now
-        deadline = deadline_of(now, timeout)
+        host = runtime_of(self._node).host
+        deadline = deadline_of(host.now, timeout)
         counts_self = self.include_self and self.name in self._node.groups
-        await self._wait_for(1 + counts_self, timeout, new_parker)
-        missing = await Gathering(self._node, self.name, seconds_until(now, deadline)).wait_async(new_parker)
-        members = self.members
+        await self._wait_for(1 + counts_self, timeout, new_parker, only_admitted=True)
+        gathering = Gathering(self._node, self.name, seconds_until(host.now, deadline), only_admitted=True)
+        missing = await gathering.wait_async(new_parker)
+        members = self._admitted
         if missing:
             raise GroupTimeout(self.name, len(members) + len(missing), len(members), tuple(missing))
         return members
@@ -242,7 +256,7 @@ class Group(BaseGroup):
         Raises LockTimeout, NodeStopped."""
         return run(self._wait_for_leader(timeout, self._blocking))
 
-    def lock(self, name: str, *, size: int | None = None, lease: float = 10.0) -> Lock:
+    def lock(self, name: str, *, size: int | None = None, lease: float = 10.0, open: bool = False) -> Lock:
         """A lock that at most one member of the group holds, for ``lease`` seconds. The node renews it automatically.
 
             group = node.group("DOORS")
@@ -254,24 +268,26 @@ class Group(BaseGroup):
 
         ``size`` is the largest number of members that the group can have; a majority of them must agree. Without
         ``size``, a majority of the members that this node can see is enough, so during a network partition both sides
-        can hold the lock. All users of the lock must pass the same ``size`` and ``lease``. Only nodes of this package
-        vote.
+        can hold the lock. All users of the lock must pass the same ``size`` and ``lease``. Only paired nodes of this
+        package vote. With ``open=True``, strangers may vote and take this lock, too.
 
         The lock also keeps out the other threads and tasks of this program, which get it in the order of their arrival.
         Its holder may enter again. Raises InvalidName, InvalidConfig. Acquiring the lock raises UsageError if a large
         group has far more members than ``size``.
         """
         _check_vote(1 if size is None else size, lease)
+        open_if_asked(runtime_of(self._node).host, open, self.name, check_group(name))
         return Lock(self._node, self._lock_table, self.name, name, lease, size or 0)
 
     def wait_for(self, members: int, timeout: float | None = None) -> Roster:
-        """Wait until the group has at least ``members`` members, and return all members. Raises GroupTimeout,
-        NodeStopped."""
+        """Wait until the group has at least ``members`` members, and return all members. Strangers count, because
+        they get shouts. Raises GroupTimeout, NodeStopped."""
         return run(self._wait_for(members, timeout, self._blocking))
 
     def wait_for_all(self, timeout: float | None = 10.0) -> Roster:
         """Wait until the group has another member, and then until this node has discovered all members that its peers
-        know. Returns the members. Raises GroupTimeout, which names the missing members, and NodeStopped."""
+        know. Returns the members. Strangers do not count, unless the group is open. Raises GroupTimeout, which names
+        the missing members, and NodeStopped."""
         return run(self._wait_for_all(timeout, self._blocking))
 
     def barrier(self, name: str, size: int, timeout: float | None = None) -> float:
@@ -322,9 +338,10 @@ class AsyncGroup(BaseGroup):
         Raises LockTimeout, NodeStopped."""
         return await self._wait_for_leader(timeout, new_async_parker)
 
-    def lock(self, name: str, *, size: int | None = None, lease: float = 10.0) -> AsyncLock:
+    def lock(self, name: str, *, size: int | None = None, lease: float = 10.0, open: bool = False) -> AsyncLock:
         """A lock that at most one member of the group holds at a time. ``Group.lock`` explains the arguments."""
         _check_vote(1 if size is None else size, lease)
+        open_if_asked(runtime_of(self._node).host, open, self.name, check_group(name))
         return AsyncLock(self._node, self._lock_table, self.name, name, lease, size or 0)
 
     async def wait_for(self, members: int, timeout: float | None = None) -> Roster:

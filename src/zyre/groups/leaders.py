@@ -10,9 +10,9 @@ from zyre.core.elections.lease_voting import LEADER
 from zyre.core.host import Host, require_own_process, why_ended
 from zyre.errors import LockTimeout, RecvTimeout, WouldBlock
 from zyre.events import Leader
+from zyre.groups.admission import advice_for
 from zyre.groups.waiting import Attention
 from zyre.identity import LeaderId
-from zyre.peer_versions import upgrade_advice
 from zyre.roster import Leadership
 
 __all__ = ["LeaderWatch", "leader_watch"]
@@ -60,7 +60,6 @@ def leader_watch(host: Host, group: str, timeout: float | None) -> Iterator[Lead
     try:
         yield watch
     except RecvTimeout:
-        advice = upgrade_advice(host.roster.in_group(group))
-        raise LockTimeout(group, LEADER, timeout or 0.0, advice=advice) from None
+        raise LockTimeout(group, LEADER, timeout or 0.0, advice=advice_for(host, group, LEADER)) from None
     finally:
         host.unsubscribe(watch)

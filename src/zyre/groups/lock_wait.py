@@ -7,9 +7,9 @@ from typing import Final
 
 from zyre.core.host import Host
 from zyre.errors import LockTimeout
+from zyre.groups.admission import advice_for, is_admitted
 from zyre.groups.lock_queue import Turn
 from zyre.groups.lock_table import Key, LockTable
-from zyre.peer_versions import upgrade_advice
 from zyre.support.deadline import deadline_of
 from zyre.support.system.callers import Caller, describe
 from zyre.waiting.waits import SILENCE
@@ -78,7 +78,7 @@ class LockWait:
     def _timed_out(self) -> LockTimeout:
         holder, timeout = self.turn.queue.holder, self._timeout or 0.0
         if holder is None or holder is self.turn:
-            return LockTimeout(*self._key, timeout, advice=upgrade_advice(self._host.roster.in_group(self._key[0])))
+            return LockTimeout(*self._key, timeout, advice=advice_for(self._host, *self._key))
         why = f"{describe(holder.caller)} of this program did not release it within {timeout:g} s"
         return LockTimeout(*self._key, timeout, why)
 
@@ -107,7 +107,7 @@ class LockWait:
         if host.ask(lambda machine: machine.leases.has_voted_for_another(group, name, host.protocol_time())):
             return
         members = host.roster.nodes.in_group(group)
-        present = 1 + sum(bool(peer.extensions) for peer in members)
+        present = 1 + sum(bool(peer.extensions) and is_admitted(host, peer, group, name) for peer in members)
         left = host.ask(lambda machine: machine.leases.votes_from(self._lease)) - host.protocol_time()
         if left >= _MIN_WARNED_WAIT_SECONDS and not self._table.has_explained_start:
             self._table.has_explained_start = True
@@ -128,5 +128,5 @@ class LockWait:
                 group,
                 self._size // 2 + 1,
                 present,
-                upgrade_advice(members),
+                advice_for(host, group, name),
             )

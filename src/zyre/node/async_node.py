@@ -294,18 +294,18 @@ class AsyncNode(BaseNode, AsyncBulk, AsyncCaller, AsyncTopics, AsyncFunctions):
         return Receipts.of(sent)
 
     def group(
-        self, name: str, *, include_self: bool = False, live: bool = False, keep_last: bool = False
+        self, name: str, *, include_self: bool = False, live: bool = False, keep_last: bool = False, open: bool = False
     ) -> AsyncGroup:
         """Return a group as an object. It shows the members and their changes, and can wait for them. The node need not
         be a member.
 
         With ``include_self``, this node counts as a member if it has joined. Raises InvalidName.
-        ``Node.group`` explains ``live`` and ``keep_last``.
+        ``Node.group`` explains ``live``, ``keep_last`` and ``open``.
         """
         from zyre.groups import AsyncGroup
 
         self._make_live(name, live=live, keep_last=keep_last)
-        return AsyncGroup(self, name, include_self=include_self)
+        return AsyncGroup(self, name, include_self=include_self, open=open)
 
     async def wait_for(self, peer: object, timeout: float | None = None) -> Peer:
         """Wait until a peer is present, and return it. ``Node.wait_for`` explains the arguments."""

@@ -352,17 +352,21 @@ class BaseNode(Offering, Registering, Sends, Services):
         self._note(lambda node: node.leave(group))
         self._end_conflation(group)
 
-    def contest(self, group: str) -> None:
+    def contest(self, group: str, *, open: bool = False) -> None:
         """Join a group and become a candidate for its leader.
 
-        All members get the result as a Leader event. The candidate with the lowest uuid wins. Nodes of libzyre can take
-        part (``set_contest_in_group``). To withdraw, leave the group. Raises InvalidName.
+        All members get the result as a Leader event. The candidate with the lowest uuid wins. Only paired members take
+        part. With ``open=True``, strangers do, too, such as nodes of libzyre (``set_contest_in_group``). To withdraw,
+        leave the group. Raises InvalidName.
         """
+        from zyre.core.elections.lease_state import LEADER
+        from zyre.groups.admission import open_if_asked
         from zyre.groups.votes import VoteLimit
 
         VoteLimit(self, "node.contest").require(self._node_runtime.joinable(group))
+        open_if_asked(self._host, open, group, LEADER)
         self._host.contest(group)
-        self._note(lambda node: node.contest(group))
+        self._note(lambda node: node.contest(group, open=open))
 
     def connect(self, endpoint: str, peer: object = None, public_key: str | None = None) -> None:
         """Connect to the node at ``endpoint``, which this node cannot discover by itself, for example in another

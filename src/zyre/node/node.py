@@ -307,7 +307,9 @@ class Node(BaseNode, Bulk, Caller, Topics, Functions):
         self._node_runtime.last_messages.count_receivers(group, sent)
         return taken_by(sent)
 
-    def group(self, name: str, *, include_self: bool = False, live: bool = False, keep_last: bool = False) -> Group:
+    def group(
+        self, name: str, *, include_self: bool = False, live: bool = False, keep_last: bool = False, open: bool = False
+    ) -> Group:
         """Return a group as an object. It shows the members and their changes, and can wait for them. The node need not
         be a member.
 
@@ -320,11 +322,13 @@ class Node(BaseNode, Bulk, Caller, Topics, Functions):
         With ``live=True``, this node's shouts to the group never wait, and a slow member gets only the newest one, such
         as the latest frame of a camera. ``keep_last=True`` does the same, and also gives the last shout to members that
         join later. Both last until the node stops, and apply to ``node.shout(name, ...)``, too.
+
+        With ``open=True``, strangers take part in the group's elections, locks and barriers, until the node stops.
         """
         from zyre.groups import Group  # imported only here, because most programs do not use it
 
         self._make_live(name, live=live, keep_last=keep_last)
-        return Group(self, name, include_self=include_self)
+        return Group(self, name, include_self=include_self, open=open)
 
     def wait_for(self, peer: object, timeout: float | None = None) -> Peer:
         """Wait until a peer is present, and return it.

@@ -368,6 +368,9 @@ def _keep(driver: Driver, inputs: list[Record]) -> None:
 
 #: Inputs of the kind CHANGE begin with the name of a method. This table maps each recorded name to that method.
 _CHANGES: Final[dict[str, Callable[..., object]]] = {
+    "join": Driver.join,
+    "remove_user": Driver.remove_user,
+    "restrict_header": Driver.restrict_header,
     "remove_header": Driver.remove_header,
     "claim": Driver.claim,
     "unclaim": Driver.unclaim,

@@ -5,6 +5,8 @@ A node with retained values announces that in a header, and subscribers query it
 patterns. A reply never overtakes the shout that carried the same value. A subscriber that has received the shout can
 therefore drop the reply as a duplicate; see ``Reader.add_retained``.
 
+Strangers get a value only in the networks in which it was published; see ``core.admission.kept_values``.
+
 In a large cluster, a new subscriber may receive a delayed older shout and miss the newer ones. It cannot tell whether
 that shout is older or newer than the reply, so it sends a second query, ``Check``, to find out.
 """
@@ -35,6 +37,7 @@ from zyre.wire.services import RETAINED
 
 if TYPE_CHECKING:
     from zyre.core.node import NodeMachine
+    from zyre.core.peers.peer import PeerRecord
 
 __all__ = ["Retained"]
 
@@ -51,6 +54,7 @@ class _Kept(NamedTuple):
     frames: tuple[bytes, ...]
     published_at: float
     receipts: Receipts
+    networks: set[str]
 
 
 class _Query(NamedTuple):
@@ -59,10 +63,20 @@ class _Query(NamedTuple):
     """The token of a ``Check``. None for a query that came from an ``Ask``."""
 
 
-def _is_permitted(peer: PeerId, topic: str, machine: NodeMachine) -> bool:
-    """Whether the certificate of a peer allows a group."""
+def _permitted(peer: PeerId, topic: str, machine: NodeMachine) -> PeerRecord | None:
+    """The record of a peer, if it is connected and its certificate allows a group."""
     record = machine.directory.by_id.get(peer)
-    return record is not None and (record.permitted is None or permits(record.permitted, topic))
+    return record if record is not None and (record.permitted is None or permits(record.permitted, topic)) else None
+
+
+def _may_get(peer: PeerId, topic: str, value: _Kept, machine: NodeMachine) -> bool:
+    record = _permitted(peer, topic, machine)
+    return record is not None and machine.may_get_kept(record, topic, value.networks)
+
+
+def _may_give(peer: PeerId, topic: str, machine: NodeMachine) -> bool:
+    record = _permitted(peer, topic, machine)
+    return record is not None and machine.views.accepts(record, topic)
 
 
 class Retained:
@@ -107,7 +121,7 @@ class Retained:
         if not self._sending[topic]:
             del self._sending[topic]
         if receipts is not None:
-            self._values[topic] = _Kept(frames, self._host.now(), receipts)
+            self._values[topic] = _Kept(frames, self._host.now(), receipts, self._host.machine.networks)
             self.latest.add(topic)
 
     def give_own(self, reader: Reader) -> None:
@@ -131,7 +145,7 @@ class Retained:
             topic, token = query
             value = self._values.get(topic) if token is None or topic in self.latest else None
             # ``host.ask`` also flushes the batched shouts, so the reply cannot overtake them.
-            if value and self._host.ask(partial(_is_permitted, peer, topic)):
+            if value and self._host.ask(partial(_may_get, peer, topic, value)):
                 age = int((self._host.now() - value.published_at) * 1e6)
                 answer = Value(age, topic, value.frames) if token is None else Latest(token, topic, value.frames)
                 self._last_messages.count_receivers(topic, 1)
@@ -163,7 +177,7 @@ class Retained:
     def _on_value(self, sender: Peer, topic: str, frames: tuple[bytes, ...], published_at: float) -> None:
         # ``host.ask`` waits for the node's lock. When it returns, all shouts that arrived before this value have
         # reached their subscriptions, so duplicates can be detected.
-        if self._host.ask(partial(_is_permitted, sender.uuid, topic)):
+        if self._host.ask(partial(_may_give, sender.uuid, topic)):
             batch = _batch_of(Shout(sender.uuid, sender.name, topic, frames))
             met_at = self.met_at.get(sender.uuid, 0.0)
             doubts = [reader.add_retained(batch, published_at, met_at) for reader in self._readers_of(topic)]
@@ -171,7 +185,7 @@ class Retained:
                 self._queries.append((sender.uuid, Check(math.ceil(self._host.now() * 1e6), topic)))
 
     def _on_latest(self, sender: Peer, latest: Latest) -> None:
-        if self._host.ask(partial(_is_permitted, sender.uuid, latest.topic)):
+        if self._host.ask(partial(_may_give, sender.uuid, latest.topic)):
             batch = _batch_of(Shout(sender.uuid, sender.name, latest.topic, latest.content))
             for reader in self._readers_of(latest.topic):
                 reader.add_latest(batch, min(latest.token / 1e6, self._host.now()))

@@ -20,6 +20,7 @@ __all__ = [
     "EVENTLOG",
     "FILES",
     "FIRSTS",
+    "FOR_STRANGERS",
     "JOBS",
     "KNOCK",
     "LOGS",
@@ -57,6 +58,8 @@ CUSTOM: Final = 15  # services that programs define; see zyre.services
 SHARE: Final = 16
 FIRSTS: Final = 17
 RETAINED: Final = 18
+#: The services that only carry published messages. Strangers may use them, although nothing is open.
+FOR_STRANGERS: Final = frozenset({RETAINED})
 
 
 def is_service_message(content: Sequence[bytes | memoryview]) -> bool:

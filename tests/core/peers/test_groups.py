@@ -1,26 +1,29 @@
 from hypothesis import given
 from hypothesis import strategies as st
 
-from tests.core.rig import peer_id, peer_record
+from tests.core.rig import OWN, peer_id, peer_record
+from zyre.core.admission.trust import Trust
 from zyre.core.peers.groups import Departure, Groups
+from zyre.core.profile import NodeProfile
+
+TRUST = Trust(NodeProfile.make(OWN))
 
 
-def test_only_real_changes_increment_the_status():
-    groups = Groups()
+def test_join_and_leave_report_only_real_changes():
+    groups = Groups(TRUST)
     changed = [groups.join("A"), groups.join("A"), groups.leave("B"), groups.leave("A"), groups.leave("A")]
     assert changed == [True, False, False, True, False]
-    assert groups.status == 2
 
 
 def test_own_groups_keep_the_order_of_joining():
-    groups = Groups()
+    groups = Groups(TRUST)
     for name in ("B", "A", "C"):
         groups.join(name)
     assert list(groups.own) == ["B", "A", "C"]
 
 
 def test_a_group_change_renews_the_snapshot_of_a_peer():
-    groups, one = Groups(), peer_record()
+    groups, one = Groups(TRUST), peer_record()
     before = one.to_public()
     assert groups.enter(one, "A")
     assert not groups.enter(one, "A")
@@ -33,7 +36,7 @@ def test_a_group_change_renews_the_snapshot_of_a_peer():
 
 @given(st.lists(st.tuples(st.sampled_from("er"), st.integers(1, 3), st.sampled_from("ABC")), max_size=40))
 def test_groups_by_peer_and_peers_by_group_agree(steps):
-    groups, records = Groups(), {number: peer_record(number) for number in (1, 2, 3)}
+    groups, records = Groups(TRUST), {number: peer_record(number) for number in (1, 2, 3)}
     for verb, number, group in steps:
         (groups.enter if verb == "e" else groups.exit)(records[number], group)
     for number, one in records.items():
@@ -42,7 +45,7 @@ def test_groups_by_peer_and_peers_by_group_agree(steps):
 
 
 def test_a_removed_peer_leaves_its_groups_in_sorted_order():
-    groups, one = Groups(), peer_record()
+    groups, one = Groups(TRUST), peer_record()
     names = [f"group{number}" for number in range(50)]
     for name in names:
         groups.enter(one, name)
@@ -54,6 +57,6 @@ def test_a_removed_peer_leaves_its_groups_in_sorted_order():
 
 
 def test_a_wrong_status_of_a_peer_is_reported_and_taken_over():
-    groups, one = Groups(), peer_record()
+    groups, one = Groups(TRUST), peer_record()
     one.status = 254
     assert [groups.accept_status(one, status) for status in (255, 0, 1, 7, 8)] == [True, True, True, False, True]

@@ -269,9 +269,7 @@ def repeat_hello(node, peer, **changes):
 
     def send(machine):
         record = machine.directory.by_id[peer.uuid]
-        hello = zre.decode_hello(
-            zre.pack_header(zre.HELLO, 1) + machine._own_hello.hello_to(record.endpoint, answer="")
-        )
+        hello = zre.decode_hello(zre.pack_header(zre.HELLO, 1) + machine._own_hello.hello_to(record, answer=""))
         machine._delivery.send(record, zre.HELLO, zre.encode_hello(replace(hello, **changes)))
         node._host._driver._settle()
 

@@ -3,11 +3,13 @@ can reach the node."""
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from typing import Final
 
-from zyre.core.newest.subscription import SUBSCRIPTIONS_HEADER
-from zyre.core.own_addresses import Locality, without_scope
-from zyre.core.peers.groups import Groups
+from zyre.core.admission.views import View, Views
+from zyre.core.newest.subscription import SUBSCRIPTIONS_HEADER, format_subscriptions, read_subscriptions
+from zyre.core.own_addresses import Locality, is_loopback, without_scope
+from zyre.core.peers.peer import PeerRecord
 from zyre.core.profile import NodeProfile
 from zyre.endpoint import Endpoint
 from zyre.wire import zre
@@ -44,7 +46,7 @@ class OwnHello:
         "_certificate",
         "_cluster",
         "_extensions",
-        "_groups",
+        "views",
         "_hellos",
         "_incarnation",
         "_name",
@@ -53,13 +55,14 @@ class OwnHello:
         "_routes",
         "headers",
         "locality",
+        "networks",
         "public_headers",
         "version",
-        "subscriptions",
+        "_subscriptions",
         "_introduction",
     )
 
-    def __init__(self, profile: NodeProfile, groups: Groups) -> None:
+    def __init__(self, profile: NodeProfile, views: Views) -> None:
         self.headers = dict(profile.headers)
         if profile.public_key:
             self.headers[PUBLIC_KEY_HEADER] = profile.public_key
@@ -67,7 +70,7 @@ class OwnHello:
         """The headers that the applications of peers can see, without those that the protocol uses itself."""
         self.version = 0
         """Incremented at each change of this node's groups or headers."""
-        self.subscriptions = ""
+        self._subscriptions = ""
         """The program's conflated subscriptions: the messages of which it wants only the newest."""
         self._name = profile.name
         self._package_version = profile.version
@@ -75,15 +78,18 @@ class OwnHello:
         self._certificate = profile.certificate
         self._introduction = ""
         self._extensions = profile.extensions
-        self._groups = groups
+        self.views = views
         self.locality: Locality | None = None
         """This node's addresses; None before it has started."""
+        self.networks: set[str] = set()
+        """This node's addresses beyond loopback; see ``kept_values``. A move replaces the set, unless it is empty: what
+        a program publishes while its computer is still booting belongs to the first network."""
         self._incarnation = profile.incarnation if profile.extensions else 0
         self._common_endpoint: str | None = None
         """This node's endpoint, if all peers can use the same one; otherwise None."""
         self._routes: dict[str, str] = {}
         """For each host outside of the local networks: the address of this node that the host can reach."""
-        self._hellos: dict[tuple[str, str | None, str], bytes] = {}
+        self._hellos: dict[tuple[View, str, str | None, str], bytes] = {}
 
     @property
     def certificate(self) -> str:
@@ -92,6 +98,10 @@ class OwnHello:
     def move(self, locality: Locality) -> None:
         """Replace this node's addresses after a change of the network."""
         self.locality = locality
+        if addresses := {address for address in locality.addresses if not is_loopback(address)}:
+            if self.networks:
+                self.networks = set()
+            self.networks |= addresses
         self._common_endpoint = locality.told_to_all
         self._routes.clear()
         self._hellos.clear()
@@ -112,7 +122,7 @@ class OwnHello:
         self._hellos.clear()
 
     def set_subscriptions(self, subscriptions: str) -> None:
-        self.subscriptions = subscriptions
+        self._subscriptions = subscriptions
         self._hellos.clear()
 
     def set_header(self, name: str, value: str) -> None:
@@ -134,6 +144,17 @@ class OwnHello:
         self.version += 1
         self.public_headers = application_headers(self.headers)
         self._hellos.clear()
+
+    def headers_for(self, view: View) -> Mapping[str, str]:
+        """The part of ``public_headers`` that the peers of a view may see."""
+        return self.views.visible_headers(view, self.public_headers)
+
+    def subscriptions_for(self, view: View) -> str:
+        """The conflated subscriptions, without those that name a hidden group."""
+        if view.paired:
+            return self._subscriptions
+        visible = (one for one in read_subscriptions(self._subscriptions) if not self.views.hides(view, one.group))
+        return format_subscriptions(visible, len(self._subscriptions))
 
     def endpoint_for(self, endpoint: Endpoint) -> str:
         """This node's endpoint, with the address that a peer at ``endpoint`` can reach."""
@@ -158,32 +179,33 @@ class OwnHello:
             and without_scope(endpoint.host) in locality.own_addresses
         )
 
-    def hello_to(self, endpoint: Endpoint, *, answer: str | None = None) -> bytes:
-        """Encode a HELLO for a peer at ``endpoint``. If ``answer`` is not None, the HELLO is marked as a reply to the
-        peer's HELLO; ``hello`` has the details."""
-        return self.hello(self.endpoint_for(endpoint), answer)
+    def hello_to(self, record: PeerRecord, *, answer: str | None = None) -> bytes:
+        """Encode a HELLO for a peer. If ``answer`` is not None, the HELLO is marked as a reply to the peer's HELLO;
+        ``hello`` has the details."""
+        return self.hello(record, self.endpoint_for(record.endpoint), answer)
 
-    def hello(self, where: str, answer: str | None = None, dialled: str = "") -> bytes:
-        """Encode a HELLO that names ``where`` as this node's endpoint.
+    def hello(self, record: PeerRecord, where: str, answer: str | None = None, dialled: str = "") -> bytes:
+        """Encode a HELLO for a peer, which names ``where`` as this node's endpoint.
 
         If ``answer`` is not None, the HELLO is marked as a reply, which only peers with an incarnation
         understand. ``answer`` then echoes the endpoint that the peer has dialled, or is empty if the peer named none.
         ``dialled`` is the endpoint to which this node's application has requested a connection, for the peer to echo.
         """
-        what = where, answer, dialled
+        view = self.views.of(record)
+        what = view, where, answer, dialled
         hello = self._hellos.get(what)
         if hello is None:
             if len(self._hellos) >= _MAX_CACHED_HELLOS:
                 self._hellos.clear()
-            hello = self._hellos[what] = self._encode(where, answer is not None, answer or dialled)
+            hello = self._hellos[what] = self._encode(view, where, answer is not None, answer or dialled)
         return hello
 
-    def _encode(self, endpoint: str, answer: bool, dialled: str) -> bytes:
-        headers = with_version(self.headers, self._package_version)
+    def _encode(self, view: View, endpoint: str, answer: bool, dialled: str) -> bytes:
+        headers = with_version(self.views.visible_headers(view, self.headers), self._package_version)
         if self._extensions:
             headers[EXTENSION_HEADER] = format_extensions(self._extensions)
-        if self.subscriptions:
-            headers[SUBSCRIPTIONS_HEADER] = self.subscriptions
+        if subscriptions := self.subscriptions_for(view):
+            headers[SUBSCRIPTIONS_HEADER] = subscriptions
         if self._cluster:
             headers[CLUSTER_HEADER] = self._cluster
         if self._certificate:
@@ -196,8 +218,8 @@ class OwnHello:
             zre.Hello(
                 endpoint=endpoint,
                 name=self._name,
-                groups=tuple(self._groups.own),
-                status=self._groups.status,
+                groups=tuple(view.groups),
+                status=view.status,
                 headers=headers,
             )
         )

@@ -8,19 +8,25 @@ read our connection to the peer, and only messages that were encrypted with that
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, TypeAlias
 
 from zyre.config import OPEN
 from zyre.security.grants import PAIRED, STRANGER, Grant
 
 if TYPE_CHECKING:
+    from zyre.core.admission.views import View
     from zyre.core.peers.peer import PeerRecord
     from zyre.core.profile import NodeProfile
     from zyre.roster import Peer
 
-__all__ = ["Trust"]
+__all__ = ["WHOLE_NODE", "Item", "Trust"]
 
-_NOTHING: Final[frozenset[tuple[str, str]]] = frozenset()
+#: The kind and name of something that a program can open, or a user can grant, such as ``("function", "add")``.
+Item: TypeAlias = tuple[str, str]
+#: Stands for what belongs to no single item. Only paired peers are admitted to it, unless the node is open.
+WHOLE_NODE: Final[Item] = ("", "")
+
+_NOTHING: Final[frozenset[Item]] = frozenset()
 
 
 class Trust:
@@ -33,12 +39,12 @@ class Trust:
         self.is_open = profile.is_open
         """Whether the whole node is open, so that it admits every peer to everything."""
         self.opened = _NOTHING
-        """The open items, each as its kind and name, such as ``("function", "add")``."""
+        """The open items."""
         self.grants: Mapping[str, Grant] = {}
         """The rights of computers, by their public keys. The simulator has no keys, and lists UUIDs instead."""
         self._presumed = PAIRED if profile.presumes_paired else STRANGER
 
-    def admits(self, peer: Peer | PeerRecord, kind: str = "", name: str = "") -> bool:
+    def admits(self, peer: Peer | PeerRecord | View, kind: str = "", name: str = "") -> bool:
         """Whether this node may serve a peer, or choose it, for the item of this kind and name. Without an item, the
         question is about the whole node, such as its log or its clock."""
         return peer.paired or self.is_open or name in peer.paired_for or (kind, name) in self.opened

@@ -83,7 +83,7 @@ class NetworkChange(Part):
         for record in self._directory:
             there = Endpoint.parse(record.announced_endpoint).host in addresses
             if there and record.incarnation and record.found_by != "beacon":
-                self._delivery.send(record, zre.HELLO, self._own_hello.hello(record.announced_endpoint))
+                self._delivery.send(record, zre.HELLO, self._own_hello.hello(record, record.announced_endpoint))
 
     def _send_new_endpoint(self, before: Locality, locality: Locality, now: float) -> None:
         """Reconnect to each peer that only knows an old address of this node, because the connections in both

@@ -42,17 +42,20 @@ class RollCalls(Part):
     def handlers(self) -> Mapping[int, Handler]:
         return {ROLL_CALL: self._on_call, ROLL: self._on_roll}
 
-    def witnesses(self) -> list[PeerId]:
-        """Choose the peers to ask for the members of a group: those that have been running longest.
+    def witnesses(self, group: str = "", only_admitted: bool = False) -> list[PeerId]:
+        """Choose the peers to ask for the members of a group: those that have been running longest. They must be
+        allowed to know its name and, with ``only_admitted``, be admitted to it.
 
         Members of a large cluster are not asked, because its membership table already has all members.
         """
         able = (one for one in self._directory.ready() if one.extensions and one.overlay is None)
+        able = (one for one in able if not self._views.hides(one, group))
+        able = (one for one in able if not only_admitted or self._directory.trust.admits(one, "group", group))
         return [one.peer for one in sorted(able, key=lambda one: one.incarnation)[:_PEERS_TO_ASK]]
 
-    def ask(self, group: str) -> None:
+    def ask(self, group: str, only_admitted: bool = False) -> None:
         """Ask the chosen peers for the members of a group. Their earlier replies stay valid until new ones arrive."""
-        for peer in self.witnesses():
+        for peer in self.witnesses(group, only_admitted):
             self._replies[peer, group] = self._replies.pop((peer, group), (0, []))
             self._delivery.send(self._directory.by_id[peer], ROLL_CALL, encode_extension(RollCall(group)))
         while len(self._replies) > _MAX_REPLIES:
@@ -82,7 +85,14 @@ class RollCalls(Part):
         if not record.extensions:
             return
         peers = (one for one in self._directory.ready() if one is not record)
-        others = (one for one in peers if not group or self._groups.reaches(one, group))
+        # A paired peer may hide its membership from strangers. So unless the group is known to be public, a stranger is
+        # told all paired peers, and cannot use roll calls to test its guesses at names.
+        is_exact = group in self._views.of(record).groups or self._directory.trust.admits(record, "group", group)
+        others = (
+            one
+            for one in peers
+            if not group or self._groups.reaches(one, group) or (not is_exact and (one.paired or one.paired_for))
+        )
         members = [
             Member(one.peer.octets, one.name[:_MAX_TEXT_CHARS], host[:_MAX_TEXT_CHARS])
             for one in others

@@ -4,6 +4,8 @@ Normally, a member with another ZRE implementation gets election messages only a
 setting ``NodeConfig.votes_to_all``, they go to all members. Candidates then also correct libzyre's count of members
 after a crash; see ``RecentlyDeparted``.
 
+Strangers take no part unless the program has opened the election; see ``voters``.
+
 In a large group, this election is postponed, and ``polling.rankings`` finds the same leader.
 """
 
@@ -15,6 +17,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from zyre.core.elections.election import Ballot, Election
 from zyre.core.elections.polling.large_groups import LargeGroups, has_polling
 from zyre.core.elections.terms import Terms
+from zyre.core.elections.voters import is_voter, voters_among
 from zyre.core.own_addresses import Locality
 from zyre.core.part import Handler, Part, ReportHandler, Shared
 from zyre.core.peers.groups import Arrival, Departure
@@ -135,11 +138,10 @@ class Elections(Part):
         libzyre compares the number of answers in an election with the number of members that it knows. If libzyre still
         counted this node in the next election, it would never learn the leader.
         """
-        for group, status in self._groups.leave_statuses(self._by_group):
-            fields = zre.encode_group_change(group, status)
-            for record in self._directory.ready():
-                if not record.extensions:
-                    self._delivery.send(record, zre.LEAVE, fields)
+        for record in self._directory.ready() if self._by_group else ():
+            if not record.extensions:
+                for group, status in self._views.of(record).leave_statuses(self._by_group):
+                    self._delivery.send(record, zre.LEAVE, zre.encode_group_change(group, status))
 
     def withdraw(self, group: str) -> None:
         """Stop taking part in a group's elections."""
@@ -155,9 +157,22 @@ class Elections(Part):
             election = self._by_group[group] = Election(self._own)
         return election
 
+    def _members(self, group: str) -> Mapping[PeerId, PeerRecord]:
+        """The members that are admitted to a group's election."""
+        return voters_among(self._directory.trust, self._reach.members(group), group)
+
+    def outsiders(self) -> set[Arrival]:
+        """The members of this node's groups that may not vote, each as the arrival that would add it."""
+        return {
+            Arrival(group, peer)
+            for group in self._groups.own
+            for peer, record in self._groups.connected(group).items()
+            if not is_voter(self._directory.trust, record, group)
+        }
+
     def _electorate(self, group: str, election: Election) -> Collection[PeerId]:
         """The members that get election messages and must answer them."""
-        members = self._reach.members(group)
+        members = self._members(group)
         if self._votes_to_all:
             return members
         return [peer for peer, record in members.items() if record.extensions or peer in election.voters]
@@ -229,17 +244,18 @@ class Elections(Part):
 
     def on_vote(self, record: PeerRecord, message_id: int, vote: zre.Vote, now: float) -> None:
         """Handle ELECT or LEADER. Raises DecodeError if the candidate's id is not a UUID."""
-        if vote.group not in record.groups or self._is_postponed(vote.group, now):
+        is_admitted = vote.group in record.groups and is_voter(self._directory.trust, record, vote.group)
+        if not is_admitted or self._is_postponed(vote.group, now):
             return
         try:
             candidate = PeerId.parse(vote.candidate)
         except InvalidPeer:
             raise DecodeError("candidate is not a UUID") from None
         election = self._of(vote.group)
-        if not record.extensions and not election.accepts_foreign_vote(len(self._reach.members(vote.group)), now):
+        if not record.extensions and not election.accepts_foreign_vote(len(self._members(vote.group)), now):
             self._counters.violations[Violation.VOTES_ENDLESS] += 1
             return
-        if election.is_outdated(candidate, self._reach.members(vote.group)):
+        if election.is_outdated(candidate, self._members(vote.group)):
             return
         election.note_spelling(candidate, vote.candidate)
         is_new_voter = not (record.extensions or self._votes_to_all or record.peer in election.voters)
@@ -271,7 +287,7 @@ class Elections(Part):
                     election.leader = self.terms.leader(group)
                     self._rankings.on_departure(group, change.peer, now)
             return
-        everyone, members = self._reach.members(group), self._electorate(group, election)
+        everyone, members = self._members(group), self._electorate(group, election)
         plain = election.candidate and any(not everyone[peer].extensions for peer in members)
         if isinstance(change, Arrival):
             self._recently_departed.welcome(group, change.peer, now)
@@ -316,7 +332,7 @@ class Elections(Part):
         One of those members may have just appeared, and be a better candidate. If this node agreed at once, the wrong
         candidate could win.
         """
-        everyone = self._reach.members(group)
+        everyone = self._members(group)
         if self._votes_to_all or (candidate in everyone and everyone[candidate].extensions):
             return
         known = election.voters | election.abstainers

@@ -1,8 +1,9 @@
 """Leases: distributed locks (mutexes) and group leaderships that a majority of the group's members grants to one node
 for a limited time.
 
-All members with extensions vote; lease_state.py has the rules. Plain 36/ZRE peers get no messages about leases and do
-not count. In a large group, ``polling.campaigns`` carries the requests and votes.
+All admitted members with extensions vote; lease_state.py has the rules. Plain 36/ZRE peers get no messages about leases
+and do not count, nor do strangers; see ``voters``. In a large group, ``polling.campaigns`` carries the requests and
+votes.
 
 Members with another version of zyre's protocol hold votes of their own, which this node cannot see. While they are
 enough for a majority, this node neither requests nor renews a lease, because both sides could have a holder.
@@ -24,6 +25,7 @@ from zyre.core.effects import Warn
 from zyre.core.elections.lease_state import LEADER, MAX_TERM, Claim, VoterState, token_of
 from zyre.core.elections.polling.large_groups import LargeGroups, has_polling
 from zyre.core.elections.terms import Terms
+from zyre.core.elections.voters import is_voter
 from zyre.core.own_addresses import Locality
 from zyre.core.part import Handler, Part, ReportHandler, Shared
 from zyre.core.peers.peer import PeerRecord
@@ -224,11 +226,11 @@ class Leases(Part):
         if self._campaigns is not None:
             self._campaigns.release(claim)
         if not self._large.is_large(claim.group):
-            for record in self._voting_peers(claim.group):
+            for record in self._voting_peers(claim):
                 self._delivery.send(record, leases.RELEASE, fields)
         elif self._large.can_poll:  # connected members may have voted while the group was small
             for record in self._groups.connected(claim.group).values():
-                if record.extensions:
+                if record.extensions and self._admits(record, claim):
                     self._delivery.send(record, leases.RELEASE, fields)
 
     def withdraw(self, group: str) -> None:
@@ -249,12 +251,16 @@ class Leases(Part):
     def before_stop(self, record: PeerRecord) -> None:
         """Send one peer RELEASE for all leases of this node, because this node is about to stop."""
         for claim in self._claims.values():
-            if record.state is PeerState.READY and record.extensions:
+            if record.state is PeerState.READY and record.extensions and self._admits(record, claim):
                 release = leases.Release(claim.group, claim.name, claim.term)
                 self._delivery.send(record, leases.RELEASE, encode_extension(release))
 
-    def _voting_peers(self, group: str) -> Iterator[PeerRecord]:
-        return (record for record in self._reach.members(group).values() if record.extensions)
+    def _admits(self, record: PeerRecord, lease: Claim | leases.Claim | leases.Vote | leases.Release) -> bool:
+        return is_voter(self._directory.trust, record, lease.group, lease.name)
+
+    def _voting_peers(self, claim: Claim) -> Iterator[PeerRecord]:
+        members = self._reach.members(claim.group).values()
+        return (record for record in members if record.extensions and self._admits(record, claim))
 
     def voter_state(self, group: str, name: str) -> VoterState:
         """Return the record of a lease, and mark it as the most recently used. The least recently used records are
@@ -285,7 +291,7 @@ class Leases(Part):
             claim.give_up()
             self.ask_at(claim, min(voter_state.until, now + self._retry_delay(claim)) + _EXPIRY_MARGIN)
             return
-        is_alone = claim.size == 1 and claim.name != LEADER and not any(self._voting_peers(claim.group))
+        is_alone = claim.size == 1 and claim.name != LEADER and not any(self._voting_peers(claim))
         if (
             is_alone
             and now < (search_ends := self._started_at + min(_DISCOVERY_DELAY, claim.seconds))
@@ -298,7 +304,7 @@ class Leases(Part):
         claim.ask(term, now)
         milliseconds = int(claim.seconds * 1000)
         fields = encode_extension(leases.Claim(claim.group, claim.name, term, claim.attempt, milliseconds))
-        for record in self._voting_peers(claim.group):
+        for record in self._voting_peers(claim):
             self._delivery.send(record, leases.CLAIM, fields)
         again_at = now + min(claim.seconds, _VOTE_TIMEOUT) / _REQUESTS_PER_LEASE
         self.ask_at(claim, min(again_at, claim.held_until) if claim.held else again_at)
@@ -314,7 +320,8 @@ class Leases(Part):
 
     def _yields_to_other_version(self, claim: Claim) -> bool:
         """Whether the members with another protocol could grant this lease among themselves. If so, warn once."""
-        plain = (record.to_public() for record in self._groups.connected(claim.group).values() if not record.extensions)
+        members = self._groups.connected(claim.group).values()
+        plain = (record.to_public() for record in members if not record.extensions and self._admits(record, claim))
         others = list(filter(speaks_other_protocol, plain))
         if len(others) < claim.needed(len(others)):
             return False
@@ -362,14 +369,14 @@ class Leases(Part):
             # hold the lease. A renewal now would hide that interruption. So ignore the vote, and let the overdue timer
             # report the loss.
             return
-        present = 1 + sum(1 for _ in self._voting_peers(claim.group))
+        present = 1 + sum(1 for _ in self._voting_peers(claim))
         if claim.count(voter, present) and now < claim.held_until:
             self._win(claim, now)
 
     def _win(self, claim: Claim, now: float) -> None:
         milliseconds = int((claim.held_until - now) * 1000)
         held = leases.Claim(claim.group, claim.name, claim.term, claim.attempt, milliseconds)
-        for record in self._voting_peers(claim.group):
+        for record in self._voting_peers(claim):
             self._delivery.send(record, leases.HELD, encode_extension(held))
         self.take(claim)
 
@@ -411,7 +418,7 @@ class Leases(Part):
 
     def _on_claim(self, record: PeerRecord, frames: Sequence[bytes], now: float) -> None:
         claim = decode_extension(leases.Claim, frames[1])
-        if claim.group not in self._groups.own or claim.term >= MAX_TERM:
+        if claim.group not in self._groups.own or claim.term >= MAX_TERM or not self._admits(record, claim):
             return
         voter_state, seconds = self.voter_state(claim.group, claim.name), claim.milliseconds / 1000
         own = self._claims.get((claim.group, claim.name))
@@ -428,6 +435,8 @@ class Leases(Part):
         vote = decode_extension(leases.Vote, frames[1])
         claim = self._claims.get((vote.group, vote.name))
         if claim is None or vote.highest >= MAX_TERM or self._large.is_large(vote.group):
+            return
+        if not self._admits(record, vote):
             return
         if vote.granted and (vote.term, vote.attempt) == (claim.term, claim.attempt):
             if vote.group in record.groups:
@@ -458,6 +467,8 @@ class Leases(Part):
         held = decode_extension(leases.Claim, frames[1])
         if held.term >= MAX_TERM or held.group not in record.groups or held.group not in self._groups.own:
             return
+        if not self._admits(record, held):
+            return
         voter_state = self.voter_state(held.group, held.name)
         voter_state.seen = max(voter_state.seen, held.term)
         if held.name == LEADER:
@@ -473,6 +484,8 @@ class Leases(Part):
 
     def _on_release(self, record: PeerRecord, frames: Sequence[bytes], now: float) -> None:
         release = decode_extension(leases.Release, frames[1])
+        if not self._admits(record, release):
+            return
         voter_state = self.voter_state(release.group, release.name)
         if voter_state.release(record.peer, release.term):
             claim = self._claims.get((release.group, release.name))

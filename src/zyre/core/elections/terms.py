@@ -23,6 +23,7 @@ from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
 from zyre.core.elections.lease_state import count_of, token_of
+from zyre.core.elections.voters import is_voter, voters_among
 from zyre.core.own_addresses import Locality
 from zyre.core.part import Handler, Part, ReportHandler, Shared
 from zyre.core.peers.peer import PeerRecord
@@ -220,14 +221,15 @@ class Terms(Part):
             self._send(record, terms.TERM, group, leader_term.term)
             return
         self.lead(group, now)
-        for member in self._reach.members(group).values():
+        for member in voters_among(self._directory.trust, self._reach.members(group), group).values():
             if member.extensions:
                 self._send(member, terms.TERM, group, leader_term.term)
 
     def _concerns(self, record: PeerRecord, group: str, term: int) -> bool:
-        """Whether to handle a peer's message about a term: this node and the peer must be members of the group, and the
+        """Whether to handle a peer's message about a term: this node and the peer must be voters in the group, and the
         term must be valid. In a large group, polls carry the terms."""
         is_shared = group in self._groups.own and group in record.groups
+        is_shared = is_shared and is_voter(self._directory.trust, record, group)
         return is_shared and term < MAX_TERM and not self._is_too_large(group)
 
     def _on_ask(self, timer: _Ask, now: float) -> None:

@@ -32,7 +32,8 @@ __all__ = ["freeze", "thaw"]
 
 #: A checkpoint may contain the classes of these modules and packages.
 _MODULES: Final = tuple(
-    f"zyre.{name}." for name in ("core", "wire", "config", "endpoint", "events", "fates", "identity", "roster")
+    f"zyre.{name}."
+    for name in ("core", "wire", "config", "endpoint", "events", "fates", "identity", "roster", "security.grants")
 )
 #: These parts of the core hold no state of the machine, and lead to the world outside it.
 _EXCLUDED_MODULES: Final = tuple(f"zyre.core.{name}." for name in ("driver", "host", "journal", "subscriptions"))

@@ -76,7 +76,8 @@ class Collisions(Part):
         key = self._own_hello.headers.get(PUBLIC_KEY_HEADER, "")
         target = endpoint.with_key(key) if key else endpoint
         record = self._contacts[endpoint] = PeerRecord(None, target, self._delivery.new_link(), "twin")
-        self._delivery.send_hello(record, self._own_hello.hello_to(target))
+        self._directory.trust.judge(record)
+        self._delivery.send_hello(record, self._own_hello.hello_to(record))
         self._timers.add(now + self._handshake, CollisionCheck(record))
 
     def _on_check_over(self, contact: CollisionCheck, now: float) -> None:

@@ -56,7 +56,8 @@ class FirewalledPeers(Component):
         record.resend_hello_at = now + 2 * self._config.timing.handshake
         if not record.is_challenged:
             record.is_challenged = True
-            self._delivery.send(record, zre.HELLO, self._own_hello.hello(record.announced_endpoint, dialled=_CHALLENGE))
+            hello = self._own_hello.hello(record, record.announced_endpoint, dialled=_CHALLENGE)
+            self._delivery.send(record, zre.HELLO, hello)
 
     def warn(self, record: PeerRecord, name: str) -> None:
         text = (

@@ -11,21 +11,25 @@ headers only with HELLO.
 
 One header has the group patterns to which the node subscribes; see ``peers.followers``. A change of that header is sent
 at once.
+
+Each peer is told only the groups and headers of its view; see ``admission.views``.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from enum import Enum
+from functools import cache, partial
 from typing import Final
 
+from zyre.core.admission.views import View
 from zyre.core.membership.received_groups_and_headers import PeerUpdates
 from zyre.core.part import Handler, Part, ReportHandler, Shared
 from zyre.core.peers.followers import PATTERNS_HEADER
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.states import PeerState, Violation
 from zyre.events import Gap
-from zyre.wire import state_sync
+from zyre.wire import state_sync, zre
 from zyre.wire.extensions import decode_extension, encode_extension
 from zyre.wire.roster import USES_HEADER
 
@@ -61,8 +65,8 @@ class StateSync(Part):
         self._timing = profile.config.timing
         self._everyone = everyone
         self._peer_updates = peer_updates
-        self._changed: dict[str, str | None] = {}
-        """Headers that must still be sent to peers, with their new values; None for removed headers."""
+        self._changed: dict[str, None] = {}
+        """The names of the changed or removed headers that must still be sent to peers."""
         self._changes_timed = False
         self._confirm_timed = False
         self._publish = publish
@@ -87,6 +91,40 @@ class StateSync(Part):
         return {_Timer: self._on_due}
 
     # -- changes of this node's groups and headers ---------------------------------------------------------------
+
+    def announce(self, group: str, now: float) -> None:
+        """Send JOIN or LEAVE to the peers for which a group has appeared or disappeared."""
+        views = self._views.update(group)
+        if not views:
+            return
+        self._own_hello.changed()
+        fields = {view: zre.encode_group_change(group, view.status) for view in views}
+        for record in self._everyone():
+            if (view := self._views.of(record)) in fields:
+                is_join = group in view.groups
+                # A peer that has not completed the handshake has not been sent a WANT message, which lists the groups
+                # of which we want only the newest shouts. So append that list to the JOIN.
+                is_early = is_join and record.state is not PeerState.READY
+                subscriptions = self._own_hello.subscriptions_for(view).encode() if is_early else b""
+                self._delivery.keep_order(record)
+                self._delivery.send(record, zre.JOIN if is_join else zre.LEAVE, fields[view] + subscriptions)
+        self.on_change(now)
+
+    def on_opened(self, kind: str, now: float) -> None:
+        """Announce the groups and headers that strangers may see, now that an item of this kind is open."""
+        for group in self._groups.own:
+            self.announce(group, now)
+        for name in self._views.headers_about(kind):
+            self._repeat_header(name, now)
+
+    def restrict_header(self, name: str, kind: str, item: str | None, now: float) -> None:
+        self._views.restrict_header(name, kind, item)
+        self._repeat_header(name, now)
+
+    def _repeat_header(self, name: str, now: float) -> None:
+        if (value := self._own_hello.public_headers.get(name)) is not None:
+            self._own_hello.changed()
+            self._change(name, value, now)
 
     def set_header(self, name: str, value: str, now: float) -> None:
         """Set a header and send it to all peers that support changed headers. Others get it with the next HELLO."""
@@ -113,7 +151,7 @@ class StateSync(Part):
             self._await_entries(self)
         if not self._has_extensions or self._own_hello.locality is None:
             return  # the node has not started, and its first HELLO will contain the header
-        self._changed[name] = value
+        self._changed[name] = None
         if is_urgent and self._changes_timed:
             self._send_changes()
         if not self._changes_timed:
@@ -134,12 +172,20 @@ class StateSync(Part):
 
     def _send_changes(self) -> None:
         changed, self._changed = self._changed, {}
-        gone = tuple(name for name, value in changed.items() if value is None)
-        values = {name: value for name, value in changed.items() if value is not None}
-        digest = state_sync.digest_of((), self._own_hello.public_headers)
-        fields = encode_extension(state_sync.Change(self._own_hello.version, digest, values, gone))
+        fields_for = cache(partial(self._change_fields, changed))
         for record in self._supporting_peers():
-            self._delivery.send(record, state_sync.CHANGE, fields)
+            if fields := fields_for(self._views.of(record)):
+                self._delivery.send(record, state_sync.CHANGE, fields)
+
+    def _change_fields(self, changed: Collection[str], view: View) -> bytes:
+        """Encode a CHANGE. The result is empty if all changed headers are hidden."""
+        headers = self._own_hello.headers_for(view)
+        gone = tuple(name for name in changed if name not in headers and self._views.may_know_header(view, name))
+        values = {name: headers[name] for name in changed if name in headers}
+        if not values and not gone:
+            return b""
+        digest = state_sync.digest_of((), headers)
+        return encode_extension(state_sync.Change(self._own_hello.version, digest, values, gone))
 
     def _time_next_changes(self, now: float) -> None:
         self._changes_timed = True
@@ -178,16 +224,16 @@ class StateSync(Part):
         if not waiting:
             return
         self._timers.add(now + self._timing.confirm, _Timer.CONFIRM)
-        fields = self._check_fields()
+        fields_for = cache(self._check_fields)
         for record in waiting:
             if record.state is not PeerState.READY:
                 continue  # the peer has not sent HELLO, so it is unknown whether it supports CHECK
             record.unconfirmed += 1
             if record.unconfirmed in (1, 2, 4) or record.unconfirmed % _MAX_CHECK_BACKOFF == 0:
-                self._delivery.send(record, state_sync.CHECK, fields)
+                self._delivery.send(record, state_sync.CHECK, fields_for(self._views.of(record)))
 
-    def _check_fields(self) -> bytes:
-        digest = state_sync.digest_of(self._groups.own, self._own_hello.public_headers)
+    def _check_fields(self, view: View) -> bytes:
+        digest = state_sync.digest_of(view.groups, self._own_hello.headers_for(view))
         return encode_extension(state_sync.Check(self._own_hello.version, digest))
 
     @staticmethod
@@ -209,6 +255,11 @@ class StateSync(Part):
             return
         self._counters.missed += missed
         self._events.append(Gap(record.peer, record.name, missed))
+
+    def ask(self, record: PeerRecord) -> None:
+        """Tell a peer that this node has missed some of its messages; see ``_on_ask``."""
+        if record.extensions:
+            self._delivery.send(record, state_sync.ASK)
 
     def _request_state(self, record: PeerRecord, now: float) -> None:
         if record.extensions and not now < record.ask_again_at:
@@ -249,8 +300,8 @@ class StateSync(Part):
         self._groups.repeat_arrivals(record, record.groups)
 
     def _send_state(self, record: PeerRecord) -> None:
-        own_hello, groups = self._own_hello, self._groups
-        tell = state_sync.Tell(own_hello.version, groups.status, tuple(groups.own), own_hello.public_headers)
+        own_hello, view = self._own_hello, self._views.of(record)
+        tell = state_sync.Tell(own_hello.version, view.status, tuple(view.groups), own_hello.headers_for(view))
         self._delivery.send(record, state_sync.TELL, encode_extension(tell))
 
     def _on_tell(self, record: PeerRecord, frames: Sequence[bytes], now: float) -> None:

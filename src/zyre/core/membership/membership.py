@@ -556,7 +556,7 @@ class Membership(Part):
         record.confirmed = own_hello.version
         record.announced_endpoint = told = own_hello.endpoint_for(endpoint)
         dialled = endpoint.text if record.identity is None else ""
-        self._delivery.send_hello(record, own_hello.hello(told, answer, dialled))
+        self._delivery.send_hello(record, own_hello.hello(record, told, answer, dialled))
 
     def _start_handshake(
         self, peer: PeerId, endpoint: Endpoint, found_by: str, now: float, answer: str | None = None,

@@ -16,7 +16,7 @@ from typing import Final
 
 from zyre.core.admission.access import AccessControl
 from zyre.core.admission.hello import IDENTITY_SIZE, ReceivedHello
-from zyre.core.effects import ItemOpened, PairingsChanged, Redirected
+from zyre.core.effects import PairingsChanged, Redirected
 from zyre.core.membership.membership import Membership
 from zyre.core.part import Part, ReportHandler, Shared
 from zyre.core.peers.peer import PeerRecord
@@ -34,13 +34,10 @@ _RESERVED_SECONDS: Final = 15.0
 class Pairing(Part):
     """Keeps the connections of peers in step with the keys of their computers."""
 
-    __slots__ = ("_access_control", "_asides", "_max_reserved", "_membership", "_reserved", "_trust")
+    __slots__ = ("_access_control", "_max_reserved", "_membership", "_reserved", "_trust")
 
-    def __init__(
-        self, shared: Shared, membership: Membership, access_control: AccessControl, asides: list[object]
-    ) -> None:
+    def __init__(self, shared: Shared, membership: Membership, access_control: AccessControl) -> None:
         super().__init__(shared)
-        self._asides = asides
         self._membership, self._access_control = membership, access_control
         self._trust = shared.directory.trust
         self._reserved: dict[PeerId, tuple[str, float]] = {}
@@ -48,7 +45,7 @@ class Pairing(Part):
         self._max_reserved = shared.profile.config.limits.peers
 
     def report_handlers(self) -> Mapping[type, ReportHandler]:
-        return {Redirected: self._on_redirected, PairingsChanged: self._on_changed, ItemOpened: self._on_opened}
+        return {Redirected: self._on_redirected, PairingsChanged: self._on_changed}
 
     def check(self, hello: ReceivedHello, frame: bytes, source: str, now: float) -> ReceivedHello | None:
         """Check the key with which a HELLO was encrypted; ``frame`` is its identity frame. Returns the HELLO with that
@@ -90,11 +87,6 @@ class Pairing(Part):
             self._membership.restart_handshake(record)
         else:
             self._membership.begin_again(record, endpoint, now)
-
-    def _on_opened(self, report: ItemOpened, now: float) -> None:
-        if report not in self._trust.opened:
-            self._trust.opened |= {(report.kind, report.name)}
-            self._asides.append(report)
 
     def _on_changed(self, report: PairingsChanged, now: float) -> None:
         self._trust.grants = grants = dict(report.grants)

@@ -42,10 +42,10 @@ class CutOff:
     ``buffered`` is the number of reliable shouts that this node stores for the peer until then.
     """
 
-    __slots__ = ("buffered", "modes", "since")
+    __slots__ = ("buffered", "modes", "peer", "since")
 
     def __init__(self, peer: Peer, since: float) -> None:
-        self.since, self.buffered = since, 0
+        self.peer, self.since, self.buffered = peer, since, 0
         self.modes = frozenset(peer.extensions & {"reliable", "durable"})
 
 

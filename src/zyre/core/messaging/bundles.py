@@ -139,6 +139,9 @@ class Bundles(Part):
         if found.group and record.permitted is not None and not self._access_control.admits(record, found.group):
             self._delivery.losses.on_forbidden(record, found.messages)
             return
+        if found.group and not record.paired and not self._views.accepts(record, found.group):
+            self._delivery.losses.on_forbidden(record, found.messages)
+            return
         record.counters.received += found.messages
         self._new_events.append(ReceivedBundle(record.peer, record.name, found))
         self._has_bundles = True

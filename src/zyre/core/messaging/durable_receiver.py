@@ -110,7 +110,9 @@ class DurableReceiver(Part):
             return
         for group, content in arrived.parcels[skip:]:
             number = durable_inbox.put(sum(map(len, content)))
-            if group:
+            if group and not self._views.accepts(record, group):
+                self._on_taken(Taken(record.peer, durable_inbox.stream, number), now)
+            elif group:
                 self._events.append(
                     DurableShout(record.peer, record.name, group, content, durable_inbox.stream, number)
                 )

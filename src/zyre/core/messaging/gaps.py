@@ -237,6 +237,11 @@ class Gaps(Part, LossCounter):
             if pair.broken_at is None:
                 pair.broken_at = pair.settled + _received(record)
 
+    def awaited(self, group: str, mode: str, since: float) -> list[PeerId]:
+        """Like ``Absences.awaited``, but without the peers that a private group excludes."""
+        peers, cut_off = self.absences.awaited(group, mode, since), self.absences.cut_off
+        return [peer for peer in peers if not self._groups.excludes(cut_off[peer].peer, group)]
+
     def on_forbidden(self, record: PeerRecord, messages: int) -> None:
         if _counts(record):
             self._pair_of(record).settled += messages

@@ -345,10 +345,10 @@ class Reliable(Part):
             return
         number, parcels = taken
         for group, content in parcels:
-            if group:
-                self._events.append(ReliableShout(record.peer, record.name, group, content, number))
-            else:
+            if not group:
                 self._events.append(ReliableWhisper(record.peer, record.name, content, number))
+            elif record.paired or self._views.accepts(record, group):
+                self._events.append(ReliableShout(record.peer, record.name, group, content, number))
             number += 1
         if arrived.prompt:
             self._acknowledge(record, flow, now)

@@ -15,8 +15,9 @@ link together, some shouts arrive later.
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
+from zyre.core.admission.kept_values import may_get_kept
 from zyre.core.newest.sender import NewestSender
 from zyre.core.part import Component, Shared
 from zyre.core.peers.groups import Departure
@@ -29,6 +30,7 @@ __all__ = ["LiveGroups"]
 @dataclass(slots=True)
 class LastShout:
     content: Content | None = None
+    networks: set[str] = field(default_factory=set)
 
 
 class LiveGroups(Component):
@@ -51,6 +53,7 @@ class LiveGroups(Component):
             # Store copies of the frames for members that join later. An original frame may be a view of shared memory,
             # which is meant only for the current members.
             self._last[group].content = tuple(map(bytes, content))
+            self._last[group].networks = self._own_hello.networks
 
     def follow(self) -> None:
         """React to the membership changes in ``Groups.changes``: end the flows to members that have left, and send the
@@ -63,5 +66,7 @@ class LiveGroups(Component):
                 self._sender.on_leave(peer, group)
             elif group in self._last and (content := self._last[group].content) is not None:
                 record = self._reach.receiver(peer)
-                if record is not None and self._groups.reaches(record, group):
+                if record is None or not self._groups.reaches(record, group):
+                    continue
+                if may_get_kept(record, self._last[group].networks, self._own_hello, self._directory.trust):
                     self._sender.send_last_shout(peer, group, content)

@@ -110,11 +110,12 @@ class NewestReceiver(Part):
         if not record.extensions:
             return
         peer, known = record.peer, self._arrivals.get(record.peer, {})
+        named = *self._groups.own, *(subscription.group for subscription in self._subscriptions)
         groups = covered(
             self._subscriptions,
             peer,
             record.name,
-            (*self._groups.own, *(subscription.group for subscription in self._subscriptions)),
+            (group for group in named if not self._views.hides(record, group)),
         )
         if groups or known or even_nothing:
             live = (group for group in known if known[group].is_live and group in self._groups.own)

@@ -1,36 +1,35 @@
 """The groups of this node, and the peers in each group.
 
-``status`` counts how often this node has joined or left a group, modulo 256. HELLO, JOIN and LEAVE contain it. A wrong
-value would abort the process of a libzyre peer, so only ``Groups`` changes it. If a peer sends a wrong value, this node
-only counts that in the statistics.
+A peer's ``status`` counts how often it has joined or left a group, modulo 256. If a peer sends a wrong value, this node
+only counts that in the statistics. ``admission.views`` has the groups and the status that this node announces.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import lru_cache
 from types import MappingProxyType
-from typing import Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from zyre.core.peers.followers import PATTERNS_HEADER, Followers, is_for_followers, permits
 from zyre.core.peers.peer import PeerRecord
 from zyre.identity import PeerId
-from zyre.version import PROTOCOL
 from zyre.wire.bundle import Content
 
-__all__ = ["Arrival", "Departure", "Groups", "NewFollower", "permits"]
+if TYPE_CHECKING:
+    from zyre.core.admission.trust import Item, Trust
+    from zyre.core.admission.views import View
+    from zyre.roster import Peer
 
-_STATUS_MODULUS: Final = 256
+__all__ = ["STATUS_MODULUS", "Arrival", "Departure", "Groups", "NewFollower", "permits"]
+
+STATUS_MODULUS: Final = 256
 _UNKNOWN: Final = -1
 _NO_MEMBERS: Final[Mapping[PeerId, PeerRecord]] = MappingProxyType({})
 
 
 #: Cached, so that peers in the same groups share one set. That saves memory in large clusters.
 _set_of: Final[Callable[[tuple[str, ...]], frozenset[str]]] = lru_cache(maxsize=256)(frozenset)
-
-
-def _speaks_other_protocol(record: PeerRecord) -> bool:
-    return record.protocol not in (0, PROTOCOL)
 
 
 class Arrival(NamedTuple):
@@ -58,22 +57,21 @@ class Groups:
     """The groups that this node has joined, in order, and the peers in each group."""
 
     __slots__ = (
-        "_follower_records", "_members", "changes", "followers", "live", "own", "own_patterns", "private", "status",
+        "_follower_records", "_members", "_trust", "changes", "followers", "live", "own", "own_patterns", "private",
         "watched"
     )  # fmt: skip
 
-    def __init__(self) -> None:
+    def __init__(self, trust: Trust) -> None:
+        self._trust = trust
         self.changes: list[Arrival | Departure | NewFollower] = []
         """The changes of group membership that the current input has caused. ``Elections.follow`` handles them after
         all other components have seen the input."""
         self.own: dict[str, None] = {}
-        self.status = 0
         self.live: set[str] = set()
         """The live groups, in which this node sends each member only its newest shout. This set is never replaced, so
         other objects may keep a reference."""
-        self.private: set[str] = set()
-        """The groups of private pages. Their shouts go to no node with another version of zyre's protocol, because
-        such a node could show them to the guests of its own pages."""
+        self.private: dict[str, Item] = {}
+        """The groups of pages, each with an item. Their shouts pass only between peers that are admitted to it."""
         self._members: dict[str, dict[PeerId, PeerRecord]] = {}
         self.watched: Collection[str] = ()
         """The groups with elections, for which ``changes`` matters; set by Elections."""
@@ -88,7 +86,6 @@ class Groups:
         if group in self.own:
             return False
         self.own[group] = None
-        self._increment_status()
         return True
 
     def leave(self, group: str) -> bool:
@@ -96,19 +93,15 @@ class Groups:
         if group not in self.own:
             return False
         del self.own[group]
-        self._increment_status()
         return True
 
-    def _increment_status(self) -> None:
-        self.status = (self.status + 1) % _STATUS_MODULUS
+    def excludes(self, peer: Peer | PeerRecord | View, group: str) -> bool:
+        """Whether a group is private, and the peer is not admitted to it."""
+        return group in self.private and not self._trust.admits(peer, *self.private[group])
 
-    def leave_statuses(self, groups: Iterable[str]) -> Iterator[tuple[str, int]]:
-        """For each of ``groups`` that this node has joined: its name, and the status for a LEAVE message.
-
-        Used when the node stops, so ``status`` itself does not change.
-        """
-        for number, group in enumerate((group for group in groups if group in self.own), 1):
-            yield group, (self.status + number) % _STATUS_MODULUS
+    def has_stranger(self, group: str) -> bool:
+        """Whether a member is paired for nothing, so that the group's name is no secret."""
+        return any(not (record.paired or record.paired_for) for record in self.connected(group).values())
 
     def connected(self, group: str) -> Mapping[PeerId, PeerRecord]:
         """The peers in a group to which this node is connected."""
@@ -120,12 +113,12 @@ class Groups:
         if self._follower_records and (followers := self.followers.of(group)) and is_for_followers(contents):
             receivers = {**receivers, **{peer: self._follower_records[peer] for peer in followers}}
         if group in self.private:
-            return {peer: record for peer, record in receivers.items() if not _speaks_other_protocol(record)}
+            return {peer: record for peer, record in receivers.items() if not self.excludes(record, group)}
         return receivers
 
     def reaches(self, record: PeerRecord, group: str, contents: Sequence[Content] = ()) -> bool:
         """Whether a peer is one of the ``receivers``."""
-        if group in self.private and _speaks_other_protocol(record):
+        if group in self.private and self.excludes(record, group):
             return False
         return group in record.groups or (record.peer in self.followers.of(group) and is_for_followers(contents))
 
@@ -212,7 +205,7 @@ class Groups:
         """Store the ``status`` of a peer's JOIN or LEAVE, which counts the peer's changes of groups. Returns whether it
         is the expected value: the previous status plus one, or any value if messages of the peer were lost."""
         last, record.status = record.status, status
-        return last == _UNKNOWN or status == (last + 1) % _STATUS_MODULUS
+        return last == _UNKNOWN or status == (last + 1) % STATUS_MODULUS
 
     def accept_any_status(self, record: PeerRecord) -> None:
         """Accept any status in the peer's next JOIN or LEAVE, because a previous JOIN or LEAVE may be missing."""

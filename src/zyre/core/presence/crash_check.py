@@ -120,7 +120,7 @@ class Verification(Part):
                 self._delivery.report_loss(record)
             self._failure_detector.trust_link(record, now)
             if record.incarnation and (is_news or (doubted and not record.doubted)):
-                self._delivery.send(record, zre.HELLO, self._own_hello.hello_to(record.endpoint, answer=""))
+                self._delivery.send(record, zre.HELLO, self._own_hello.hello_to(record, answer=""))
                 # A HELLO resets the sequence numbers, so the peer would see no gap if messages were lost. Send it the
                 # total number of messages that we have sent, which it can compare with its own count.
                 self._delivery.on_missed_by(record)

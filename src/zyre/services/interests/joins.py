@@ -43,6 +43,8 @@ class Joins:
         self._wildcards: dict[str, bool] = {}
         """The patterns with wildcards. Each maps to whether it was announced to the senders."""
         self._joined: set[str] = set()
+        self._public: set[str] = set()
+        """The joined groups that strangers see: the program has named them, or a stranger has; see ``join_seen``."""
         self._is_update_due = False
         self._has_warned = False
         host.subscribe(self, lambda machine: None)
@@ -53,7 +55,7 @@ class Joins:
             self._join_visible(driver)
         else:
             self._names.add(pattern)
-            self._join(driver, pattern)
+            self._join(driver, pattern, is_public=True)
 
     def remove(self, driver: Driver, pattern: str) -> None:
         self._names.discard(pattern)
@@ -61,21 +63,27 @@ class Joins:
         for group in sorted(self._joined - self._names):
             if not any(selects_group(other, group) for other in self._wildcards):
                 self._joined.remove(group)
+                self._public.discard(group)
                 driver.release_group(group, _USER)
 
-    def _join(self, driver: Driver, group: str) -> None:
+    def _join(self, driver: Driver, group: str, *, is_public: bool) -> None:
         self._joined.add(group)
-        driver.join(group, _USER)
+        if is_public:
+            self._public.add(group)
+            driver.join(group, _USER)
+        else:
+            driver.join_seen(group, _USER)
 
     def _join_visible(self, driver: Driver) -> None:
         needs_all = bool(self._wildcards) and any(map(self._ignores_patterns, driver.roster))
         patterns = [pattern for pattern, is_announced in self._wildcards.items() if needs_all or not is_announced]
-        for group in sorted(driver.machine.peer_groups - self._joined) if patterns else ():
-            if any(selects_group(pattern, group) for pattern in patterns):
+        for group in sorted(driver.machine.peer_groups - self._public) if patterns else ():
+            is_public = driver.machine.has_stranger(group)
+            if (is_public or group not in self._joined) and any(selects_group(one, group) for one in patterns):
                 if not self._has_room(driver, group):
                     self._warn_of_limit(group)
                     return
-                self._join(driver, group)
+                self._join(driver, group, is_public=is_public)
 
     def _ignores_patterns(self, peer: Peer) -> bool:
         # A guest's gateway matches our patterns on its behalf. The exception is a guest that a bridge has brought in
@@ -119,7 +127,7 @@ class Joins:
             self._is_update_due = False
             # Rejoin any group that the program has left although a pattern still needs it.
             for group in sorted(self._joined - driver.machine.own_groups):
-                self._join(driver, group)
+                self._join(driver, group, is_public=group in self._public)
             self._join_visible(driver)
 
     def ended(self, defect: BaseException | None) -> None:

@@ -223,7 +223,7 @@ class FirstPeers:
         """Return the members that peers have listed in a roll call, but that this node is not connected to. None until
         a peer has replied."""
         roll_calls = driver.machine.roll_calls
-        witnesses = roll_calls.witnesses()
+        witnesses = roll_calls.witnesses(group)
         if witnesses and (group, *witnesses) not in self._asked:
             self._asked.add((group, *witnesses))
             driver.call_roll(group)
@@ -243,7 +243,7 @@ def _is_informed(machine: NodeMachine, group: str, is_dialling: bool) -> bool:
     One answer from an older peer is enough. A peer that has just started may be missing the same members as this node,
     so without an older peer we need the answers of all that were asked.
     """
-    witnesses = machine.roll_calls.witnesses()
+    witnesses = machine.roll_calls.witnesses(group)
     answered = [peer for peer in witnesses if machine.roll_calls.undiscovered(peer, group, 0) is not None]
     if not witnesses or _has_veteran(answered, DISCOVERY_PERIOD, machine):
         return True

@@ -12,6 +12,7 @@ from collections.abc import Collection, Mapping, Sequence
 from itertools import pairwise
 from typing import TYPE_CHECKING, Final
 
+from zyre.core.admission.views import View
 from zyre.core.timers import NEVER
 from zyre.events import (
     DurableShout,
@@ -32,6 +33,7 @@ from zyre.events import (
     Whisper,
 )
 from zyre.identity import PeerId
+from zyre.security.grants import STRANGER
 from zyre.sim.checker import Checker, CheckFailed
 from zyre.sim.checks.numbered_messages import number_of
 from zyre.sim.checks.reach import within_reach
@@ -308,8 +310,9 @@ def check_agreement(world: World, unheard: Mapping[PeerId, Collection[str]] = _N
         for uuid, other in alive.items():
             if uuid != node.uuid and (uuid in seen or other in reached):
                 kin = tell_news(node, other)
-                headers = dict(other.machine.headers) if kin or uuid not in seen else seen[uuid][1]
-                expected[uuid] = (other.machine.own_groups, headers)
+                groups, headers = _shown(other, node)
+                headers = headers if kin or uuid not in seen else seen[uuid][1]
+                expected[uuid] = (groups, headers)
                 if not kin and uuid in seen and uuid in unheard:
                     doubtful = unheard[uuid]
                     seen[uuid] = (seen[uuid][0].difference(doubtful), headers)
@@ -321,6 +324,14 @@ def check_agreement(world: World, unheard: Mapping[PeerId, Collection[str]] = _N
         differ = [alive[uuid].name for uuid in expected.keys() & seen.keys() if expected[uuid] != seen[uuid]]
         what = f"{node.name} misses {missing}, sees ghosts {ghosts}, has wrong groups or headers of {differ}"
         raise CheckFailed("rosters agree once the network is quiet", what, world.seed, world.now())
+
+
+def _shown(node: SimNode, viewer: SimNode) -> tuple[frozenset[str], dict[str, str]]:
+    """The groups and headers of a node that another one may see."""
+    machine = node.machine
+    view = View(*machine.trust.grants.get(viewer.uuid, node.grant if node.grant.everything else STRANGER))
+    groups = frozenset(group for group in machine.own_groups if not machine.views.hides(view, group))
+    return groups, dict(machine.views.visible_headers(view, machine.headers))
 
 
 def check_fates(world: World) -> None:
@@ -363,9 +374,9 @@ def check_leaders(world: World, unheard: Mapping[PeerId, Collection[str]] = _NOT
     Call this when the network has been quiet for a while. Raises CheckFailed.
 
     Members that are not candidates are not checked: if such a node joins after an election, it learns the leader only
-    in the next one. A group is skipped if its candidates cannot all reach each other. A group is also skipped if it is
-    listed in ``unheard``, because one of its JOIN or LEAVE messages was lost, and some running node is a plain 36/ZRE
-    node, which cannot repair such a loss.
+    in the next one. Strangers are not checked either. A group is skipped if its candidates cannot all reach each other.
+    A group is also skipped if it is listed in ``unheard``, because one of its JOIN or LEAVE messages was lost, and some
+    running node is a plain 36/ZRE node, which cannot repair such a loss.
     """
     plain = any(not _has_extensions(node) for node in world.alive)
     unsure = {group for groups in unheard.values() for group in groups} if plain else set()
@@ -373,7 +384,7 @@ def check_leaders(world: World, unheard: Mapping[PeerId, Collection[str]] = _NOT
     for node in world.alive:
         for group in node.machine.own_groups:
             election = node.machine._elections._by_group.get(group)
-            if election is not None and election.candidate:
+            if election is not None and election.candidate and node.grant.everything:
                 candidates[group].append(node)
     for group, standing in sorted(candidates.items()):
         if group in unsure or not all(within_reach(node, world.alive).issuperset(standing) for node in standing):

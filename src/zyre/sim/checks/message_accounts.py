@@ -97,7 +97,7 @@ class MessageAccounts(Checker):
         """For each sender, the number of its messages that arrived at a node that had it as a peer."""
         self._live: set[tuple[PeerId, str]] = set()
         self._undelivered = 0
-        """Number of messages that were lost, or arrived at a node that did not know the sender."""
+        """Number of messages that were lost, or arrived at a node that did not know or refused the sender."""
 
     def on_input(self, world: World, node: SimNode, what: str, arguments: tuple[Any, ...]) -> None:
         if what == "change" and arguments[0] == "make_live":
@@ -134,6 +134,10 @@ class MessageAccounts(Checker):
             self._due[node] += [
                 (kind, known.uuid, (found.group, each) if found.group else each) for each in found.contents()
             ]
+        if not known.paired:
+            accepted = [entry for entry in self._due[node] if not _is_refused(node, entry)]
+            self._undelivered += len(self._due[node]) - len(accepted)
+            self._due[node] = accepted
 
     def _expect_newest(self, node: SimNode, peer: PeerId, stamp: Stamp, content: Content) -> None:
         if stamp.number > node.machine.newest_receiver.arrivals(peer, stamp.group).number:
@@ -245,6 +249,15 @@ class MessageAccounts(Checker):
                 )
         if lost > self._undelivered + waiting * bundle.MAX_BUNDLE_MESSAGES:
             self.fail(world, f"{lost} messages are reported as lost, but only {self._undelivered} were not delivered")
+
+
+def _is_refused(node: SimNode, entry: _Entry) -> bool:
+    """Whether an event would be a stranger's shout to a group that is hidden from it."""
+    kind, peer, message = entry
+    record = node.machine.directory.by_id.get(peer)
+    if kind is not Shout or record is None or not isinstance(message, tuple):
+        return False
+    return not node.machine.views.accepts(record, str(message[0]))
 
 
 #: For each send method, a function that extracts the receivers, the group and the messages from the method's arguments.

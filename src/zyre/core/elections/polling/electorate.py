@@ -7,6 +7,7 @@ from collections.abc import Collection
 
 from zyre.core.effects import Warn
 from zyre.core.elections.polling.large_groups import wrong_size
+from zyre.core.elections.voters import voters_among
 from zyre.core.overlay.entry import places_of
 from zyre.core.part import Component, Shared
 from zyre.core.timers import NEVER
@@ -49,7 +50,8 @@ class Electorate(Component):
         self._has_complained = False
 
     def update(self) -> None:
-        listed, connected = self._directory.listed_in(self._group), self._groups.connected(self._group)
+        listed = self._directory.listed_in(self._group)
+        connected = voters_among(self._directory.trust, self._groups.connected(self._group), self._group)
         former, self._known = self._known, (listed, tuple(connected))
         if former == self._known:
             return

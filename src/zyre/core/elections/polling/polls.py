@@ -190,6 +190,8 @@ class Polls(Component):
             raise DecodeError("the term of a poll is too high")
         if message.group not in self._groups.own or message.group not in record.groups:
             return
+        if not self._directory.trust.admits(record):  # polls pass only between the members of a large cluster
+            return
         topic = self._topic(message.group, message.name, now)
         if isinstance(message, Poll):
             self._on_poll(topic, record.peer, message, fields, now)

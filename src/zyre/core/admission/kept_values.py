@@ -1,0 +1,24 @@
+"""Decides which peers still get a value that this node keeps for later subscribers.
+
+The program has published it in the networks in which the computer was at that time. After a move, strangers in the new
+network must not get it. A node recognises a network only by its own address there.
+"""
+
+from __future__ import annotations
+
+from zyre.core.admission.own_hello import OwnHello
+from zyre.core.admission.trust import Trust
+from zyre.core.own_addresses import is_link_local, is_loopback
+from zyre.core.peers.peer import PeerRecord
+
+__all__ = ["may_get_kept"]
+
+
+def may_get_kept(record: PeerRecord, networks: set[str], own_hello: OwnHello, trust: Trust) -> bool:
+    """Whether a peer may get a value. ``networks`` is ``OwnHello.networks`` from the time when it was published."""
+    if trust.admits(record) or own_hello.networks <= networks:
+        return True
+    # The computer has got a further address, for example for a container or a VPN. Its old networks are not affected.
+    host = record.endpoint.host
+    is_telling = record.endpoint.is_tcp and record.circuit is None and not (is_loopback(host) or is_link_local(host))
+    return is_telling and own_hello.address_toward(host) in networks
