@@ -687,7 +687,14 @@ class NodeConfig:
     ``None``, it does unless you set ``ZYRE_RELAY=off``.
 
     By default, relays do not extend an unsecured cluster into a VPN, or a node's reach beyond its ``interface``.
-    ``True`` lifts these two limits.
+    They also join two networks only for paired computers. ``True`` lifts these three limits.
+    """
+
+    paired_port: int | None = None
+    """A fixed TCP port at which the node encrypts for paired computers. Set it together with ``peer_port``,
+    ``endpoint`` or ``advertise`` if a firewall or a port mapping lets only certain ports through. Peers use this
+    number, so a mapping must not change it. By default, the node takes one of the last ports that ``zyre ports``
+    prints. A node with a secret or a certificate has no second port.
     """
 
     def __post_init__(self) -> None:
@@ -724,6 +731,10 @@ class NodeConfig:
             require_port("peer_port", self.peer_port)
             if self.endpoint is not None:
                 raise InvalidConfig("give either endpoint or peer_port, not both: an endpoint contains its port")
+        if self.paired_port is not None:
+            require_port("paired_port", self.paired_port)
+            if self.paired_port == (self.peer_port if self.endpoint is None else Endpoint.parse(self.endpoint).port):
+                raise InvalidConfig(f"paired_port is {self.paired_port}, like the node's first port; choose another")
         for given in (self.endpoint, self.advertise):
             if given is not None and Endpoint.parse(given).key:
                 raise InvalidEndpoint(

@@ -120,6 +120,11 @@ class Endpoint:
         return int(self.key[_KEY_LENGTH + 1 :])
 
     @property
+    def plain(self) -> Endpoint:
+        """This endpoint without the encrypted port for paired computers. The key of a secured node is kept."""
+        return replace(self, key="") if self.is_paired_port else self
+
+    @property
     def contact(self) -> str:
         """The text of the endpoint, followed by ``|`` and the key if there is one. This is everything that a peer needs
         to connect.

@@ -91,6 +91,7 @@ class Rig:
         certificate: str = "",
         votes_to_all: bool = False,
         start: bool = True,
+        presumes_paired: bool = True,
     ) -> None:
         profile = NodeProfile(
             identity=OWN,
@@ -104,6 +105,7 @@ class Rig:
             proven=proven,
             incarnation=incarnation,
             certificate=certificate,
+            presumes_paired=presumes_paired,
         )
         self.machine = NodeMachine(profile)
         self.now = 100.0

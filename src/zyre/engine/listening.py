@@ -79,13 +79,21 @@ def wanted_endpoints(config: NodeConfig, host: str, beacon_port: int) -> list[st
     return [f"tcp://{host}:{port}" for port in dict.fromkeys((unused, *ports, "*"))]
 
 
-def paired_endpoints(bound: Endpoint, beacon_port: int) -> list[str]:
-    """Return the endpoints that a node tries for its encrypted port, given the plain one. The search begins at the end
-    of the range, so that the first nodes of a computer keep the first ports, which people type.
+def paired_endpoints(config: NodeConfig, bound: Endpoint, beacon_port: int) -> list[str]:
+    """Return the endpoints that a node tries for its encrypted port, given the plain one.
+
+    The encrypted ports are counted from the end of the range, so that the first nodes of a computer keep the first
+    ports, which people type. A node takes the mirror image of its plain port. All nodes of a user have the same key, so
+    if a new node took the encrypted port of a crashed one, it would get the connections that are meant for that one.
     """
     if not bound.is_tcp:
         return [place_of(bound).text]
-    return [Endpoint("tcp", bound.host, port).text for port in (*reversed(peer_ports(beacon_port)), 0)]
+    if config.paired_port:
+        return [Endpoint("tcp", bound.host, config.paired_port).text]
+    ports = peer_ports(beacon_port)[::-1]
+    mirrored = [ports[bound.port - beacon_port]] if bound.port in ports else []
+    unused = next((port for port in ports if not was_used_lately("*", port)), 0)
+    return [Endpoint("tcp", bound.host, port).text for port in dict.fromkeys((*mirrored, unused, 0))]
 
 
 def was_used_lately(host: str, port: int) -> bool:

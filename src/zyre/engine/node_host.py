@@ -29,6 +29,7 @@ from zyre.core.host import AT_ONCE, Host, Interceptor, Lifecycle, Parker, Place,
 from zyre.core.newest.slots import Slots
 from zyre.core.node import NodeMachine
 from zyre.core.profile import NodeProfile
+from zyre.core.states import PENDING
 from zyre.core.subscriptions import Subscriber
 from zyre.core.timers import NEVER
 from zyre.endpoint import Endpoint
@@ -207,7 +208,7 @@ class NodeHost(Host):
             self.protection.attach(report=self._report_soon, roster=self._present_nodes, waiting=self._waiting_peers)
         self.circuits = NodeCircuits(self.transport, self._lock, report=self._report_soon, nudge=self._nudge_soon)
         self._direct = self._new_direct_links(profile)
-        self._redirects = Redirects(self._lock, self.config.timing.handshake, self._read_redirect)
+        self._redirects = Redirects(self._lock, self.config.timing.handshake, self._read_redirect, self._is_pending)
         self.transport.dealers.on_plain_link = self._redirects.expect
 
     def _build_driver(
@@ -330,7 +331,7 @@ class NodeHost(Host):
             lock=self._lock,
             report=self._report_to_driver,
             is_secured=self.protection is not None,
-            other_end=partial(other_end_of, self.machine),
+            other_end=partial(other_end_of, self.machine, self.transport.is_own_address),
             is_near=self.transport.is_own_address,
             hosts=self.transport.listening_hosts,
             get_listener=self._get_circuit_listener,
@@ -466,6 +467,10 @@ class NodeHost(Host):
         if (reply := read_reply(self.transport.dealers, link)) is not None:
             self._guarded(partial(self._driver.on_report, reply))
         return link in self.transport.dealers.endpoints
+
+    def _is_pending(self, link: int) -> bool:
+        record = self.machine.directory.at_link(link)
+        return record is not None and record.state is PENDING
 
     def _on_peer_refused(self, code: RefusalCode, address: str) -> None:
         self._report_soon(PeerRefused(code, address))

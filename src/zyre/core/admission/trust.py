@@ -17,6 +17,8 @@ if TYPE_CHECKING:
     from zyre.core.admission.views import View
     from zyre.core.peers.peer import PeerRecord
     from zyre.core.profile import NodeProfile
+    from zyre.endpoint import Endpoint
+    from zyre.identity import PeerId
     from zyre.roster import Peer
 
 __all__ = ["WHOLE_NODE", "Item", "Trust"]
@@ -58,6 +60,20 @@ class Trust:
         they must all be paired, or all be open."""
         is_peer_open = OPEN in record.extensions
         return is_peer_open if self.is_open else record.paired and not is_peer_open
+
+    def may_list(self, peer: PeerId, endpoint: Endpoint) -> bool:
+        """Whether a node that other members have announced may count as a member without a connection. They may have
+        paired a computer that this one does not know, or has removed."""
+        return self.is_open or self.grants.get(endpoint.public_key or peer, self._presumed).everything
+
+    @property
+    def admits_all(self) -> bool:
+        """Whether every node is admitted to everything, even one that has not connected yet."""
+        return self.is_open or (self._presumed.everything and not self.grants)
+
+    def contact(self, endpoint: Endpoint) -> Endpoint:
+        """The endpoint to which to connect, given a member's entry. Only paired computers use the encrypted port."""
+        return endpoint if endpoint.public_key in self.grants else endpoint.plain
 
     def grant_of(self, record: PeerRecord) -> Grant:
         """The present rights of the computer to which a peer's connection leads."""

@@ -30,6 +30,11 @@ from zyre.wire.zre import HEADER_SIZE
 __all__ = ["Circuits"]
 
 
+def _hidden(hello: ReceivedHello, source: str) -> Hidden:
+    endpoint = hello.hello_fields.endpoint
+    return Hidden(hello.peer, endpoint.text, source, key=endpoint.public_key if endpoint.is_paired_port else "")
+
+
 class Circuits(Part, Detours):
     """Connects this node to peers that it cannot reach directly, and acts as a relay for other nodes."""
 
@@ -184,7 +189,7 @@ class Circuits(Part, Detours):
     def on_hidden(self, hello: ReceivedHello, source: str, now: float) -> None:
         said = hello.hello_fields
         if source and said.endpoint.is_tcp and EXTENSION in (said.extensions or ()):
-            self._connect_back.suspect(Hidden(hello.peer, said.endpoint.text, source), now)
+            self._connect_back.suspect(_hidden(hello, source), now)
 
     def on_unanswered(self, hello: ReceivedHello, source: str, now: float) -> None:
         # The peer's HELLO shows that it has not received ours. Within one network, the two HELLOs have probably just
@@ -192,7 +197,7 @@ class Circuits(Part, Detours):
         said = hello.hello_fields
         is_routed = source == said.endpoint.host and not self.rules.locality.has_neighbour(source)
         if is_routed and said.endpoint.is_tcp and EXTENSION in (said.extensions or ()):
-            self._connect_back.suspect(Hidden(hello.peer, said.endpoint.text, source, is_first=True), now)
+            self._connect_back.suspect(_hidden(hello, source)._replace(is_first=True), now)
 
     def on_hello(self, record: PeerRecord, endpoint: Endpoint, now: float) -> None:
         if not self._concerns(record):

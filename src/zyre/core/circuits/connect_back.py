@@ -56,6 +56,8 @@ class Hidden(NamedTuple):
     is_first: bool = False
     """Whether this is the node's first HELLO. Waiting for a retransmission would be surer, but a short-lived command
     would have ended by then."""
+    key: str = ""
+    """The public key of the node's computer, if its HELLO came to the port for paired computers."""
 
 
 class ConnectBack(Component):
@@ -87,9 +89,7 @@ class ConnectBack(Component):
         elif record is not None and record.state is READY and record.circuit is None and not record.sends_only_hello:
             return
         if not self._rules.abstention() and self._table.ensure_listener(hidden) and self._table.can_add_end:
-            identity = zre.identity_frame(hidden.peer.octets)
-            if record is not None and record.endpoint.is_paired_port:
-                identity = self._directory.frame_of(record)
+            identity = zre.identity_frame(hidden.peer.octets) + hidden.key.encode()
             self._delivery.effects.append(Reply(identity, CODEC.encode(self.new_offer(hidden, now))))
 
     def new_offer(self, hidden: Hidden, now: float) -> Offer:

@@ -76,8 +76,8 @@ class TryPath(NamedTuple):
 class Reply(NamedTuple):
     """Send a message in the reverse direction of the connection that another node has opened to this one.
 
-    ``identity`` is that node's 17-byte identity frame. The message stays unread until that node performs ReadReply, and
-    is lost if the connection closes first.
+    ``identity`` is that node's 17-byte identity frame, followed by its key if it has connected to the port for paired
+    computers. The message stays unread until that node looks for it, and is lost if the connection closes first.
     """
 
     identity: bytes

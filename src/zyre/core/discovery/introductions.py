@@ -187,7 +187,8 @@ class Introductions(Part):
             return ""
         if is_link_local(endpoint.host) and self._interface_of(asker) not in (None, endpoint.host.partition("%")[2]):
             return ""
-        return endpoint.contact if len(endpoint.contact.encode()) <= MAX_ENDPOINT_BYTES else ""
+        contact = endpoint.plain.contact
+        return contact if len(contact.encode()) <= MAX_ENDPOINT_BYTES else ""
 
     def handlers(self) -> Mapping[int, Handler]:
         return {ASK: self._on_ask, INTRODUCE: self._on_introduce}
@@ -207,4 +208,4 @@ class Introductions(Part):
     def contacts(self) -> list[tuple[PeerId, str]]:
         """Return the UUID and endpoint (with public key) of each peer that could be reached again after a restart."""
         known = ((record.peer, record.endpoint) for record in self._directory.ready())
-        return [(peer, at.contact) for peer, at in known if at.is_tcp and not is_link_local(at.host)]
+        return [(peer, at.plain.contact) for peer, at in known if at.is_tcp and not is_link_local(at.host)]

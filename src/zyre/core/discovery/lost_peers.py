@@ -117,7 +117,7 @@ class LostPeers(Part):
         if circuit is not None and circuit.relay is None and circuit.position:
             endpoint = replace(Endpoint.parse(circuit.address), key=endpoint.key)
         if endpoint.is_tcp:
-            _put(self._former, record.peer, LostPeer(endpoint))
+            _put(self._former, record.peer, LostPeer(endpoint.plain))
 
     def unlisted(self, peer: PeerId) -> None:
         if (lost := self._former.pop(peer, None)) is not None:
@@ -130,7 +130,7 @@ class LostPeers(Part):
     def add_earlier(self, peer: PeerId, endpoint: Endpoint, now: float) -> None:
         """Start looking for a peer that was stored during an earlier run of this node."""
         if peer != self._own and peer not in self._lost and not self._is_present(peer):
-            _put(self._lost, peer, LostPeer(endpoint, has_ended=True))
+            _put(self._lost, peer, LostPeer(endpoint.plain, has_ended=True))
             self._lacks_broadcasts = self._resets_backoff = True
             self._schedule(now)
 

@@ -55,7 +55,7 @@ class Collisions(Part):
         self._retire = retire
         self._rival: incarnations.Rival | None = None
         self._rival_until = 0.0
-        self._contacts: dict[Endpoint, PeerRecord] = {}
+        self._contacts: dict[str, PeerRecord] = {}
         self._reported: dict[tuple[PeerId, int], None] = {}
 
     def handlers(self) -> Mapping[int, Handler]:
@@ -68,14 +68,14 @@ class Collisions(Part):
 
     def suspect(self, endpoint: Endpoint, now: float) -> None:
         """Send HELLO to an endpoint where another node with this node's identity may listen."""
-        if not self._incarnation or endpoint in self._contacts or len(self._contacts) >= _MAX_DUPLICATES:
+        if not self._incarnation or endpoint.contact in self._contacts or len(self._contacts) >= _MAX_DUPLICATES:
             return
         locality = self._own_hello.locality
         if locality is None or (not endpoint.is_tcp and locality.bound.is_tcp) or not endpoint.is_reachable:
             return
         key = self._own_hello.headers.get(PUBLIC_KEY_HEADER, "")
         target = endpoint.with_key(key) if key else endpoint
-        record = self._contacts[endpoint] = PeerRecord(None, target, self._delivery.new_link(), "twin")
+        record = self._contacts[endpoint.contact] = PeerRecord(None, target, self._delivery.new_link(), "twin")
         self._directory.trust.judge(record)
         self._delivery.send_hello(record, self._own_hello.hello_to(record))
         self._timers.add(now + self._handshake, CollisionCheck(record))

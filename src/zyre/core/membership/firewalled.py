@@ -60,8 +60,9 @@ class FirewalledPeers(Component):
             self._delivery.send(record, zre.HELLO, hello)
 
     def warn(self, record: PeerRecord, name: str) -> None:
+        port = record.endpoint.paired_port if record.endpoint.is_paired_port else record.endpoint.port
         text = (
             f"{name!r} reaches this node, but gets nothing that is sent to {record.endpoint.host}, port "
-            f"{record.endpoint.port}. If its computer has a firewall, 'zyre ports' there shows what to open"
+            f"{port}. If its computer has a firewall, 'zyre ports' there shows what to open"
         )
         self._delivery.warn(record, "unreachable", text)

@@ -11,13 +11,13 @@ from typing import Final
 
 from zyre.config import Limits
 from zyre.core.admission.access import AccessControl
-from zyre.core.admission.hello import ReceivedHello, judge_hello, read_identity
+from zyre.core.admission.hello import IDENTITY_SIZE, ReceivedHello, judge_hello, read_identity
 from zyre.core.admission.hello_address import is_too_far, reachable_endpoint
 from zyre.core.beacon import FoundPeer, GoodbyeBeacon, Verdict
 from zyre.core.effects import HelloFrom, PeerJudged
 from zyre.core.membership.collisions import Collisions
 from zyre.core.membership.membership import Membership
-from zyre.core.membership.pairing import Pairing
+from zyre.core.membership.pairing import Pairing, with_key
 from zyre.core.membership.translated import TranslatedHellos
 from zyre.core.part import Part, ReportHandler, Shared
 from zyre.core.peers.peer import PeerRecord
@@ -26,6 +26,8 @@ from zyre.core.security.key_rotation import KeyRotation
 from zyre.core.security.revocations import Revocations
 from zyre.core.states import PENDING, READY, Violation
 from zyre.core.ways.switching import Switching
+from zyre.endpoint import public_key_in
+from zyre.security.grants import STRANGER
 from zyre.wire import state_sync, zre
 
 __all__ = ["Handshake"]
@@ -178,10 +180,22 @@ class Handshake(Part):
         elif not (hello_fields.endpoint.is_tcp or self._may_connect(hello)):
             self._counters.violations[Violation.HELLO_REFUSED] += 1
         elif hello.peer == self._own:
-            if (vetted := self._access_control.check_own_identity(hello, frames[0], source)) is not None:
-                self._collisions.on_hello(vetted, now)
+            self._on_own_identity(hello, frames[0], source, now)
         else:
             self._on_hello(hello, frames[0], known, now)
+
+    def _on_own_identity(self, hello: ReceivedHello, frame: bytes, source: str, now: float) -> None:
+        """Handle a HELLO with this node's UUID. It can make this node stop, so a stranger's is refused."""
+        said, locality, trust = hello.hello_fields, self._own_hello.locality, self._directory.trust
+        if locality is None or not locality.key or trust.is_open:
+            if (vetted := self._access_control.check_own_identity(hello, frame, source)) is not None:
+                self._collisions.on_hello(vetted, now)
+        elif not trust.grants.get(public_key_in(said.claimed_key), STRANGER).everything:
+            self._access_control.refuse("wrong key", source, hello.peer, said.name)
+        elif frame[IDENTITY_SIZE:] == public_key_in(said.claimed_key).encode():
+            self._collisions.on_hello(with_key(hello, said.claimed_key), now)
+        else:  # if the sender really has that key, it will reply with an encrypted HELLO
+            self._collisions.suspect(said.endpoint.with_key(said.claimed_key), now)
 
     def _may_connect(self, hello: ReceivedHello) -> bool:
         endpoint = hello.hello_fields.endpoint
@@ -276,8 +290,10 @@ class Handshake(Part):
     def on_stranger(self, message_id: int, identity: bytes, record: PeerRecord | None, now: float) -> None:
         """Handle a message from a node that has not sent HELLO.
 
-        Any message but GOODBYE counts as a protocol violation.
+        Any message but GOODBYE counts as a protocol violation, unless it has followed a HELLO that was redirected.
         """
+        if message_id != zre.GOODBYE and self._pairing.was_redirected(identity):
+            return
         if message_id != zre.GOODBYE:
             self._counters.violations[Violation.STRANGER] += 1
             peer = read_identity(identity) if record is None else None

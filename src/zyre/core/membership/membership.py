@@ -130,6 +130,9 @@ class LargeCluster:
     def on_moved(self, now: float) -> None:
         """Called when this node's addresses or keys have changed."""
 
+    def on_pairings_changed(self) -> None:
+        """Called when a computer was paired or removed, after the connected peers have been dealt with."""
+
 
 class Membership(Part):
     """The peers of one node.
@@ -253,7 +256,8 @@ class Membership(Part):
 
     def on_found(self, found: FoundPeer, found_by: str, now: float) -> None:
         """Handle a peer that discovery has found, or to which the application wants to connect."""
-        peer, endpoint = found.peer, found.endpoint
+        # A second-hand encrypted port may be outdated, or be meant for somebody else. The peer will name its own.
+        peer, endpoint = found.peer, found.endpoint.plain
         if self._directory.state_of(peer) is not READY and _must_await_hello(found, found_by):
             return
         if (known := self._directory.by_id.get(peer)) is not None and known.circuit is not None:
@@ -583,8 +587,18 @@ class Membership(Part):
             record = self._open(peer, endpoint, found_by, now, answer)
         else:
             record.identify(peer)
+            if self._has_other_key(record, endpoint) and (endpoint.key or found_by == "hello"):
+                # The requested connection leads to the other port of the peer, or even to another computer.
+                self._delivery.close(record)
+                record.reopen(replace(record.endpoint, key=endpoint.key), self._delivery.new_link())
+                self.say_hello(record, answer)
         directory.add(record)
         self.failure_detector.begin(record, now)
+
+    def _has_other_key(self, record: PeerRecord, endpoint: Endpoint) -> bool:
+        """Whether a connection and an endpoint differ in the key of a paired port. The rights of a peer follow from the
+        key of its connection, so that key must be the one that the peer's HELLO has proved."""
+        return endpoint.key != record.endpoint.key and not self.access_control.secured
 
     def admit(self, hello: ReceivedHello, previous: PeerRecord | None, now: float) -> None:
         """Mark a peer as connected, and store the name, headers and groups in its HELLO."""
@@ -592,9 +606,6 @@ class Membership(Part):
         if record is None:  # the node already has the maximum number of peers
             return
         hello_fields = hello.hello_fields
-        if hello_fields.endpoint.is_paired_port and record.endpoint.key != hello_fields.endpoint.key:
-            # The program had dialled this peer's plain port, and the redirect hasn't arrived yet.
-            self.reopen(record, record.endpoint.with_key(hello_fields.endpoint.key), hello_fields.dialled)
         record.permitted, record.claimed_key = hello.permitted, hello_fields.claimed_key
         if hello.peer in self._directory.listed and self.large.on_hello(record, hello_fields, now):
             return
@@ -646,8 +657,8 @@ class Membership(Part):
                 self._firewalled.warn(record, record.name)
                 self._delivery.effects.append(Probe(record.link, record.endpoint.text))
         dialled = self.dialling.claim_answer(record.peer, hello_fields.answered) if hello_fields.answered else None
-        if dialled is not None and record.endpoint.is_paired_port and dialled.endpoint.key != record.endpoint.key:
-            self._delivery.close(dialled)  # it leads to the plain port, or to another computer
+        if dialled is not None and self._has_other_key(record, dialled.endpoint):
+            self._delivery.close(dialled)
         elif dialled is not None:
             self._relink(record, dialled.endpoint, dialled.link)
             record.adopt(dialled)
@@ -684,7 +695,7 @@ class Membership(Part):
 
     def _relink(self, record: PeerRecord, endpoint: Endpoint, link: int) -> None:
         # A peer keeps its key at a new address. A beacon has none, and must not move a paired peer to a plain port.
-        if endpoint.key != record.endpoint.key and not self.access_control.secured:
+        if self._has_other_key(record, endpoint):
             endpoint = replace(endpoint, key=record.endpoint.key)
         self._directory.forget_beacon(record)
         self._directory.remove(record)

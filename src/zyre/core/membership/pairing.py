@@ -1,7 +1,7 @@
 """Moves the peers of paired computers from the plain port to the encrypted one, and applies changes of the pairings.
 
 Each connection begins as plain 36/ZRE, because a beacon doesn't tell who has sent it. If the HELLO claims the key of a
-paired computer, the receiver's I/O layer drops it, and replies with a *redirect*. The sender then connects to the
+paired computer, the receiver drops it, and replies with a *redirect*. The sender then connects to the
 encrypted port, and sends its HELLO again. Once one direction is encrypted, the other one follows.
 
 A peer's rights never change while it is present. If they must, the peer exits and enters again, so no service has to
@@ -12,29 +12,43 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import replace
-from typing import Final
+from typing import Final, TypeVar
 
 from zyre.core.admission.access import AccessControl
 from zyre.core.admission.hello import IDENTITY_SIZE, ReceivedHello
-from zyre.core.effects import PairingsChanged, Redirected
+from zyre.core.circuits.effects import Reply
+from zyre.core.effects import PairingsChanged, Redirected, Warn
 from zyre.core.membership.membership import Membership
 from zyre.core.part import Part, ReportHandler, Shared
 from zyre.core.peers.peer import PeerRecord
-from zyre.core.states import READY
-from zyre.endpoint import public_key_in
+from zyre.core.states import ABSENT, READY
+from zyre.core.timers import NEVER
+from zyre.endpoint import Endpoint, public_key_in
 from zyre.identity import PeerId
+from zyre.wire.security.pairing import encode_redirect
 
-__all__ = ["Pairing"]
+__all__ = ["Pairing", "with_key"]
+
+K = TypeVar("K")
+V = TypeVar("V")
 
 #: After a paired peer was last heard, no other computer may use its UUID for this many seconds. A service that is still
 #: working on the peer's last requests would otherwise send its replies to the impostor.
 _RESERVED_SECONDS: Final = 15.0
+#: A redirect counts as a repetition if it comes within this multiple of ``Timing.handshake`` after the first one.
+_RETRY_WINDOW: Final = 3.0
+
+
+def with_key(hello: ReceivedHello, key: str) -> ReceivedHello:
+    """Replace the key in the endpoint of a HELLO. ``key`` has the form of ``Endpoint.key``, or is empty."""
+    fields = hello.hello_fields
+    if fields.endpoint.key == key:
+        return hello
+    return replace(hello, hello_fields=replace(fields, endpoint=replace(fields.endpoint, key=key)))
 
 
 class Pairing(Part):
     """Keeps the connections of peers in step with the keys of their computers."""
-
-    __slots__ = ("_access_control", "_max_reserved", "_membership", "_reserved", "_trust")
 
     def __init__(self, shared: Shared, membership: Membership, access_control: AccessControl) -> None:
         super().__init__(shared)
@@ -42,58 +56,105 @@ class Pairing(Part):
         self._trust = shared.directory.trust
         self._reserved: dict[PeerId, tuple[str, float]] = {}
         """For the paired peers that have left lately: their key, and until when their UUID is reserved for it."""
-        self._max_reserved = shared.profile.config.limits.peers
+        self._redirected: dict[bytes, None] = {}
+        self._unanswered: dict[str, float] = {}
+        """The encrypted ports to which this node was redirected, and from which no HELLO has come since, each with the
+        time of the first redirect. The time is NEVER after a warning."""
+        self._max_remembered = shared.profile.config.limits.peers
+        self._handshake = shared.profile.config.timing.handshake
 
     def report_handlers(self) -> Mapping[type, ReportHandler]:
         return {Redirected: self._on_redirected, PairingsChanged: self._on_changed}
 
     def check(self, hello: ReceivedHello, frame: bytes, source: str, now: float) -> ReceivedHello | None:
         """Check the key with which a HELLO was encrypted; ``frame`` is its identity frame. Returns the HELLO with that
-        key in its endpoint, or None if it is refused."""
+        key in its endpoint, or None if it is refused or redirected."""
         fields, proven = hello.hello_fields, frame[IDENTITY_SIZE:].decode("ascii", "replace")
+        previous = self._directory.by_id.get(hello.peer)
+        if not proven and self._belongs_on_paired_port(fields.claimed_key, previous):
+            self._redirect(frame)
+            return None
         if proven not in ("", public_key_in(fields.claimed_key)) or self._owner_of(hello.peer, now) not in ("", proven):
             self._access_control.refuse("wrong key", source, hello.peer, fields.name)
             return None
         key = fields.claimed_key if proven else ""
-        previous = self._directory.by_id.get(hello.peer)
+        self._redirected.pop(frame, None)
+        self._unanswered.pop(key, None)
         if previous is not None and previous.endpoint.key != key:
             self._membership.discard(previous, "replaced")
-        if fields.endpoint.key == key:
-            return hello
-        return replace(hello, hello_fields=replace(fields, endpoint=replace(fields.endpoint, key=key)))
+        return with_key(hello, key)
+
+    def _belongs_on_paired_port(self, claimed_key: str, known: PeerRecord | None) -> bool:
+        """Whether the sender of a plain HELLO must be redirected. That also applies to a stranger which has itself
+        redirected this node. Otherwise the two would go back and forth between their ports."""
+        is_encrypted = known is not None and known.endpoint.key == claimed_key
+        return bool(claimed_key) and (is_encrypted or public_key_in(claimed_key) in self._trust.grants)
+
+    def _redirect(self, identity: bytes) -> None:
+        assert self._own_hello.locality is not None
+        self._remember(self._redirected, identity, None)
+        self._delivery.effects.append(Reply(identity, encode_redirect(self._own_hello.locality.key)))
+
+    def was_redirected(self, identity: bytes) -> bool:
+        """Whether the latest HELLO with this identity frame was answered with a redirect."""
+        return identity in self._redirected
+
+    def _remember(self, table: dict[K, V], key: K, value: V) -> None:
+        table.pop(key, None)
+        table[key] = value
+        if len(table) > self._max_remembered:
+            del table[next(iter(table))]
 
     def _owner_of(self, peer: PeerId, now: float) -> str:
         """The public key that the sender of a HELLO with this UUID must have, or an empty string."""
-        record = self._directory.by_id.get(peer)
+        record, entry = self._directory.by_id.get(peer), self._directory.listed.get(peer)
         if record is not None and record.state is READY and (record.paired or record.paired_for):
             return record.endpoint.public_key
         key, until = self._reserved.get(peer, ("", 0.0))
+        if entry is not None and entry.endpoint is not None:
+            key, until = entry.endpoint.public_key, NEVER
         return key if now < until and key in self._trust.grants else ""
 
     def left(self, record: PeerRecord) -> None:
         if record.endpoint.is_paired_port and (record.paired or record.paired_for):
-            self._reserved.pop(record.peer, None)
-            self._reserved[record.peer] = record.endpoint.public_key, record.quiet_at + _RESERVED_SECONDS
-            if len(self._reserved) > self._max_reserved:
-                del self._reserved[next(iter(self._reserved))]
+            until = record.quiet_at + _RESERVED_SECONDS
+            self._remember(self._reserved, record.peer, (record.endpoint.public_key, until))
 
     def _on_redirected(self, report: Redirected, now: float) -> None:
         record = self._directory.at_link(report.link) or self._membership.dialling.at_link(report.link)
         if record is None or record.endpoint.key:
             return
         endpoint = record.endpoint.with_key(report.key)
+        self._warn_if_blocked(endpoint, now)
         if record.identity is None:
             record.endpoint = endpoint
             self._membership.restart_handshake(record)
         else:
             self._membership.begin_again(record, endpoint, now)
 
+    def _warn_if_blocked(self, endpoint: Endpoint, now: float) -> None:
+        """Warn if a node redirects this one a second time, because the attempt on its encrypted port has timed out."""
+        waited = now - self._unanswered.get(endpoint.key, -NEVER)
+        if waited > _RETRY_WINDOW * self._handshake:
+            self._remember(self._unanswered, endpoint.key, now)
+        elif waited >= self._handshake and endpoint.is_tcp and not self._membership.large.is_overloaded(now):
+            self._unanswered[endpoint.key] = NEVER
+            text = (
+                f"the node at {endpoint} is paired with this computer, but does not answer at its encrypted port "
+                f"{endpoint.paired_port}. A firewall or a port mapping must let that port through, too: see 'zyre "
+                "ports' there, and NodeConfig(paired_port=...)"
+            )
+            self._delivery.effects.append(Warn(text))
+
     def _on_changed(self, report: PairingsChanged, now: float) -> None:
         self._trust.grants = grants = dict(report.grants)
         self._own_hello.set_introduction(report.introduction)
         for record in list(self._directory):
+            if record.state is ABSENT:  # it has given way to an earlier peer of this loop
+                continue
             is_plain_but_paired = not record.endpoint.key and public_key_in(record.claimed_key) in grants
             if is_plain_but_paired:
                 self._membership.begin_again(record, record.endpoint.with_key(record.claimed_key), now)
             elif self._trust.grant_of(record) != (record.paired, record.paired_for):
                 self._membership.begin_again(record, record.endpoint, now)
+        self._membership.large.on_pairings_changed()

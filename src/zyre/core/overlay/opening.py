@@ -85,16 +85,17 @@ class Opening(Component):
         if entry is None or entry.endpoint is None:
             return None
         record, owner = self._directory.by_id.get(peer), self._directory.owners.get(peer)
-        if record is not None and owner is not None and record.endpoint.key != owner.key:
-            # The existing connection was opened for a beacon that had this member's UUID, but a key other than the one
-            # in its certificate. It may lead to another member, so do not use it.
+        endpoint = self._directory.trust.contact(entry.endpoint)
+        if record is not None and (owner or endpoint.is_paired_port) and record.endpoint.key != endpoint.key:
+            # The existing connection was opened for a beacon that had this member's UUID, but not the key in its entry.
+            # It may lead to another node, so do not use it.
             self._membership.discard(record, "replaced")
             record = None
         if record is None:
             if self._is_taken(entry.endpoint):
                 self._exchange.spread(self._table.report(peer, roster.State.SUSPECTED, "replaced"), now)
                 return None
-            record = self._membership.connect_to_member(peer, self._with_interface(entry.endpoint), now)
+            record = self._membership.connect_to_member(peer, self._with_interface(endpoint), now)
             if record is None:
                 return None
         record.awaits_hello, record.permitted = True, None if owner is None else owner.groups

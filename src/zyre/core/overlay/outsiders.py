@@ -1,8 +1,8 @@
 """Connects the members of a large cluster to *outsiders*: peers that do not support the extension ``roster``.
 
-Outsiders are plain 36/ZRE peers, which include nodes with another protocol number, and nodes that have left out the
-option. They do not read entries, so they know only the nodes that are connected to them. Therefore every member has to
-connect to every outsider.
+Outsiders are plain 36/ZRE peers, which include nodes with another protocol number, nodes that have left out the
+option, and nodes on computers that are not paired. They do not read entries, so they know only the nodes that are
+connected to them. Therefore every member has to connect to every outsider.
 
 When an outsider has replied to a node, that node announces it to its neighbours. They connect, too, and announce it to
 their own neighbours. A node announces only outsiders that have replied to it, so dead ones do not keep circulating.
@@ -57,14 +57,15 @@ class Outsiders(Component):
     def remove(self, record: PeerRecord) -> None:
         self._records.pop(record.peer, None)
 
-    def poll(self, now: float) -> None:
+    def poll(self, now: float, *, has_rare_beacons: bool) -> None:
         """Send PINGs to the outsiders, and announce new outsiders to this node's neighbours."""
         if not self._records:
             return
         if now >= self._pinged_at + _PING_SHARE * self._timing.evasive:
             self._pinged_at = now
             for record in self._records.values():
-                self._delivery.send(record, zre.PING)
+                if has_rare_beacons or not record.extensions:
+                    self._delivery.send(record, zre.PING)
         # Announce all outsiders again periodically, because a neighbour may have lost its connection to one.
         if now >= self._repeated_at + self._timing.expired:
             self._repeated_at = now
@@ -73,7 +74,7 @@ class Outsiders(Component):
             if link.others_sent != self._serial and not link.record.awaits_hello:
                 link.others_sent = self._serial
                 known = [one for one in self._records.values() if _serves(one.endpoint, link.record)]
-                introduced = [Introduced(one.peer.octets, one.endpoint.contact) for one in known]
+                introduced = [Introduced(one.peer.octets, one.endpoint.plain.contact) for one in known]
                 for at in range(0, len(introduced), MAX_INTRODUCED_PEERS):
                     self._connections.send(
                         link, roster.OTHERS, encode_extension(Introduce(introduced[at : at + MAX_INTRODUCED_PEERS]))
@@ -96,7 +97,7 @@ class Outsiders(Component):
                 if self._own_hello.certificate and now >= self._announced_at + self._timing.handshake:
                     self._announced_at = now
                     self._announce()
-                self._membership.connect_to_member(peer, endpoint, now)
+                self._membership.connect_to_member(peer, endpoint.plain, now)
 
 
 def _serves(endpoint: Endpoint, neighbour: PeerRecord) -> bool:

@@ -151,6 +151,15 @@ class Overlay(Part, LargeCluster):
         self._placed_among = 0
         """The number of members when this node last looked for its neighbours."""
         self._is_lonely = True
+        self._unpaired: set[PeerId] = set()
+        """The connected nodes of this package that cannot be members, because their computers are not paired. Each of
+        them needs a connection however large the cluster is, so they do not count towards its size."""
+        self._met_unpaired_at = -NEVER
+
+    @property
+    def _is_among_unpaired(self) -> bool:
+        """Whether a new node is more likely to be unpaired than a member, so that nobody else will announce it."""
+        return len(self._unpaired) > max(RINGS, self.table.alive, len(self._directory.by_id) // 2)
 
     def samples_beacons(self) -> bool:
         """Whether the I/O layer may skip most beacons.
@@ -235,6 +244,8 @@ class Overlay(Part, LargeCluster):
 
     def entered(self, record: PeerRecord, now: float) -> None:
         self._throttle.on_reply(record, now)
+        if record.extensions and not self._directory.trust.shares_roster(record):
+            self._unpaired.add(record.peer)
         if self.is_running and record.overlay is None and (link := self._add(record, now)) is not None:
             self._on_answered(link, now)
             self.table.test_if_crashed(record)
@@ -257,11 +268,14 @@ class Overlay(Part, LargeCluster):
     def left(self, record: PeerRecord) -> None:
         self.connections.forget(record)
         self._outsiders.remove(record)
+        self._unpaired.discard(record.peer)
         if record.overlay is not None and self.is_running:
             self.exchange.schedule(self.connections.now)
 
     def _on_status(self, record: PeerRecord, frames: Sequence[bytes], now: float) -> None:
         flags, members = roster.decode_size(frames[1])
+        if record.peer in self._unpaired:
+            return
         self.connections.now = now
         if not self.is_running and self._is_able:
             if flags & roster.SPARSE:
@@ -295,6 +309,9 @@ class Overlay(Part, LargeCluster):
         if self.is_running:
             self.exchange.on_moved(now)
 
+    def on_pairings_changed(self) -> None:
+        self.table.follow_pairings()
+
     # -- decisions that Membership delegates (see LargeCluster) ---------------------------------------------------
 
     def choose_beacons(self, datagrams: Sequence[tuple[bytes, Source]], now: float) -> Sequence[tuple[bytes, Source]]:
@@ -305,6 +322,8 @@ class Overlay(Part, LargeCluster):
         sender_of, connected = self._announcer.discovery.sender_of, self._directory.by_id
         if not self.density.is_sparse:
             if not self._is_able or len(datagrams) - len(connected) * _CLUSTER_BEACONS <= self._mesh:
+                return datagrams
+            if self._is_among_unpaired:
                 return datagrams
             if (
                 sum(sender_of(data) is not None for data, _ in datagrams) - len(connected) * _CLUSTER_BEACONS
@@ -354,7 +373,7 @@ class Overlay(Part, LargeCluster):
             return True
         if not self.density.is_sparse and found.peer not in self._throttle.waiting:
             self.on_stranger(now, is_new=found_by == "beacon")
-        if not self.density.is_sparse:
+        if not self.density.is_sparse or self._is_among_unpaired:
             return found_by != "beacon" or self._throttle.admits(found, now)
         is_searching = self._is_lonely or self._isolation.is_rejoining(now)
         if self._hellos_sent >= _MAX_HELLOS_PER_CHECK or not (
@@ -372,8 +391,9 @@ class Overlay(Part, LargeCluster):
         # A node that has just started gets a HELLO from every peer at once, even in a small cluster. So HELLOs count as
         # a sign of growth only after this node's own start is over.
         counts = is_new or now > self._started_at + self._timing.handshake
-        is_rush = counts and self.density.is_rush(1, len(self._directory), now)
-        if is_rush or len(self._directory.by_id) + len(self._throttle.waiting) >= self._mesh:
+        peers, expects_members = len(self._directory.by_id) - len(self._unpaired), not self._is_among_unpaired
+        is_rush = counts and expects_members and self.density.is_rush(1, peers, now)
+        if is_rush or peers + expects_members * len(self._throttle.waiting) >= self._mesh:
             self.density.become_sparse(now)
             self._hellos_sent = _MAX_HELLOS_PER_CHECK
             self._begin(now)
@@ -451,7 +471,7 @@ class Overlay(Part, LargeCluster):
             self.density.become_sparse(now)
         # If no member has replied yet, the cluster may be large and overloaded, rather than small. So do not return to
         # a full mesh until replies arrive.
-        is_waiting = self._is_lonely and bool(self._directory.by_id)
+        is_waiting = self._is_lonely and bool(self._directory.by_id) and not self._unpaired
         self.density.update(peers, is_growing or is_waiting or table.has_doubts, now)
         self._follow_density(now)
         wants_all = not self.density.is_sparse or self._has_guests()
@@ -474,7 +494,18 @@ class Overlay(Part, LargeCluster):
         self._check_at(round((now + interval) / self._grain) * self._grain)
         self.exchange.send_due(now, _HEARTBEAT_CHECKS * self._interval - interval)
         self.relay.poll(now)
-        self._outsiders.poll(now)
+        self._outsiders.poll(now, has_rare_beacons=self.needs_few_beacons)
+        if table.unpaired and now >= self._met_unpaired_at + self._timing.handshake:
+            self._meet_unpaired(now)
+
+    def _meet_unpaired(self, now: float) -> None:
+        """Connect to members that cannot be listed. Either their HELLO introduces their computer, or they become
+        outsiders. They take turns, so that those that never reply cannot block the others."""
+        self._met_unpaired_at, unpaired = now, self.table.unpaired
+        for peer in list(islice((one for one in unpaired if one not in self._directory.by_id), _MAX_OPENS_PER_CHECK)):
+            endpoint = unpaired[peer] = unpaired.pop(peer)
+            if self._directory.is_vacant(endpoint) and not self._own_hello.is_own(endpoint):
+                self._membership.connect_to_member(peer, endpoint, now)
 
     def _open_some(self, peers: Iterable[PeerId], limit: int, now: float) -> None:
         for peer in list(islice(peers, limit)):

@@ -78,7 +78,7 @@ class FailureReporter(Component):
         """Handle the removal of a connected member. Returns True if the member stays present without a connection."""
         link, table, peer = record.overlay, self._table, record.peer
         entry = table.entries.get(peer)
-        if link is None or entry is None:
+        if link is None or entry is None or peer in table.unpaired:
             return False
         if entry.state is State.GONE or (entry.public is not None and entry.incarnation != record.incarnation):
             return False

@@ -31,6 +31,7 @@ from zyre.core.peers.groups import Arrival, Departure
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.states import ALIVE, READY, Violation
 from zyre.core.timers import NEVER
+from zyre.endpoint import Endpoint
 from zyre.events import Exit, ExitReason, Join, Leave, Returned, Updated
 from zyre.identity import PeerId
 from zyre.support.frozen_dict import FrozenDict
@@ -97,12 +98,15 @@ class Table(Component):
         self.avoided: dict[PeerId, float] = {}
         """Members that are running, but that this node cannot reach. Until the given ``uptime``, they are not chosen as
         neighbours."""
+        self.unpaired: dict[PeerId, Endpoint] = {}
+        """Living members on computers that this one has not paired. Their entries are stored and forwarded, but they
+        are not listed: this node must connect to them, as to any stranger."""
 
     def living(self) -> Iterator[Entry]:
         """Yield the members that can be chosen as neighbours: those that are alive and not avoided."""
         entries: Iterable[Entry] = self.entries.values()
-        if self.avoided:
-            entries = (entry for entry in entries if entry.peer not in self.avoided)
+        if self.avoided or self.unpaired:
+            entries = (entry for entry in entries if entry.peer not in self.avoided and entry.peer not in self.unpaired)
         return filter(attrgetter("public"), entries)
 
     @property
@@ -144,9 +148,11 @@ class Table(Component):
         digest = 0
         listed, connected, own = self._directory.listed, self._directory.by_id, self._own
         fits = 0 if self._is_scoped or len(known) + len(fresh) > self._limits.members else self._always_fits
+        unpaired = () if self._directory.trust.admits_all else {one.peer for one in fresh if self._is_unpaired(one)}
         for entry in fresh:
             peer = entry.peer
-            if not 0 < entry.size <= fits or peer in known or peer in connected or peer in listed or peer == own:
+            is_special = peer in known or peer in connected or peer in listed or peer == own or peer in unpaired
+            if is_special or not 0 < entry.size <= fits:
                 if self._accepts(entry, is_whole):
                     self._enter(entered)  # announce earlier entries first, to keep the events in order
                     updates += entered
@@ -162,6 +168,21 @@ class Table(Component):
         self.digest ^= digest
         self._after_losses(lost)
         return updates + entered
+
+    def _is_unpaired(self, entry: Entry) -> bool:
+        return entry.endpoint is not None and not self._directory.trust.may_list(entry.peer, entry.endpoint)
+
+    def follow_pairings(self) -> None:
+        """List the members on computers that have just been paired, and remove those that are no longer paired."""
+        for peer, entry in list(self._directory.listed.items()):
+            if self._is_unpaired(entry):
+                self.unlist(peer, "revoked")
+        for peer, entry in list(self.entries.items()):
+            if peer in self.unpaired:
+                self._show(entry)
+            elif self._is_unpaired(entry):
+                # Perhaps no member monitors it any more. If one still does, the member will refute this report.
+                self.report(peer, State.GONE, "revoked")
 
     def _accepts(self, entry: Entry, is_whole: bool) -> bool:
         if entry.peer == self._own:
@@ -235,6 +256,7 @@ class Table(Component):
             if was_alive:
                 self.alive -= 1
                 lost.add(peer)
+            self.unpaired.pop(peer, None)
             self._gone.pop(peer, None)
             self._gone[peer] = self.uptime
             self._on_failure_report(entry)
@@ -254,6 +276,14 @@ class Table(Component):
         Nothing is reported for a connected member, because its own messages cause the events.
         """
         peer, listed = entry.peer, self._directory.listed
+        if entry.endpoint is not None and self._is_unpaired(entry):
+            if peer in listed:
+                self.unlist(peer, "replaced")
+            self.unpaired[peer] = entry.endpoint.plain
+            self.rings.remove((peer,))
+            return
+        if self.unpaired.pop(peer, None) is not None:
+            self.rings.is_outdated = True
         if listed.get(peer) is entry and peer not in self.quiet:
             return
         record = self._directory.by_id.get(peer)
@@ -357,6 +387,7 @@ class Table(Component):
             if entry.state is _ALIVE:
                 del self.entries[entry.peer]
                 self._doubted[entry.peer] = self.uptime + seconds
+        self.unpaired.clear()
         self.alive, self.digest, self.root, self.rings = 0, 0, self._own, Rings(self._own)
 
     def extend_timeouts(self) -> None:

@@ -145,11 +145,13 @@ class Upkeep(Component):
 
     def can_list(self, record: PeerRecord) -> bool:
         entry = self._table.entries.get(record.peer)
-        return entry is not None and entry.incarnation == record.incarnation
+        return entry is not None and entry.incarnation == record.incarnation and entry.peer not in self._table.unpaired
 
     def _on_rest(self, record: PeerRecord, frames: Sequence[bytes], now: float) -> None:
         token, encoded = decode_extension(roster.Resting, frames[1])
         if (link := record.overlay) is None:
+            if record.extensions:  # it still counts this computer as paired, and holds its messages until the refusal
+                self._delivery.send(record, roster.RESTED, encode_extension(roster.Resting(token, b"")))
             return
         is_free = not link.is_wanted and not self._is_used(link, now) and self._is_idle(record)
         agrees = is_free and self._take_entry(record, encoded, now)

@@ -169,6 +169,12 @@ class Directory:
         circuit = self.circuits.get(endpoint.host)
         return circuit is not None and circuit.is_open and circuit.peer == peer
 
+    def endpoint_of(self, peer: PeerId) -> Endpoint | None:
+        """The endpoint, with its key, to which a connection to a peer leads or would lead."""
+        if (entry := self.listed.get(peer)) is not None and entry.endpoint is not None:
+            return self.trust.contact(entry.endpoint)
+        return self.by_id[peer].endpoint if peer in self.by_id else None
+
     def portable_endpoint(self, record: PeerRecord) -> Endpoint:
         """The endpoint of a peer in a form that other nodes can use. If this node reaches the peer at a loopback or
         link-local address, this returns another address from which the peer has sent beacons, if there is one."""

@@ -107,21 +107,17 @@ class PairedPort:
         """The reverse of ``sender_of``, for a reply on the sender's own connection."""
         return bytes((ENCRYPTED_IDENTITY,)) + sender[1:IDENTITY_SIZE] if len(sender) > IDENTITY_SIZE else sender
 
-    def must_redirect(self, sender: bytes, hello: bytes) -> bool:
-        """Whether a HELLO has come to the plain port, but claims the key of a paired computer. If it introduces a new
-        computer, that computer is added first."""
+    def on_hello(self, hello: bytes) -> None:
+        """Bring the pairings up to date if a HELLO claims an unknown key. The user may just have paired that computer,
+        or the HELLO may introduce it."""
         try:
             claim = read_claim(zre.decode_hello(hello).headers)
         except DecodeError:
-            return False  # the protocol code counts it
-        if claim is None or sender == self._identity:  # a node with our UUID must be noticed; see ``collisions``
-            return False
-        key = public_key_in(claim.key)
-        if key not in self.pairings.grants:
+            return  # the protocol code counts it
+        if claim is not None and (key := public_key_in(claim.key)) not in self.pairings.grants:
             self.pairings.refresh()
             if claim.introduction:
                 self.pairings.learn(key, claim.introduction)
-        return len(sender) == IDENTITY_SIZE and key in self.pairings.grants
 
     def take_change(self) -> PairingsChanged | None:
         """Return the pairings, unless they are the same as at the last call. The caller holds the node's lock."""

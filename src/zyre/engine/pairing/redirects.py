@@ -22,14 +22,17 @@ _SHORTEST_PAUSE, _LONGEST_PAUSE = 0.001, 0.5
 
 
 class Redirects:
-    """Polls each new plain link for ``timeout`` seconds.
+    """Polls each new plain link for ``timeout`` seconds, and after that for as long as its peer has not sent HELLO.
 
-    ``read(link)`` is called with the node's ``lock``. It handles a reply, and returns whether one may still come.
+    Both functions are called with the node's ``lock``. ``read(link)`` handles a reply, and returns whether the link is
+    still open. ``is_pending(link)`` returns whether its peer's HELLO is missing.
     """
 
-    def __init__(self, lock: threading.Lock, timeout: float, read: Callable[[int], bool]) -> None:
+    def __init__(
+        self, lock: threading.Lock, timeout: float, read: Callable[[int], bool], is_pending: Callable[[int], bool]
+    ) -> None:
         self.alarm = EngineAlarm(self._poll)
-        self._lock, self._timeout, self._read = lock, timeout, read
+        self._lock, self._timeout, self._read, self._is_pending = lock, timeout, read, is_pending
         self._opened_at: dict[int, float] = {}
 
     def expect(self, link: int) -> None:
@@ -41,7 +44,7 @@ class Redirects:
         with self._lock:
             now = clock.now()
             for link, opened_at in list(self._opened_at.items()):
-                if not self._read(link) or now > opened_at + self._timeout:
+                if not self._read(link) or (now > opened_at + self._timeout and not self._is_pending(link)):
                     del self._opened_at[link]
             age = now - max(self._opened_at.values(), default=now)
             pause = min(max(_SHORTEST_PAUSE, _SHARE_OF_AGE * age), _LONGEST_PAUSE)

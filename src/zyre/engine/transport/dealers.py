@@ -62,7 +62,7 @@ def _connect(dealer: BareSocket, target: Endpoint) -> bool:
     if target.is_ipv6:
         dealer.set(_IPV6, 1)
     try:
-        dealer.connect((place_of(target) if target.is_paired_port else target).text)
+        dealer.connect(target.text)
     except zmq.ZMQError:
         return False
     return True
@@ -147,10 +147,12 @@ class Dealers:
         if budget.are_scarce:
             self._on_scarce()
         guarded = self._protection is None or self._protection.guard_link(dealer, target)
-        self.endpoints[link] = target.text
         self._set_options(dealer)
-        if self._paired_port is not None and target.key:
+        is_plain = not target.key
+        if self._paired_port is not None and not is_plain:
             self._paired_port.guard_link(dealer, target)
+            target = target if target.is_circuit else place_of(target)
+        self.endpoints[link] = target.text
         is_named = target.is_tcp and not is_address(target.host)
         # If nothing listens at an inproc endpoint, don't connect yet. libzmq would keep the connection pending, and
         # can't close one pending connection without closing all others to the same endpoint.
@@ -164,7 +166,7 @@ class Dealers:
         self._links[link] = dealer
         self._reserved[link] = descriptors
         self._senders[link] = dealer.send
-        if self._paired_port is not None and not target.key:
+        if self._paired_port is not None and is_plain:
             self.on_plain_link(link)
         if is_named or is_absent:
             self._unresolved[link] = target

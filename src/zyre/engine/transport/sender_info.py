@@ -103,5 +103,6 @@ def proven_key(frame: zmq.Frame) -> bytes:
     """
     try:
         return str(frame.get("User-Id")).encode()
-    except zmq.ZMQError:  # connections within this process (inproc) have no encryption
+    # Connections within this process (inproc) have no encryption. Without it, the sender can set any bytes here.
+    except (zmq.ZMQError, UnicodeError):
         return b""

@@ -48,7 +48,6 @@ from zyre.large_content import LARGE_FROM
 from zyre.refusals import RefusalCode
 from zyre.wire.bundle import BUNDLE
 from zyre.wire.discovery.knock import QUESTION, QUESTION_ID
-from zyre.wire.security.pairing import encode_redirect
 from zyre.wire.zre import HELLO, identity_frame
 
 if TYPE_CHECKING:
@@ -136,8 +135,6 @@ class ZmqTransport:
         self._protection = protection
         self._paired_port = paired_port
         self._paired_listener: Listener | None = None
-        self._redirected: set[bytes] = set()
-        """The identities of the plain connections that were sent to the encrypted port. Their messages are dropped."""
         self._proven = protection is not None and protection.proven
         self.beacon_port = beacon_port
         self._on_moved, self._on_refused, self._on_route = on_moved, on_refused, on_route
@@ -279,7 +276,7 @@ class ZmqTransport:
         self._listener = Listener(inbox, endpoints, follows=self._config.endpoint is None)
         if self._paired_port is not None:
             self._paired_port.open()
-            endpoints = paired_endpoints(self._listener.bound, self.beacon_port)
+            endpoints = paired_endpoints(self._config, self._listener.bound, self.beacon_port)
             with self._paired_port.binding(inbox):
                 self._paired_listener = Listener(inbox, endpoints, follows=self._config.endpoint is None)
         wary = self._protection is not None and self._protection.admits_strangers
@@ -291,6 +288,8 @@ class ZmqTransport:
     def expect_release(self) -> None:
         """Announce that this node is about to stop, so that a new node that needs its port waits for it."""
         if (listener := getattr(self, "_listener", None)) is not None:
+            listener.announce_release()
+        if (listener := self._paired_listener) is not None:
             listener.announce_release()
 
     # -- sending -------------------------------------------------------------------------------------------------
@@ -337,7 +336,9 @@ class ZmqTransport:
         return self._locality.admits(host) and (self._protection is None or self._protection.allows_address(host))
 
     def probe(self, link: int, endpoint: str) -> None:
-        """Start to check whether the process of a peer still runs."""
+        """Start to check whether the process of a peer still runs, at the port to which its link leads."""
+        if (place := self.dealers.endpoints.get(link)) is not None and endpoint.startswith("tcp:"):
+            endpoint = Endpoint("tcp", Endpoint.parse(endpoint).host, Endpoint.parse(place).port).text
         self._on_probe(link, endpoint)
 
     def try_way(self, link: int, host: str, port: int) -> None:
@@ -496,17 +497,14 @@ class ZmqTransport:
                     bytes_left -= nbytes
                 if proven:
                     frames[0] += proven_key(frame)
-                message_id = content[_MESSAGE_ID]
-                if paired_port is not None:
-                    if len(identity) != IDENTITY_SIZE or identity[0] != _PLAIN_IDENTITY:
-                        if content != QUESTION:
-                            frames[0] = paired_port.sender_of(identity, frame)
-                    elif message_id != _HELLO and identity in self._redirected:
-                        continue
-                    if message_id == _HELLO and self._redirects(paired_port, frames[0], content):
-                        continue
+                elif len(identity) != IDENTITY_SIZE or identity[0] != _PLAIN_IDENTITY:
+                    # Only libzmq may add a key to an identity, so a sender's own long identity must not pass.
+                    if paired_port is not None and content != QUESTION:
+                        frames[0] = paired_port.sender_of(identity, frame)
+                    elif self._protection is None and content != QUESTION:
+                        frames[0] = b""
                 messages.append(frames)
-                if message_id in _NEEDS_ACTION:
+                if (message_id := content[_MESSAGE_ID]) in _NEEDS_ACTION:
                     if message_id == _BUNDLE:  # a bundle contains many messages, which is enough for one call
                         break
                     if message_id == QUESTION_ID:
@@ -524,17 +522,6 @@ class ZmqTransport:
                 self.connections.close_replaced()
         return messages
 
-    def _redirects(self, paired_port: PairedPort, sender: bytes, hello: bytes) -> bool:
-        """If the sender of a HELLO belongs on the encrypted port, tell it so, and return True."""
-        if not paired_port.must_redirect(sender, hello):
-            self._redirected.discard(sender)
-            return False
-        if len(self._redirected) >= self._config.limits.peers:
-            self._redirected.clear()
-        self._redirected.add(sender)
-        self._reply((sender, encode_redirect(self._locality.key)))
-        return True
-
     def _answer(self, frames: list[bytes]) -> None:
         """Reply to a query of ``zyre doctor`` on another computer, on the connection by which the query came."""
         if answer := self.on_query(frames[-1]):
@@ -547,6 +534,8 @@ class ZmqTransport:
 
     def _note_sender(self, frames: list[bytes], frame: zmq.Frame) -> None:
         self._noted = True
+        if self._paired_port is not None and frames[1][_MESSAGE_ID] == _HELLO:
+            self._paired_port.on_hello(frames[1])
         sender = note(frames, frame, self._protection, self.connections)
         if sender is not None:
             self.senders.append(sender)
@@ -576,8 +565,7 @@ class ZmqTransport:
                 listener.announce_release()
                 # Drop the listener, because its reference to the inbox would keep that socket object alive.
                 del self._listener
-            # The next node takes any free TCP port for encryption, so it needs to wait only for a path.
-            if self._paired_listener is not None and not self._paired_listener.bound.is_tcp:
+            if self._paired_listener is not None:
                 self._paired_listener.announce_release()
             self._paired_listener = None
             self._inbox.close(0)
@@ -594,6 +582,7 @@ class ZmqTransport:
     def endpoints(self) -> tuple[list[str], list[str]]:
         """The addresses at which the node accepts connections, and the addresses to which it is connected."""
         bound = [] if self._inbox is None else list(self._listener.places)
+        bound += () if self._paired_listener is None else self._paired_listener.places
         return bound, list(self.dealers.endpoints.values())
 
     def abandon(self) -> None:
