@@ -14,6 +14,7 @@ from zyre.core.host import Lifecycle, is_name, wait_for_discovery
 from zyre.core.messaging.send_queue import MessagesLost
 from zyre.core.peers.recent_peers import RecentPeers
 from zyre.engine.direct.handshakes import Parties
+from zyre.engine.direct.links import is_local_user
 from zyre.engine.direct.streams import listen_tcp
 from zyre.engine.node_host import NodeHost
 from zyre.errors import InvalidPeer, NodeNotStarted, ZyreError
@@ -29,6 +30,7 @@ from zyre.wire.guests import NO_NODE_HEADER, ROUTE_HEADER
 from zyre.wire.services import FILES, MARK
 
 if TYPE_CHECKING:
+    from zyre.endpoint import Endpoint
     from zyre.engine.circuits.listener import CircuitListener
     from zyre.files.data_connection import DataConnections
     from zyre.identity import PeerId
@@ -98,8 +100,17 @@ class OwnNode:
 
     def encrypts_to(self, peer: PeerId) -> bool:
         """Whether the messages to a peer are encrypted. A separate connection to it must then be encrypted, too."""
-        record = runtime_of(self._node).host.machine.directory.by_id.get(peer)
-        return self.is_secured or (record is not None and record.endpoint.is_paired_port)
+        endpoint = self._endpoint_of(peer)
+        return self.is_secured or endpoint is None or endpoint.is_paired_port
+
+    def _endpoint_of(self, peer: PeerId) -> Endpoint | None:
+        return runtime_of(self._node).host.ask(lambda machine: machine.directory.endpoint_of(peer))
+
+    def _is_local_user(self, peer: PeerId) -> bool:
+        host, endpoint = runtime_of(self._node).host, self._endpoint_of(peer)
+        if endpoint is None or not isinstance(host, NodeHost):
+            return False
+        return is_local_user(host.machine, endpoint, host.transport.is_own_address)
 
     @property
     def peers(self) -> Roster:
@@ -161,7 +172,7 @@ class OwnNode:
         # the same address as this one.
         if known is None or self.circuit_to(peer) is not None:
             return False
-        return known.address.rpartition(":")[0] == self._node.endpoint.rpartition(":")[0]
+        return known.address.rpartition(":")[0] == self._node.endpoint.rpartition(":")[0] or self._is_local_user(peer)
 
     def has_direct_link(self, peer: PeerId) -> bool:
         """Whether messages to a peer use a direct or relayed link, so that both nodes can open data connections."""
@@ -202,7 +213,7 @@ class OwnNode:
         Direct links derive their keys in the same way, but never with the attempt number 0 that is used here, so the
         keys always differ.
         """
-        return Parties(self._node.uuid.octets, peer.octets, 0)
+        return Parties(self._node.uuid.octets, peer.octets, 0, self._is_local_user(peer))
 
     def request(self, peer: PeerId, message: Message, timeout: float) -> tuple[bytes, ...]:
         """Send a request to a peer, and return the frames of the reply. Raises CallError, NodeStopped."""

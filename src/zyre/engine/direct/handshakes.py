@@ -15,7 +15,7 @@ import os
 from hmac import compare_digest
 from typing import NamedTuple
 
-from zyre.engine.direct.ciphers import agree, ciphers, fastest_cipher
+from zyre.engine.direct.ciphers import NO_CIPHER, agree, ciphers, fastest_cipher
 from zyre.errors import DecodeError
 from zyre.security.direct_keys import PROOF_SIZE, derive_keys, prove
 from zyre.wire.direct_offers import (
@@ -34,7 +34,7 @@ from zyre.wire.direct_offers import (
     encode_secured_offer,
 )
 
-__all__ = ["Accepting", "Keys", "Offering", "Parties", "SecuredAccepting", "SecuredOffering"]
+__all__ = ["Accepting", "Keys", "Offering", "Parties", "SecuredAccepting", "SecuredOffering", "greeting_size"]
 
 
 class Parties(NamedTuple):
@@ -43,6 +43,9 @@ class Parties(NamedTuple):
     own: bytes
     peer: bytes
     attempt: int
+    is_local: bool = False
+    """Whether the peer runs on this computer with this user's key. The kernel then vouches for both ends, so they need
+    no cipher, and need not import the library that has them."""
 
 
 class Keys(NamedTuple):
@@ -54,6 +57,16 @@ class Keys(NamedTuple):
 
     def __repr__(self) -> str:
         return f"<Keys for cipher {self.cipher}>"
+
+
+def greeting_size(start: bytes) -> int:
+    """The size of the greeting that begins with these bytes. A node may expect both kinds at one listener: the secured
+    one from paired computers, and the shorter one from strangers."""
+    return (SecuredOffering if start.startswith(SECURED_GREETING) else Offering).greeting_size
+
+
+def _preferred_cipher(parties: Parties) -> int:
+    return NO_CIPHER if parties.is_local else fastest_cipher()
 
 
 class Offering:
@@ -128,13 +141,13 @@ class SecuredOffering(Offering):
         self._derived: Keys | None = None
 
     def offer(self, port: int, name: str) -> bytes:
-        return encode_secured_offer(SecuredOffer(port, fastest_cipher(), self._id, self._secret, name))
+        return encode_secured_offer(SecuredOffer(port, _preferred_cipher(self._parties), self._id, self._secret, name))
 
     def accept(self, acceptance: bytes) -> None:
         if self._derived is None:
             theirs = decode_acceptance(acceptance)
-            own, peer, attempt = self._parties
-            cipher = agree(fastest_cipher(), theirs.cipher)
+            own, peer, attempt, _ = self._parties
+            cipher = agree(_preferred_cipher(self._parties), theirs.cipher)
             self._derived = Keys(cipher, *derive_keys((self._secret, theirs.secret), (own, peer), attempt, cipher))
 
     @property
@@ -161,15 +174,15 @@ class SecuredAccepting(Accepting):
     def __init__(self, parties: Parties) -> None:
         self._parties = parties
         self._secret = os.urandom(KEY_PART_SIZE)
-        self.acceptance = encode_acceptance(Acceptance(fastest_cipher(), self._secret))
+        self.acceptance = encode_acceptance(Acceptance(_preferred_cipher(parties), self._secret))
 
     def take(self, offer: bytes) -> tuple[int, str]:
         theirs = decode_secured_offer(offer)
-        own, peer, attempt = self._parties
-        cipher = agree(fastest_cipher(), theirs.cipher)
+        own, peer, attempt, _ = self._parties
+        cipher = agree(_preferred_cipher(self._parties), theirs.cipher)
         receiving, sending = derive_keys((theirs.secret, self._secret), (peer, own), attempt, cipher)
         self._id, self._derived = theirs.id, Keys(cipher, sending, receiving)
-        return theirs.port if cipher in ciphers() else 0, theirs.name
+        return theirs.port if cipher and cipher in ciphers() else 0, theirs.name
 
     def greeting(self, *, is_own_user: bool) -> bytes:
         self._is_own_user = is_own_user
@@ -194,6 +207,6 @@ def _keys_after(proof: bytes, derived: Keys, *, is_own_user: bool) -> Keys | Non
         raise DecodeError("the proof on a direct connection is wrong")
     if is_vouched_for and is_own_user:
         return None
-    if derived.cipher not in ciphers():
+    if not derived.cipher or derived.cipher not in ciphers():
         raise DecodeError("the nodes have no cipher in common")
     return derived

@@ -30,7 +30,7 @@ from zyre.core.effects import (
 from zyre.core.node import NodeMachine
 from zyre.core.peers.outqueue import share_of_link
 from zyre.core.timers import NEVER
-from zyre.endpoint import Endpoint
+from zyre.endpoint import Endpoint, public_key_in
 from zyre.engine import clock
 from zyre.engine.background_thread import Engine, EngineAlarm
 from zyre.engine.direct.ciphers import fastest_cipher
@@ -56,7 +56,7 @@ if TYPE_CHECKING:
     from zyre.engine.direct.encrypted_connection import EncryptedConnection
     from zyre.engine.memory.shared_memory import SharedMemory
 
-__all__ = ["DirectLinks", "OtherEnd", "other_end_of"]
+__all__ = ["DirectLinks", "OtherEnd", "is_local_user", "other_end_of"]
 
 #: Largest number of ready connections that one call of ``poll`` returns. The next call returns the others.
 _MAX_READY_CONNECTIONS: Final = 64
@@ -106,12 +106,19 @@ def _load_encryption() -> tuple[type[EncryptedConnection], ...]:
     return (EncryptedConnection,)
 
 
-def other_end_of(machine: NodeMachine, link: int) -> OtherEnd | None:
+def is_local_user(machine: NodeMachine, endpoint: Endpoint, is_near: Callable[[str], bool]) -> bool:
+    """Whether the peer at an endpoint has the key of this user, and can be reached by a Unix domain socket."""
+    own = "" if machine.locality is None else public_key_in(machine.locality.key)
+    return IS_LINUX and endpoint.is_paired_port and endpoint.public_key == own and is_near(endpoint.host)
+
+
+def other_end_of(machine: NodeMachine, is_near: Callable[[str], bool], link: int) -> OtherEnd | None:
     """Describe the peer of a link. Returns None if the link is closed, or if neither node wants a direct connection."""
     record = machine.directory.at_link(link)
     if record is None or record.direct is None:
         return None
-    parties = Parties(machine.identity.octets, record.peer.octets, record.direct.attempt)
+    is_local = is_local_user(machine, record.endpoint, is_near)
+    parties = Parties(machine.identity.octets, record.peer.octets, record.direct.attempt, is_local)
     shares_memory = "memory" in record.extensions
     return OtherEnd(
         record.name, machine.directory.frame_of(record), parties, shares_memory, record.endpoint.is_paired_port

@@ -19,7 +19,7 @@ from typing import Final, NamedTuple
 from zyre.config import peer_ports
 from zyre.engine import clock
 from zyre.engine.background_thread import Engine, EngineAlarm
-from zyre.engine.direct.handshakes import Accepting, Keys, Offering
+from zyre.engine.direct.handshakes import Accepting, Keys, Offering, greeting_size
 from zyre.engine.direct.streams import is_own_user, is_unix, listen_tcp, listen_unix, wait_for, ways_to
 from zyre.engine.fallback import optional
 from zyre.engine.transport.descriptor_budget import EXHAUSTED
@@ -75,6 +75,15 @@ class _Attempt:
         self.arrived += data
         return self.arrived if len(self.arrived) == size or not data else None
 
+    def read_greeting(self) -> bool:
+        """Read the peer's greeting, whose start tells its size. Returns whether there is nothing more to wait for."""
+        size = greeting_size(self.arrived)
+        return self.read(size) is not None and (greeting_size(self.arrived) == size or self.read_greeting())
+
+    @property
+    def has_greeted(self) -> bool:
+        return len(self.arrived) == greeting_size(self.arrived)
+
 
 class Opener:
     """Opens the direct connections of one node. ``lock`` is the node's lock, and ``failed(link)`` is called for each
@@ -92,7 +101,6 @@ class Opener:
         self._failed = failed
         self._offers: dict[int, _Offered] = {}
         """The open offer for each link."""
-        self._greeting_size = 0
         self._attempts: dict[int, _Attempt] = {}
         """Connections on which the peer has not proved yet that it knows the offer, by file descriptor."""
         self._listeners: dict[bool, list[socket.socket]] = {}
@@ -111,7 +119,6 @@ class Opener:
         self.alarm.set(min(self.alarm.deadline, deadline))
         made = handshake.offer(0, self._name) if by_unix else handshake.offer(listener.getsockname()[1], "")
         self._offers[link] = _Offered(handshake, ready, deadline)
-        self._greeting_size = handshake.greeting_size
         return made
 
     def withdraw(self, link: int) -> bool:
@@ -160,7 +167,7 @@ class Opener:
         """Begin the handshake on an incoming connection, by waiting for the peer's greeting."""
         unauthenticated = [attempt for attempt in self._attempts.values() if not attempt.link]
         if len(unauthenticated) >= _MAX_UNAUTHENTICATED_CONNECTIONS + len(self._offers):
-            self._end(min(unauthenticated, key=lambda one: (len(one.arrived) == self._greeting_size, one.deadline)))
+            self._end(min(unauthenticated, key=lambda one: (one.has_greeted, one.deadline)))
         self._begin(_Attempt(connection, clock.now() + _HANDSHAKE_TIMEOUT), self._on_greeting)
 
     def _cancel_offers(self) -> None:
@@ -178,7 +185,7 @@ class Opener:
             self._failed(link)
 
     def _on_greeting(self, attempt: _Attempt) -> None:
-        if attempt.read(self._greeting_size) is not None:
+        if attempt.read_greeting():
             self.engine.unwatch(attempt.socket.fileno())
             self._answer(attempt)
 
