@@ -99,13 +99,14 @@ class Relaying(Component):
         if self._rules.abstention():
             return False
         if circuit.peer is None:
-            return not self._rules.refusal(sender, circuit.path[circuit.position + 1 :])
+            before, after = circuit.path[: circuit.position], circuit.path[circuit.position + 1 :]
+            return not self._rules.refusal(sender, after, before)
         # If both ends open a circuit at the same time, the one from the node with the lower identity wins.
         if self._own < circuit.peer and any(one.position == 0 for one in self._table.recent(circuit.peer, now)):
             return False
         if self._may_be_restart(circuit):
             return False
-        return self._table.can_add_end and self._rules.accepts(Endpoint.parse(circuit.contact).host)
+        return self._table.can_add_end and self._rules.accepts_through(sender, Endpoint.parse(circuit.contact).host)
 
     def _may_be_restart(self, circuit: Circuit) -> bool:
         """Whether the far end of a circuit may be the restarted successor of a peer that is still connected.

@@ -31,6 +31,11 @@ def host_of(neighbour: PeerRecord) -> str:
     return neighbour.endpoint.host if neighbour.circuit is None else neighbour.circuit.host
 
 
+def _hosts_of(neighbour: PeerRecord) -> tuple[str, str]:
+    """The address at which this node sees a neighbour, and the neighbour's own. They differ behind a NAT."""
+    return host_of(neighbour), Endpoint.parse(neighbour.address).host
+
+
 class Rules(Component):
     """The policy for circuits. A *neighbour* is a peer that supports circuits, and is connected without a relay."""
 
@@ -87,11 +92,36 @@ class Rules(Component):
         """Whether a node may become a peer through a relay. ``host`` is its address in its own network."""
         return bool(self._config.relay) or self.locality.covers(host)
 
-    def refusal(self, asker: PeerRecord, path: tuple[PeerId, ...]) -> str:
+    def accepts_through(self, relay: PeerRecord, host: str) -> bool:
+        """Like ``accepts``, for a node that a certain neighbour would relay. A stranger may do that only within the
+        subnet that this node shares with it."""
+        return self.accepts(host) and (self._crosses_for(relay.peer) or self._is_one_subnet(host, *_hosts_of(relay)))
+
+    def _crosses_for(self, peer: PeerId) -> bool:
+        """Whether a node may be part of a circuit that leads from one network into another."""
+        record, trust = self._directory.by_id.get(peer), self._directory.trust
+        if self._config.relay or trust.admits_all:
+            return True
+        return record is not None and record.state is READY and trust.admits(record)
+
+    def _is_one_subnet(self, *hosts: str) -> bool:
+        """Whether all addresses are in one network to which this computer is attached."""
+        locality = self.locality
+        others = [self._dialling.address_of(host) for host in hosts if not is_loopback(host)]
+        if not all(map(locality.has_neighbour, others)):
+            return False
+        # A link-local address names only its interface, which may have several subnets.
+        interfaces = {one for host in others if (one := self.interface_toward(host)) is not None}
+        subnets = {one.network for one in interfaces if not is_link_local(one.address)}
+        return len({one.name for one in interfaces}) <= 1 and len(subnets) <= 1
+
+    def refusal(self, asker: PeerRecord, path: tuple[PeerId, ...], before: tuple[PeerId, ...] = ()) -> str:
         """Return the reason why this node does not relay from ``asker`` along ``path``, or an empty string if it does.
+        ``before`` has the nodes of the circuit that precede this one.
 
         The reasons are ``absent`` (the next node is no neighbour, or the path leads back to the asker), ``hops`` (too
-        many relays), and ``vpn`` (an unencrypted cluster would leave the LAN).
+        many relays), ``vpn`` (a cluster without a secret would leave the LAN), and ``unpaired`` (the circuit would join
+        two networks for a stranger).
         """
         following = self.neighbour(path[0])
         if following is None or asker.peer in path:
@@ -99,7 +129,10 @@ class Rules(Component):
         if len(path) > MAX_RELAYS:
             return "hops"
         is_local = self._is_in_lan(asker, following) and self._is_in_lan(following, asker)
-        return "" if self.enters_vpns or is_local else "vpn"
+        if not (self.enters_vpns or is_local):
+            return "vpn"
+        is_allowed = all(map(self._crosses_for, (*before, asker.peer, *path)))
+        return "" if is_allowed or self._is_one_subnet(*_hosts_of(asker), *_hosts_of(following)) else "unpaired"
 
     def _is_in_lan(self, neighbour: PeerRecord, other: PeerRecord) -> bool:
         """Whether this node may relay from ``neighbour`` to ``other`` in a cluster without encryption.
@@ -131,4 +164,4 @@ class Rules(Component):
         """Return a peer's endpoint and key, as they are sent to a ``receiver`` that cannot reach the peer."""
         known = self._directory.portable_endpoint(record)
         host = self._own_hello.address_toward(host_of(receiver)) if is_loopback(known.host) else known.host
-        return Endpoint("tcp", host.partition("%")[0], known.port, record.endpoint.key)
+        return Endpoint("tcp", host.partition("%")[0], known.port, record.endpoint.plain.key)

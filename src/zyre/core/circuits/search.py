@@ -156,7 +156,7 @@ class Search(Component):
         """Handle a neighbour's reply with its paths to the sought peers. Raises InvalidEndpoint."""
         for way in message.ways:
             sought = self._sought.get(way.path[-1]) if 0 < len(way.path) <= MAX_RELAYS else None
-            if sought is not None and sought.is_asked and self._rules.accepts(Endpoint.parse(way.contact).host):
+            if sought and sought.is_asked and self._rules.accepts_through(record, Endpoint.parse(way.contact).host):
                 sought.ways[record.peer], sought.until = way, now + self._timing.unreachable
                 self._table.ensure_listener(SearchDue.STEP)
                 self._plan(sought, min(sought.due, now + _REPLY_WINDOW * self._timing.ping))
