@@ -12,7 +12,7 @@ from zyre.devices.hello import MIN_RECORD_LIMIT_BYTES
 from zyre.devices.records import encode_record, fit_record, read_record
 from zyre.devices.session import Session
 from zyre.errors import NodeStopped
-from zyre.guests.token_bucket import TokenBucket
+from zyre.support.token_bucket import TokenBucket
 
 __all__ = ["Connection"]
 

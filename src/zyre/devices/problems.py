@@ -6,7 +6,7 @@ import logging
 import time
 from typing import Final
 
-from zyre.guests.token_bucket import TokenBucket
+from zyre.support.token_bucket import TokenBucket
 
 __all__ = ["Problems"]
 

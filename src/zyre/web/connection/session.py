@@ -23,9 +23,9 @@ from zyre.errors import DecodeError, UsageError
 from zyre.events import Enter, Event, Exit, Join, Leave, Shout, Updated, Whisper
 from zyre.guests.fields import is_internal, plain_content, text_field
 from zyre.guests.peer_calls import PeerCalls
-from zyre.guests.token_bucket import TokenBucket
 from zyre.identity import GuestId, PeerId
 from zyre.roster import Peer, Roster
+from zyre.support.token_bucket import TokenBucket
 from zyre.valid_names import RESERVED_PREFIX
 from zyre.web.access.invitation import Invitation
 from zyre.web.connection.event_encoder import Encoder

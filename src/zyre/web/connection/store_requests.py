@@ -21,9 +21,9 @@ from typing import TYPE_CHECKING, Final
 
 from zyre.errors import DecodeError, UsageError
 from zyre.guests.fields import number_field, text_field
-from zyre.guests.token_bucket import TokenBucket
 from zyre.node.base import BaseNode
 from zyre.state.guest_writes import Outcome
+from zyre.support.token_bucket import TokenBucket
 from zyre.web.connection.tab_fields import TabFields
 from zyre.web.frames import Record, json_text
 from zyre.web.limits import STORE_BURST, STORE_RATE, WebLimits

@@ -24,9 +24,9 @@ from starlette.websockets import WebSocket, WebSocketDisconnect
 
 from zyre.errors import DecodeError
 from zyre.guests.fields import number_field, text_field
-from zyre.guests.token_bucket import TokenBucket
 from zyre.support.markup import html
 from zyre.support.plain_text import safe_join
+from zyre.support.token_bucket import TokenBucket
 from zyre.web.access.gate import entry_of
 from zyre.web.access.link_validity import NotAdmitted
 from zyre.web.connection.websocket import HELLO_TIMEOUT, close_socket, read_frame
