@@ -23,6 +23,7 @@ from zyre.events import Collision, Event, Exit, Gap, Shout, Whisper
 from zyre.functions.directory import providers_in
 from zyre.identity import PeerId
 from zyre.node.base import BaseNode
+from zyre.peer_versions import speaks_other_protocol
 from zyre.services.runtime import runtime_of
 from zyre.support.plain_text import counted
 
@@ -194,7 +195,7 @@ class Gateway:
         for uuid in moving:
             self._connections.pop(uuid).end()
         deadline = time.monotonic() + _MIGRATION_TIMEOUT
-        if any(HOST_HEADER in peer.headers for peer in self._node.peers.nodes):
+        if any(HOST_HEADER in peer.headers and not speaks_other_protocol(peer) for peer in self._node.peers.nodes):
             while moving & self._sessions.keys() and time.monotonic() < deadline:
                 await asyncio.sleep(_POLL_INTERVAL)
         for session in tuple(self._sessions.values()):

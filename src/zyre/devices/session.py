@@ -22,6 +22,7 @@ from zyre.guests import Guest
 from zyre.guests.fields import is_internal, number_field, plain_content, text_field
 from zyre.guests.peer_calls import PeerCalls
 from zyre.identity import PeerId
+from zyre.peer_versions import upgrade_advice
 from zyre.roster import Peer, Roster
 from zyre.state.guest_writes import GuestBatch
 from zyre.support.event_json import Record
@@ -212,7 +213,7 @@ class Session:
         number = number_field(head, "id")
         try:
             peer = self._next_provider(text_field(head, "service")) if head.get("peer") is None else self._find(head)
-            self.calls.ask(head, peer, content, now)
+            self.calls.ask(head, peer, content, now, lambda: self.guest.peers)
         except (UsageError, DecodeError) as error:
             self.calls.fail(number, str(error))
 
@@ -222,7 +223,8 @@ class Session:
         found = sorted(peer.uuid for peer in offering if groups is None or groups & peer.groups)
         if not found:
             where = "" if groups is None else " in the permitted groups"
-            raise UsageError(f"no node{where} offers the function {function!r}")
+            advice = upgrade_advice(peer for peer in self.guest.peers if groups is None or groups & peer.groups)
+            raise UsageError(f"no node{where} offers the function {function!r}{advice}")
         self._turn += 1
         return found[self._turn % len(found)]
 

@@ -21,9 +21,6 @@ from zyre.valid_names import check_group, check_header
 __all__ = ["Subscriptions"]
 
 _MAX_PATTERNS: Final = 16
-#: The value of ``JSON_HEADER`` for a page. Senders ignore the patterns of a guest with the mark of a device, because
-#: hosts up to version 1.0 let a device set any header. So a device has this mark while we announce its patterns.
-_MARK_OF_PAGES: Final = ""
 
 
 class Subscriptions:
@@ -84,7 +81,6 @@ class Subscriptions:
         if read_patterns(text) is None:
             raise UsageError("the patterns are too long together")
         headers = [check_header(PATTERNS_HEADER, text, guests.limits.header_value)] if text else []
-        self._guest._json_mark = _MARK_OF_PAGES if text else guests._json_mark
         guests.change(self._guest, headers=headers, removed_headers=[PATTERNS_HEADER])
 
     def _join_matching(self, matched: frozenset[str]) -> None:

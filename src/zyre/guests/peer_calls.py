@@ -13,6 +13,7 @@ from zyre.errors import DecodeError, UsageError
 from zyre.events import Shout, Whisper
 from zyre.guests.fields import text_field
 from zyre.identity import PeerId
+from zyre.peer_versions import upgrade_advice
 from zyre.requests.wire import (
     MAGIC,
     Answer,
@@ -25,6 +26,7 @@ from zyre.requests.wire import (
     encode_ask,
     encode_fault,
 )
+from zyre.roster import Roster
 from zyre.support.event_json import Record
 from zyre.valid_names import check_service
 
@@ -124,8 +126,10 @@ class PeerCalls:
 
     # -- requests of the guest --------------------------------------------------------------------------------------
 
-    def ask(self, record: Record, peer: PeerId, content: tuple[bytes, ...], now: float) -> None:
-        """Send a request to a peer. Raises UsageError, DecodeError."""
+    def ask(
+        self, record: Record, peer: PeerId, content: tuple[bytes, ...], now: float, peers: Callable[[], Roster]
+    ) -> None:
+        """Send a request to a peer. ``peers`` is called only to explain a failure. Raises UsageError, DecodeError."""
         id, seconds = record.get("id"), record.get("timeout", _DEFAULT_TIMEOUT)
         if type(id) is not int or not 0 <= id < 1 << 53 or type(seconds) not in (int, float):
             raise DecodeError("a request of a guest needs a number as id, and one as timeout")
@@ -137,6 +141,8 @@ class PeerCalls:
             raise UsageError("a guest may not call the services of zyre itself")
         ask = encode_ask(Ask(id ^ self._mask, seconds, service))
         if not self._whisper(peer, ask, *content):
+            if advice := upgrade_advice(one for one in peers() if one.uuid == peer):
+                raise UsageError(f"the peer takes no requests{advice}")
             raise UsageError("the peer is not here, or reads too slowly")
         self._asked[id] = _Asked(peer, now + seconds)
 

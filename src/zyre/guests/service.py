@@ -282,8 +282,6 @@ class Guests:
             if guest is not None and (isinstance(event, Exit) or event.via != guest.uuid.via):
                 self._end(guest.uuid)
 
-    hear = on_events  # the name up to version 1.0, which is a part of the public interface
-
     def _pass_on(self, event: Any) -> None:
         if isinstance(event, ForGuests) and event.guest is not None:
             self._pass_to_one(event.guest, event.event)
@@ -323,10 +321,10 @@ class Guests:
 
 
 def _hears(guest: Guest, group: str) -> bool:
-    """Whether a guest is in a group, or is a page with a pattern that matches it."""
+    """Whether a guest is in a group, or is a page or device with a pattern that matches it."""
     if group in guest.groups:
         return True
-    patterns = guest.headers.get(PATTERNS_HEADER) if guest._json_mark == "" else None
+    patterns = guest.headers.get(PATTERNS_HEADER) if guest._json_mark is not None else None
     return patterns is not None and Subscription(patterns, None).selects(group)
 
 

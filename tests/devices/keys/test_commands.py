@@ -4,7 +4,11 @@ import json
 
 import pytest
 
+from tests.cli.command import Command
 from tests.devices.keys.house import SECRET, member, refusal
+from tests.support.nodes import until
+from tests.support.releases import LAST, released
+from zyre.devices.keys.exchange import GROUP
 from zyre.engine.security.authority import Authority
 
 pytestmark = pytest.mark.slow
@@ -56,3 +60,16 @@ def test_the_authority_revokes_members_and_devices(house):
     assert (bool(refusal(hall, bulb)), refusal(hall, garage)) == (True, "")
     assert house.keys("desk", "revoke", "garage", "--device", ZYRE_MEMBERSHIP=home).returncode == 0
     assert refusal(hall, garage)
+
+
+def test_an_old_host_is_named_because_it_gets_no_revocation(house, monkeypatch):
+    house.keyring("hall").issue("bulb", ["HOME"])
+    with monkeypatch.context() as patch:
+        for name, value in {"PYTHONPATH": released(LAST) / "src", "HOME": house.folder, "ZYRE_SECRET": SECRET}.items():
+            patch.setenv(name, str(value))
+        patch.setenv("ZYRE_DEVICE_STORE", str(house.folder / "attic"))
+        house.enter_context(Command("devices", "--name", "attic", "--interface", "lo", "--port", house.port))
+    until(lambda: house.nodes["hall"].peers.in_group(GROUP))
+    revoked = house.keys("desk", "revoke", "bulb", "--json")
+    assert (revoked.returncode, json.loads(revoked.stdout)["unconfirmed"]) == (1, ["attic"])
+    assert "upgrade zyre there" in " ".join(revoked.stderr.split())

@@ -16,6 +16,7 @@ from zyre.cli.common.refused_nodes import refusals_explained
 from zyre.cli.common.terminal import warn
 from zyre.cli.common.waiting import let_others_answer
 from zyre.cli.security_and_network.private_output import protect_output
+from zyre.peer_versions import upgrade_advice
 from zyre.valid_names import check_name
 
 if TYPE_CHECKING:
@@ -71,11 +72,14 @@ def revoke_devices(names: tuple[str, ...], settings: NodeSettings, timeout: floa
             keyring.revoke(name)
         hosts = keyring.wait_for_hosts(timeout if has_hosts else 0)
         reached = [host for host, has_stored in hosts if has_stored]
-        missed = [host for host, has_stored in hosts if not has_stored]
+        outdated = keyring.unreachable_hosts()
+        missed = [host for host, has_stored in hosts if not has_stored] + [host.name for host in outdated]
         sentence = f"revoked the keys of {', '.join(names)}; stored by {', '.join(reached) or 'this computer only'}"
         make_output(as_json).result(
             "revoked devices", sentence, names=list(names), hosts=reached, unconfirmed=missed, unknown=unknown
         )
+        if outdated:
+            raise NoResult(f"{', '.join(missed)} did not confirm the revocation{upgrade_advice(outdated)}")
         if missed:
             raise NoResult(f"{', '.join(missed)} did not confirm the revocation: see the log there, and repeat this")
         if not (reached or keyring.has_local_host):

@@ -20,6 +20,7 @@ from zyre.devices.keys.ticket import SERIAL_SIZE, Grant, KeyRefused, Ticket, rea
 from zyre.engine.security.member_certificates import MemberProtection
 from zyre.errors import InvalidConfig, StoreError
 from zyre.identity import PeerId
+from zyre.peer_versions import speaks_other_protocol
 from zyre.security.access_rules import groups_of
 from zyre.services.running import start
 from zyre.services.runtime import runtime_of
@@ -171,6 +172,10 @@ class Keyring:
         self._running.wait(are_done, timeout)
         with self._running.use() as exchange:
             return self._hosts(exchange)
+
+    def unreachable_hosts(self) -> list[Peer]:
+        """Return the hosts that get no revocations from this node, because they speak another protocol."""
+        return [peer for peer in self._node.peers.in_group(GROUP) if speaks_other_protocol(peer)]
 
     def close(self) -> None:
         """Stop following revocations. From then on, no key is accepted."""

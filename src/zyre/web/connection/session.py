@@ -24,6 +24,7 @@ from zyre.events import Enter, Event, Exit, Join, Leave, Shout, Updated, Whisper
 from zyre.guests.fields import is_internal, plain_content, text_field
 from zyre.guests.peer_calls import PeerCalls
 from zyre.identity import GuestId, PeerId
+from zyre.peer_versions import upgrade_advice
 from zyre.roster import Peer, Roster
 from zyre.support.token_bucket import TokenBucket
 from zyre.valid_names import RESERVED_PREFIX
@@ -290,7 +291,7 @@ class Session:
             peer = self._find(text_field(record, "peer"))
         else:
             peer = self._next_provider(text_field(record, "service"))
-        self._calls.ask(record, peer, content, now)
+        self._calls.ask(record, peer, content, now, lambda: self.guest.peers)
 
     def _on_answer(self, record: Record, content: tuple[bytes, ...], now: float) -> None:
         self._calls.answer(record, content)
@@ -317,7 +318,8 @@ class Session:
         offering = self._providers(self.guest.peers).get(function, ())
         found = sorted(peer.uuid for peer in offering if peer.uuid in self._visible)
         if not found:
-            raise UsageError(f"no node in the groups of this link offers the function {function!r}")
+            advice = upgrade_advice(peer for peer in self.guest.peers if peer.uuid in self._visible)
+            raise UsageError(f"no node in the groups of this link offers the function {function!r}{advice}")
         self._turn += 1
         return found[self._turn % len(found)]
 
