@@ -33,7 +33,7 @@ USERS_OF_THE_HOST = {
     "web.pages.inbox.backup.folder": "names only a file that is being written",
     "web.site.household.authority": "each start issues a new certificate",
     "web.site.local_name": "used only if no name can be stored",
-    "web.site.private_group": "finds the data of earlier versions",
+    "web.site.private_group": "finds the data that earlier versions have stored",
     "web.site.wifi": "the default name of a hotspot",
 }
 
@@ -161,7 +161,7 @@ def test_a_private_page_keeps_its_data_from_an_equal_page_of_an_earlier_version(
                 assert found["state"] == [name]
                 assert set(found["log"]) <= {name}
         # The other page may join its group long after its node has started. The log grows only as we read lines.
-        until(lambda: found_by(ada) and "Upgrade zyre there" in ada.log)
+        until(lambda: found_by(ada) and "upgrade zyre there" in ada.log)
 
 
 @pytest.mark.slow

@@ -19,5 +19,3 @@ def test_a_link_ends_at_the_same_moment_on_a_computer_with_another_date(monkeypa
     monkeypatch.setattr(invitation, "_BEGAN", invitation._BEGAN + 40 * 86400)
     left = Invitation.from_record(record).expires - steady_time()
     assert 0 < left <= 60
-    del record["left"]  # an earlier version
-    assert Invitation.from_record(record).expires == record["expires"]

@@ -7,7 +7,7 @@ import pytest
 
 from zyre.identity import PeerId
 from zyre.services.circles import Circles
-from zyre.web.access.invitation import Invitation, hidden
+from zyre.web.access.invitation import PASS, Invitation, link_id
 from zyre.web.access.link_history import LinkHistory, links_in_use
 from zyre.web.access.link_validity import Access, Holder, NotAdmitted
 from zyre.web.access.other_gateways import Directory
@@ -141,38 +141,17 @@ def test_a_program_gains_nothing_by_repeating_messages():
     ann, twin = (Computer("family", chosen=True, talk="Bees") for _ in range(2))
     nonce = ann.hear()["nonce"]
     twin.hear()
-    wish = Invitation("mine", frozenset({"*", "DOOR", *BOTH}), documents=frozenset("*")).record()
     for source in (ann, twin):
         heard = source.hear({"nonce": nonce})
         assert "family" not in json.dumps(heard)
         link = heard["offers"][0]["links"][0]
         ann.hear(heard | {"answer": nonce, "named": True})
         assert (ann.opens(link["pass"]), ann.opens(link["key"])) == ({"CHAT"}, set())
-    twin.hear({"invitations": [wish, link, *twin.hear({"invitations": []})["invitations"]]})  # as an earlier version
-    assert (twin.opens("mine"), twin.right("mine").invitation.documents) == ({"CHAT"}, set())
+    wish = Invitation(link_id("mine"), frozenset({"*", "DOOR", *BOTH}), documents=frozenset("*")).record()
+    offer = {"seal": "seal", "places": [], "links": [wish | {"pass": f"{PASS}mine"}]}
+    ann.hear({"nonce": nonce, "answer": nonce, "proofs": [], "groups": [], "offers": [offer]})
+    assert (ann.opens("mine"), ann.right("mine").invitation.documents) == ({"CHAT"}, set())
     assert not any(one.ties.circles.admits("TALK", POSER) for one in (ann, twin))
-
-
-@pytest.mark.parametrize("known", ["family", hidden])
-def test_an_earlier_version_with_the_same_key_is_tied_but_its_other_links_are_not(known):
-    (ann := Computer("family", chosen=True)).hear()
-    keys = known("family") if callable(known) else known, "of its neighbour"
-    told = ann.hear({"invitations": [Invitation(key, BOTH).record() for key in keys]})
-    assert [one["key"] for one in told["invitations"]] == [ann.passes("family", "TALK")["http://x"]]
-    assert (ann.ties.circles.admits("TALK", POSER), ann.opens("of its neighbour")) == (True, {"CHAT"})
-
-
-def test_a_link_asks_a_stranger_of_an_earlier_version_only_for_common_pages():
-    (ann := Computer("ann")).hear()
-    told = ann.hear({"invitations": []})["invitations"]
-    assert [(one["groups"], one["key"] == "ann") for one in told] == [(["CHAT"], False)]
-
-
-def test_a_program_gets_no_proof_for_a_computer_that_has_copied_the_key():
-    (desk := Computer("generated")).hear()
-    (attic := Computer("generated", chosen=True)).hear()
-    attic.hear({"invitations": desk.hear({"invitations": []})["invitations"]})
-    assert not attic.ties.circles.admits("TALK", POSER)
 
 
 def start(path, key, is_passing=False, **options):
@@ -191,16 +170,6 @@ def test_a_computer_that_was_away_learns_from_any_other_that_a_link_was_replaced
     assert away.opens("old") == away.opens(word) == third.opens("old") == set()
     start(tmp_path, "old", talk="Bees").meet(away)  # a person may choose a key again
     assert away.opens("old") == BOTH
-
-
-def test_an_earlier_version_does_not_bring_a_replaced_link_back(tmp_path, caplog):
-    start(tmp_path, "old", cluster=True).meet(attic := Computer("attic", cluster=True)).vanish()
-    desk = start(tmp_path, "new", cluster=True).meet(attic)
-    for one in (desk, attic):
-        one.hear()
-        one.hear({"invitations": [Invitation(key, BOTH).record() for key in ("old", hidden("old"), "its own")]})
-        assert (one.opens("old"), one.opens("its own")) == (set(), BOTH)
-    assert "accepts replaced links" in caplog.text
 
 
 @pytest.mark.parametrize("is_passing", [False, True])
@@ -250,7 +219,7 @@ def test_invalid_messages_are_ignored():
     for offers in (1, [1], [{}], [{"seal": "", "places": [], "links": [link | {"pass": ""}]}]):
         ann.hear(answer | {"offers": offers})
     ann.hear({"places": 1})
-    ann.hear({"invitations": [link | {"guests": float("inf")}]})
+    ann.hear(answer | {"offers": [{"seal": "", "places": [], "links": [link | {"pass": "", "guests": float("inf")}]}]})
     assert ann.site.others == {}
 
 

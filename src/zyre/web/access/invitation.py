@@ -18,7 +18,6 @@ __all__ = [
     "Invitation",
     "Rights",
     "drop_expired",
-    "hidden",
     "steady_time",
     "PASS",
     "link_id",
@@ -64,16 +63,9 @@ def stretched(key: str, purpose: bytes) -> bytes:
     return hashlib.pbkdf2_hmac("sha256", key.encode("utf-8", "replace"), purpose, _ROUNDS)
 
 
-def hidden(key: str) -> str:
-    """Return the hash of a key in the form that nodes of earlier versions compare keys with."""
-    return HIDDEN + stretched(key, b"zyre link").hex()
-
-
 def link_id(key: str) -> str:
-    """Return the id of a link: a hash with which another node can verify the key, but cannot present it. ``key`` may
-    also be a result of ``hidden``."""
-    text = key if key.startswith(HIDDEN) else hidden(key)
-    return HIDDEN + hashlib.sha256(text.encode("utf-8", "replace")).hexdigest()
+    """Return the id of a link: a hash with which another node can verify the key, but cannot present it."""
+    return HIDDEN + stretched(key, b"zyre link").hex()
 
 
 Rights: TypeAlias = Literal["all", "own", "nothing"]
@@ -139,13 +131,12 @@ class Invitation:
 
     def record(self) -> Mapping[str, Any]:
         """Return the invitation as a JSON object, for other nodes that serve the site."""
-        expires = None if self.expires == float("inf") else self.expires
+        left = None if self.expires == float("inf") else self.expires - steady_time()
         return {
             "key": self.key,
             "groups": sorted(self.groups),
             "read_only": self.read_only,
-            "expires": expires,
-            "left": None if expires is None else self.expires - steady_time(),  # relative, because clocks differ
+            "left": left,  # relative, because clocks differ
             "guests": self.guests,
             "documents": sorted(self.documents),
             "only_own": self.only_own,
@@ -158,22 +149,18 @@ class Invitation:
     @classmethod
     def from_record(cls, record: Mapping[str, Any]) -> Invitation:
         """Create an invitation from the JSON object that ``record`` returns. Raises KeyError, TypeError, ValueError."""
-        expires = record["expires"]
-        # Earlier versions send neither "left" nor "documents" and the fields after it.
-        if record.get("left") is not None:
-            expires = steady_time() + float(record["left"])
         return cls(
             str(record["key"]),
             frozenset(map(str, record["groups"])),
             bool(record["read_only"]),
-            float("inf") if expires is None else float(expires),
+            float("inf") if record["left"] is None else steady_time() + float(record["left"]),
             int(record["guests"]),
-            frozenset(map(str, record.get("documents", ()))),
-            only_own=bool(record.get("only_own")),
-            main=str(record.get("main", "")),
-            open_groups=frozenset(map(str, record.get("open_groups", ()))),
-            is_host=bool(record.get("is_host")),
-            is_private=bool(record.get("is_private") or record.get("is_host")),
+            frozenset(map(str, record["documents"])),
+            only_own=bool(record["only_own"]),
+            main=str(record["main"]),
+            open_groups=frozenset(map(str, record["open_groups"])),
+            is_host=bool(record["is_host"]),
+            is_private=bool(record["is_private"] or record["is_host"]),
         )
 
 

@@ -53,8 +53,8 @@ def links_in_use(
 ) -> Iterator[LinkHistory]:
     """Record in the file ``path`` that ``keys`` are now the site's links, which revokes its earlier links.
 
-    ``replaced`` are further keys to revoke. The file may lack them, because earlier versions did not write it. Raises
-    StoreError.
+    ``replaced`` are further keys to revoke. A site's stored folder from version 0.3 has the keys of its links, but
+    not this file. Raises StoreError.
     """
     if path is None:
         yield LinkHistory(is_passing)

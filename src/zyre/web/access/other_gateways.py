@@ -2,8 +2,7 @@
 dies. Each message is one JSON object that describes one site of the sender, with these fields:
 
     site, places   its name, and its addresses; none if it has stopped
-    nonce          for the proofs of the receiver; earlier versions send none
-    invitations    the links, only from and to earlier versions
+    nonce          for the proofs of the receiver
     answer         the nonce of the receiver. Only a message with it has the following fields
     proofs, named  the standing of the sender; see ``ties``
     groups         the groups in which the receiver may take part
@@ -22,8 +21,7 @@ from typing import Any, Final
 from zyre.identity import PeerId
 from zyre.node.protocol import WEB_SERVICE
 from zyre.services.machine import Frames, ServiceMachine
-from zyre.web.access.invitation import link_id
-from zyre.web.access.received_links import MAX_LIST_ITEMS, Neighbour, Offer, read_earlier_offer, read_offer
+from zyre.web.access.received_links import MAX_LIST_ITEMS, Neighbour, Offer, read_offer
 from zyre.web.access.served_site import ServedSite
 from zyre.web.access.ties import Contents, Standing, Ties
 
@@ -70,7 +68,7 @@ class Directory(ServiceMachine):
         if self._sites.get(site.name) is site:
             del self._sites[site.name]
             for peer in self._peers:
-                self.send(peer, json.dumps({"site": site.name, "places": [], "invitations": []}).encode())
+                self.send(peer, json.dumps({"site": site.name, "places": []}).encode())
 
     def set_contents(self, ties: Ties, group: str, contents: Contents) -> None:
         """Replace the content digests with which strangers can qualify for a page; see ``ties``. The site need not be
@@ -95,10 +93,8 @@ class Directory(ServiceMachine):
     def _announce_to(self, peer: PeerId, site: ServedSite) -> None:
         known, neighbour = self._peers[peer], site.neighbours.get(peer)
         places = (*site.places, *site.named_places)
-        record: dict[str, Any] = {"site": site.name, "places": places, "nonce": known.nonce, "invitations": []}
-        if neighbour is not None and neighbour.is_earlier:
-            record["invitations"] = site.invitations_for(neighbour) if peer in site.others else []
-        elif neighbour is not None:
+        record: dict[str, Any] = {"site": site.name, "places": places, "nonce": known.nonce}
+        if neighbour is not None:
             record |= {
                 "answer": known.wanted,
                 "proofs": site.ties.proofs(f"{self._me} {peer} {known.wanted}"),
@@ -159,11 +155,10 @@ class Directory(ServiceMachine):
         peer, is_same = neighbour.peer, name == site.name
         before = neighbour.standing, name in neighbour.proofs, peer in site.others
         neighbour.proofs.setdefault(name, frozenset())
-        neighbour.is_earlier = "nonce" not in record
-        if not neighbour.is_earlier and record.get("answer") != self._peers[peer].nonce:
+        if record.get("answer") != self._peers[peer].nonce:
             self._announce_to(peer, site)
             return
-        offers = _read_earlier(site, neighbour, places, record) if neighbour.is_earlier else _read(neighbour, record)
+        offers = _read(neighbour, record)
         if is_same and offers:
             neighbour.is_named = bool(record.get("named", True))
             site.add(neighbour, places, offers)
@@ -180,13 +175,3 @@ def _read(neighbour: Neighbour, record: Mapping[str, Any]) -> list[Offer]:
     neighbour.proofs[str(record["site"])] = frozenset(map(str, record["proofs"]))
     neighbour.groups = frozenset(map(str, record["groups"]))
     return [read_offer(neighbour, one) for one in record["offers"][:MAX_LIST_ITEMS]]
-
-
-def _read_earlier(
-    site: ServedSite, neighbour: Neighbour, places: tuple[str, ...], record: Mapping[str, Any]
-) -> list[Offer]:
-    """Like ``_read``, for the message of an earlier version."""
-    offer = read_earlier_offer(neighbour, places, record["invitations"])
-    neighbour.knows_key |= bool(site.ties.key) and link_id(site.ties.key) in offer.links
-    neighbour.groups = frozenset(group for link in offer.links.values() for group in link.groups)
-    return [offer]

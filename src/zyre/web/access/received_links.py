@@ -14,18 +14,18 @@ from dataclasses import dataclass, field, replace
 from typing import Any, Final, NamedTuple
 
 from zyre.identity import PeerId
-from zyre.web.access.invitation import EVERY_GROUP, HIDDEN, PASS, Invitation, link_id
+from zyre.web.access.invitation import EVERY_GROUP, HIDDEN, PASS, Invitation
 from zyre.web.access.link_history import seal_of
 from zyre.web.access.ties import STRANGER, TIED, Standing, Ties
 
-__all__ = ["MAX_LIST_ITEMS", "Neighbour", "Offer", "ReceivedLinks", "Right", "read_earlier_offer", "read_offer"]
+__all__ = ["MAX_LIST_ITEMS", "Neighbour", "Offer", "ReceivedLinks", "Right", "read_offer"]
 
 #: Maximum number of links in an offer, of offers in a message, and of stored addresses. Hashing the key of each link
 #: takes its sender 10 ms.
 MAX_LIST_ITEMS: Final = 32
 #: Maximum number of stored offers. Each restart of another computer can add one.
 _MAX_OFFERS: Final = 128
-#: Maximum number of remembered tokens of revoked links. The same limit applies to the ids of revoked links.
+#: Maximum number of remembered tokens of revoked links.
 _MAX_ENDED_LINKS: Final = 1000
 
 
@@ -41,20 +41,10 @@ class Neighbour:
     groups: frozenset[str] = frozenset()
     """The groups in which it lets this node take part."""
     is_named: bool = False
-    is_earlier: bool = False
-    """Whether the node runs an earlier version, which sends no proofs, and forwards strangers' links as its own."""
-    knows_key: bool = False
-    """Whether a node of an earlier version has announced the key that a person chose for this site."""
     standing: Standing = STRANGER
     may_add_names: bool = False
     """The result of ``Ties.may_add_names`` for this node. It is stored, because we keep the node's links after it has
     left, when its certificate can no longer be looked up."""
-
-    @property
-    def own_standing(self) -> Standing:
-        """How far the node itself is trusted. A node of an earlier version that knows our key is fully trusted, but its
-        links are not, because it may have them from strangers."""
-        return TIED if self.knows_key else self.standing
 
 
 @dataclass(slots=True, eq=False)
@@ -96,7 +86,7 @@ class Offer:
         two offers also count as the same site if they have the same node or the same addresses.
         """
         is_in_place = self.places == old.places or (self.sender.peer == old.sender.peer and not old.is_relayed)
-        is_later = self.seal == old.seal != "" or (is_in_place and (old.is_closed or not self.is_passing))
+        is_later = self.seal == old.seal or (is_in_place and (old.is_closed or not self.is_passing))
         return is_later and self.standing.covers(old.standing)
 
 
@@ -116,14 +106,6 @@ def read_offer(sender: Neighbour, record: Mapping[str, Any]) -> Offer:
         is_vouched=bool(record.get("vouched", True)),
         is_closed=bool(record.get("closed")),
     )
-
-
-def read_earlier_offer(sender: Neighbour, places: tuple[str, ...], records: list[Any]) -> Offer:
-    """Decode the invitations from a node of an earlier version. Such a node also echoes the passes that it has
-    received, which are skipped. Raises the same errors as ``read_offer``."""
-    invitations = [one for one in map(Invitation.from_record, records[:MAX_LIST_ITEMS]) if not one.key.startswith(PASS)]
-    links = [replace(one, key=link_id(one.key)) for one in invitations]
-    return Offer(sender, places, {link.key: link for link in links})
 
 
 class Right(NamedTuple):
@@ -157,8 +139,6 @@ class ReceivedLinks:
         self.tokens: dict[str, str] = {}
         """The tokens of ended links, by their seals."""
         self._ties = ties
-        self._ended: dict[str, None] = {}
-        """The ids of revoked links. We remember them, because nodes of earlier versions keep announcing these links."""
 
     def put(self, sender: Neighbour, offers: list[Offer]) -> None:
         """Replace the offers of a node."""
@@ -191,19 +171,14 @@ class ReceivedLinks:
         for offer in self.offers:
             links = self._remaining(offer, running)
             ended, offer.links = offer.links.keys() - links.keys(), links
-            self._ended |= dict.fromkeys(ended)
             has_ended |= bool(ended) and offer.is_left
-        self._ended = dict.fromkeys(list(self._ended)[-_MAX_ENDED_LINKS:])
         self.offers = [offer for offer in self.offers if offer.links or offer in running]
         rights: dict[str, Right] = {}
         for offer in sorted(self.offers, key=lambda one: (one.standing.is_tied, len(one.standing.items), one.seal)):
-            found = {id: self._right(offer, link) for id, link in offer.links.items() if self._counts(offer, id)}
+            found = {id: self._right(offer, link) for id, link in offer.links.items()}
             rights |= found | {word: found[id] for word, id in offer.passes.items() if id in found}
         self.rights = rights
         return has_ended
-
-    def _counts(self, offer: Offer, id: str) -> bool:
-        return bool(offer.seal) or id not in self._ended
 
     def _remaining(self, offer: Offer, running: list[Offer]) -> dict[str, Invitation]:
         """Return the links of an offer that have not ended."""

@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import logging
 from collections.abc import Callable, Iterable
 from dataclasses import replace
 from typing import Any, Final
 
 from zyre.identity import PeerId
-from zyre.web.access.invitation import PASS, Invitation, hidden, link_id, steady_time
+from zyre.web.access.invitation import PASS, Invitation, link_id, steady_time
 from zyre.web.access.link_history import LinkHistory, seal_of
 from zyre.web.access.received_links import MAX_LIST_ITEMS, Neighbour, Offer, ReceivedLinks, Right
 from zyre.web.access.ties import TIED, Ties, digest_of
@@ -20,8 +19,6 @@ _MAX_NOTICES: Final = 100
 #: Length of a pass in bytes. It is short, because a QR code may have to contain a pass.
 _PASS_BYTES: Final = 8
 _THIS_NODE: Final = Neighbour(PeerId("0" * 32), "", "", standing=TIED)
-
-_log = logging.getLogger("zyre")
 
 
 class ServedSite:
@@ -68,14 +65,14 @@ class ServedSite:
         common_groups = link.groups - self.ties.private
         for one in () if link.once else tuple(self.neighbours.values()):
             has_same_data = all(self.ties.circles.passes_filter(name, one.peer) for name in common_groups)
-            if has_same_data and self.ties.opens(group, one.own_standing):
+            if has_same_data and self.ties.opens(group, one.standing):
                 for place in self.others.get(one.peer, ()):
                     found.setdefault(place, self._pass(link, offer, one) if offer is None or offer.is_left else "")
         return dict(list(found.items())[:MAX_LIST_ITEMS])
 
     @property
     def _strangers(self) -> list[Neighbour]:
-        return [one for one in tuple(self.neighbours.values()) if not one.own_standing.is_tied]
+        return [one for one in tuple(self.neighbours.values()) if not one.standing.is_tied]
 
     @property
     def foreign_places(self) -> set[str]:
@@ -101,7 +98,7 @@ class ServedSite:
     def groups_for(self, receiver: Neighbour) -> set[str]:
         """Return the groups in which a neighbour may take part."""
         groups = {group for link in self._announced() for group in link.groups}
-        return {group for group in groups if self.ties.opens(group, receiver.own_standing)}
+        return {group for group in groups if self.ties.opens(group, receiver.standing)}
 
     def _common(self, neighbour: Neighbour) -> set[str]:
         groups = self.groups_for(neighbour) & neighbour.groups
@@ -128,24 +125,6 @@ class ServedSite:
             is_vouched = offer.standing.covers(receiver.standing)
             offers.append(about | {"vouched": is_vouched, "links": records(offer.links.values(), offer)})
         return offers
-
-    def invitations_for(self, receiver: Neighbour) -> list[dict[str, Any]]:
-        """Return the links for a node of an earlier version. Such a node accepts any link, and forwards it to all its
-        peers, so it gets a key or the key's hash only if that is harmless."""
-        ties, groups, records = self.ties, self.groups_for(receiver), []
-        for link in (replace(one, groups=one.groups & groups) for one in self._announced()):
-            records.append(self._record(link, self._pass(link, None, receiver)))
-            if (ties.is_own_cluster or self.history.is_passing) and not (ties.private or link.is_private):
-                records.append(self._record(link, link.key))
-            elif ties.is_own_cluster or not self._may_tie(link):
-                records.append(self._record(link, hidden(link.key)))
-        return records
-
-    def _may_tie(self, link: Invitation) -> bool:
-        """Whether the hash of a link's key could serve as a proof that ties two computers, either here or at a computer
-        that was given the same key. If so, the hash must not be revealed."""
-        ties = self.ties
-        return link.key == ties.key if ties.key else not ties.is_named and bool(ties.has_files or ties.personal)
 
     # -- changes -------------------------------------------------------------------------------------------------------
 
@@ -182,7 +161,7 @@ class ServedSite:
         seal, is_passing = seal_of(self.history.token), self.history.is_passing
         has_ended = self.received.settle(Offer(_THIS_NODE, self.places, own, seal=seal, is_passing=is_passing))
         for group in () if ties.trusts_programs else ties.personal:
-            admitted = (peer for peer, one in self.neighbours.items() if one.own_standing.has(group))
+            admitted = (peer for peer, one in self.neighbours.items() if one.standing.has(group))
             ties.circles.limit(group, frozenset(admitted))
         for neighbour in self.neighbours.values():
             self._introduce(neighbour)
@@ -191,22 +170,15 @@ class ServedSite:
 
     def _introduce(self, neighbour: Neighbour) -> None:
         """Report in the terminal what another computer shares with this one. Each notice appears only once."""
-        ties, name, standing = self.ties, neighbour.name, neighbour.own_standing
+        ties, name, standing = self.ties, neighbour.name, neighbour.standing
         if common := sorted(self._common(neighbour)):
             self._report("partner", f"{name} takes part in {', '.join(common)}.", neighbour)
         if neighbour.peer not in self.others:
             return
         if not standing.is_tied and (ties.has_files or not all(map(standing.has, ties.personal))):
             self._report("stranger", f"{name} has its own files. The same --key TEXT on both ties you.", neighbour)
-        if neighbour.is_earlier and self.history.ended_keys and self._is_new_notice(f"earlier {name}"):
-            _log.warning("%s has an earlier version of zyre, and accepts replaced links until it starts again", name)
 
     def _report(self, kind: str, sentence: str, neighbour: Neighbour) -> None:
-        if self._is_new_notice(sentence):
+        if sentence not in self._noticed and len(self._noticed) < _MAX_NOTICES:
+            self._noticed.add(sentence)
             self.ties.report(kind, sentence, neighbour.name)
-
-    def _is_new_notice(self, notice: str) -> bool:
-        if notice in self._noticed or len(self._noticed) >= _MAX_NOTICES:
-            return False
-        self._noticed.add(notice)
-        return True

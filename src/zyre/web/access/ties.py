@@ -78,10 +78,9 @@ class Ties:
         self, circles: Circles, is_own_cluster: bool = False, is_named: bool = False, link: Invitation | None = None
     ) -> None:
         self.circles, self.is_own_cluster, self.is_named = circles, is_own_cluster, is_named
-        self.key = link.key if link else ""
         self.expires = link.expires if link and not self.trusts_programs else math.inf
         """The time after which knowing the chosen key no longer gives a computer's links access."""
-        self.secrets = [stretched(self.key, b"zyre tie")] if self.key else []
+        self.secrets = [stretched(link.key, b"zyre tie")] if link and link.key else []
         self.private: set[str] = set()
         """Groups of pages that only the links of this computer open."""
         self.personal: set[str] = set()

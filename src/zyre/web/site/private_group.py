@@ -4,11 +4,12 @@ The files of the page's state and event log are named after the group. So the ta
 which changes with each new container; it is random, and is stored. If the node has no store, its pages keep no state.
 They then get a new tag whenever the host name changes, so that clones of one disk image differ.
 
-Versions up to 1.0 derived the tag from the host name. We do not rename their data, because the group is also written
-inside the files, and a program may have named its own files after it. Instead, the page adopts the old tag.
+Data that was stored by versions up to 1.0 has a tag that is derived from the host name. We do not rename these files,
+because the group is also written inside them, and a program may have named its own files after it. Instead, the page
+adopts their tag.
 
-Two computers can therefore have the same tag: if one has a copy of the other's folder, or if they had the same host
-name under version 1.0. ``exclude_other_sites`` keeps their data apart.
+Two computers can therefore have the same tag: if one has a copy of the other's folder, or if both have adopted a
+tag from the same host name. ``exclude_other_sites`` keeps their data apart.
 """
 
 from __future__ import annotations
@@ -28,7 +29,7 @@ from urllib.parse import unquote
 from zyre.eventlog.reader_positions import file_name
 from zyre.identity import GuestId, PeerId
 from zyre.node.node import Node
-from zyre.roster import Peer
+from zyre.peer_versions import speaks_other_protocol, upgrade_advice
 from zyre.services.circles import circles_of
 from zyre.services.runtime import runtime_of
 from zyre.support.disk.checked_entries import Damage, read_entries
@@ -59,11 +60,11 @@ def private_group(node: Node, group: str, folder: Path, is_new: bool, taken: Con
 
     written = {} if is_new and not text else _last_writes(group, folder.parent, logs)
     written = {tag: time for tag, time in written.items() if f"{group} {tag}" not in taken}
-    # Try both names: they differ on a Mac, where version 0.3 derived the tag from the host name.
+    # Try both names: they differ on a Mac, where the stored data of version 0.3 is named after the first one.
     by_host = [_tag_of(computer, folder) for computer in (socket.gethostname(), lasting_host_id())]
 
     if own := [tag for tag in by_host if tag in written]:
-        tag = own[0]  # an earlier version would open this data
+        tag = own[0]  # this data was stored under the present host name
     elif text and (logs is not None or former_owner == owner):
         tag = former_tag
     elif text or is_new:
@@ -90,42 +91,35 @@ def private_group(node: Node, group: str, folder: Path, is_new: bool, taken: Con
 
 
 def exclude_other_sites(node: Node, group: str) -> None:
-    """Keep the data of a private group from the other nodes that may have private pages, and from their guests."""
+    """Keep the data of a private group from the other nodes that may have private pages, and from their guests. A node
+    with another protocol may be such a site without saying so, so it does not even get the group's shouts."""
     host = runtime_of(node).host
     reported: set[PeerId] = set()
 
     def is_other_site(peer: PeerId) -> bool:
         known = host.roster.get(peer.via if isinstance(peer, GuestId) else peer)
-        if known is None or not _cannot_tell(known):
+        if known is None or not speaks_other_protocol(known):
             return known is not None and _HEADER in known.headers
         if group in known.groups and known.uuid not in reported:
             reported.add(known.uuid)
-            _log.warning(
-                "%r has joined the private group %r, but gets none of its data: with zyre 1.0 or earlier, a program "
-                "cannot be told from another computer's private page. Upgrade zyre there",
-                known.name,
-                group,
-            )
+            advice = upgrade_advice([known])
+            _log.warning("a node has joined the private group %r, but gets none of its data%s", group, advice)
         return True
 
     node.set_header(_HEADER, "1")
     circles_of(node).exclude(group, is_other_site)
-
-
-def _cannot_tell(peer: Peer) -> bool:
-    """Whether a peer runs zyre 1.0 or earlier, which does not send the header even if it has private pages. Versions
-    before 1.0 tell no version. Neither do other implementations, but those offer no extensions, and serve no pages."""
-    return peer.version == "1.0.0" or (not peer.version and bool(peer.extensions))
+    with host.calling("keep_private") as driver:
+        driver.make_private(group)
 
 
 def _tag_of(computer: str, folder: Path) -> str:
-    """Return the tag that versions up to 1.0 have used."""
+    """Return the tag in the names of files that versions up to 1.0 have stored."""
     return blake2b(f"{computer} {folder!r}".encode(), digest_size=_TAG_BYTES).hexdigest()
 
 
 def _last_writes(group: str, states: Path, logs: str | None) -> dict[str, float]:
     """Return each tag for which a state or an event log is stored, with the time of its last write. An empty file gets
-    the time 0, so that it is not preferred: each start under a new host name used to leave an empty state behind."""
+    the time 0, so that it is not preferred: versions up to 1.0 stored an empty state under each new host name."""
     files = [(path.stem, path) for path in states.glob("*.state")]
     if logs is not None:
         segments = (*Path(logs).glob("*/*.records"), *Path(logs).glob("*/*.agreed"))

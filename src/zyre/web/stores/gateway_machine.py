@@ -1,6 +1,6 @@
 """The protocol between gateways, the nodes that serve pages: a state machine without node, threads and clock.
 
-Each message is one JSON object. Those of ``Directory`` have no field ``kind``, and earlier versions ignore all others.
+Each message is one JSON object. Those of ``Directory`` have no field ``kind``.
 
     kind      fields                                 meaning
     gateway   answer                                 the sender is a gateway; with ``answer``, it wants such a message
