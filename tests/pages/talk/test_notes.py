@@ -97,7 +97,7 @@ def test_a_file_that_is_half_saved_shows_no_note(caplog):
 
 @pytest.mark.parametrize(("mark", "is_told"), [("", True), ('<!-- .slide: class="a" -->', False)])
 def test_the_speaker_is_told_of_a_note_that_may_be_meant_for_the_room(caplog, mark, is_told):
-    (first, second), _ = read_talk(f"# One\n{mark}\n---\n# Two\nNote: coats")
+    first, second = read_talk(f"# One\n{mark}\n---\n# Two\nNote: coats")
     assert ("coats" in second.html, "coats" in second.notes) == (False, True)
     assert ["write '**Note:**'" in text for text in (first.notes, second.notes, caplog.text)] == [is_told] * 3
 

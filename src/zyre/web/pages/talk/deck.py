@@ -16,7 +16,7 @@ from zyre.web.access.ties import PAGE, Contents, digest_of
 from zyre.web.files.digests import FileDigests, file_item
 from zyre.web.files.media.encodings import decode_any
 from zyre.web.files.media.reading import Unreadable
-from zyre.web.pages.talk.earlier_answers import Renamed
+from zyre.web.pages.questions import answers_name, new_question
 from zyre.web.pages.talk.pdf_pages import PdfPages
 from zyre.web.pages.talk.slide_files import SlideFiles
 from zyre.web.pages.talk.slides import Slide, read_slides, read_talk
@@ -43,7 +43,6 @@ class Deck:
         self._digests, self._example = FileDigests(), read_slides(EXAMPLE.read_text("utf-8"))
         self._seen = self._loaded = file_state(path)
         self.slides: list[Slide] = []
-        self.renamed: list[Renamed] = []
         self.digest = b""
         """A digest of the slides and their notes. Keep it secret: another computer that knows it gets access to the
         talk."""
@@ -77,8 +76,9 @@ class Deck:
 
     def _load(self) -> None:
         pdf = PdfPages(self._page, self._path, self._cache) if _is_pdf(self._path) else None
-        slides, self.renamed = (pdf.slides(), []) if pdf else _read_markdown(self._path)
+        slides = pdf.slides() if pdf else _read_markdown(self._path)
         digest = digest_of("talk", pdf.digest) if pdf else digest_of(ascii(slides))
+        self._adopt_stored_ids(slides)
         # Replace the digest first. Otherwise, a computer that has proven only the old slides could briefly get the new
         # ones.
         self._update_files(slides, digest)
@@ -86,6 +86,14 @@ class Deck:
         self.slides, self.pdf, self.digest, self.problem = slides, pdf, digest, ""
         if former:
             former.close()
+
+    def _adopt_stored_ids(self, slides: list[Slide]) -> None:
+        """Keep the stored answers of a round with their questions. Versions up to 1.1 have stored the answers to a few
+        repeated questions under a digest of the question's id."""
+        for question in (slide.question for slide in slides if slide.question):
+            stored = new_question(question["id"])
+            if len(self._page.state.map(answers_name(stored))):
+                question["id"] = stored["id"]
 
     def _update_files(self, slides: list[Slide], digest: bytes) -> None:
         self.files.update([name for slide in slides for name in slide.pictures])
@@ -114,13 +122,13 @@ def _is_pdf(path: Path) -> bool:
     return path.suffix.lower() == ".pdf"
 
 
-def _read_markdown(path: Path) -> tuple[list[Slide], list[Renamed]]:
+def _read_markdown(path: Path) -> list[Slide]:
     try:
-        slides, renamed = read_talk(decode_any(read_bytes(path)))
+        slides = read_talk(decode_any(read_bytes(path)))
     except Unreadable as error:
         raise Unreadable(f"{error}; slides are PDF or Markdown") from None
     except ValueError as error:
         raise Unreadable(str(error)) from None
     if not slides:
         raise Unreadable("it is empty; write a slide such as '# Hello', and '---' before the next one")
-    return slides, renamed
+    return slides

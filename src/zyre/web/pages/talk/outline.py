@@ -84,10 +84,9 @@ def divide_questions(lines: list[Line]) -> list[list[Line]]:
     return [lines[first:end] for first, end in pairwise([*starts, len(lines)])]
 
 
-def take_question(lines: list[Line]) -> tuple[Asked, dict[int, str], list[Line]]:
-    """Separate the question from a slide. Returns the question; a dict that maps the number of each of its lines to the
-    option there (or to "" for a line such as ``? words``); and the slide's remaining lines. Raises ValueError with the
-    number of a wrong line."""
+def take_question(lines: list[Line]) -> tuple[Asked, list[Line]]:
+    """Separate the question from a slide. Returns the question, and the slide's remaining lines. Raises ValueError with
+    the number of a wrong line."""
     lines = _with_whole_options(lines)
     flat = [line._replace(text=line.text.lstrip()) for line in lines]  # an option may have any indent
     paragraphs = [block for block in _blocks(flat) if block.tag == "p"]
@@ -100,8 +99,7 @@ def take_question(lines: list[Line]) -> tuple[Asked, dict[int, str], list[Line]]
         if asked.kind == "none":
             asked, boxes = Asked("", {}), {}
             break
-    sources = {lines[at].number: boxes[at][2].strip() if at in boxes else "" for at in (*marks, *boxes)}
-    return asked, sources, [line for index, line in enumerate(lines) if index not in marks and index not in boxes]
+    return asked, [line for index, line in enumerate(lines) if index not in marks and index not in boxes]
 
 
 def _with_whole_options(lines: list[Line]) -> list[Line]:

@@ -8,9 +8,9 @@ from typing import Final
 
 from zyre.web.pages.talk.notes import HEADING, RULE, Line, read_lines, warn
 
-__all__ = ["LINE_END", "restore_lists", "restore_text"]
+__all__ = ["restore_lists", "restore_text"]
 
-LINE_END: Final = re.compile(r"\r\r?\n|[\r\v\f\x85\u2028\u2029]")
+_LINE_END: Final = re.compile(r"\r\r?\n|[\r\v\f\x85\u2028\u2029]")
 _SPACES: Final = r"\xa0\u2000-\u200a\u202f\u205f\u3000"
 _INVISIBLE: Final = r"\u200b\u2060\ufeff\xad"
 #: Unicode joiners and direction marks. We remove them only from the Markdown marks at the start of a line, because
@@ -34,7 +34,7 @@ def restore_text(text: str) -> str:
     """Repair a pasted text: normalize its line ends and spaces, and remove a quote, indent, code fence or backslash
     escaping that covers the whole text."""
     # UTF-16 without a byte order mark gets decoded with a NUL beside each letter, so remove those.
-    text = LINE_END.sub("\n", text.replace("\0", ""))
+    text = _LINE_END.sub("\n", text.replace("\0", ""))
     text = _with_plain_spaces(_EDGES.sub("", text))
     text = _without_fence(textwrap.dedent(_without_quote(text)))
     if re.search(r"(?m)^\\#(?:\\?#)* ", text) and not HEADING.search(text):

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import threading
 from collections import Counter
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, Final
 
@@ -77,9 +77,7 @@ class _Talk:
         self._announce()
 
     def update(self) -> None:
-        """Follow the changes of the files, and count the answers that pages bring from before an upgrade."""
-        for renamed in self._deck.renamed:
-            renamed.carry_over(self._state)
+        """Follow the changes of the files."""
         self._deck.update()
         self._announce()
 
@@ -158,18 +156,9 @@ class _Talk:
         for index, question in sorted([*self._written.values(), *typed], key=lambda pair: pair[0]):
             counts = count_answers(question, self._state.map(answers_name(question)).copy())
             rows += [(index + 1, question["text"], *pair) for pair in counts.items() if any(counts.values())]
-        rows += self._rows_without_slide()
         likes = Counter(key.partition(" ")[2] for key in self._state.map("likes").copy())
         asked = [(key, text) for key, text in self._state.map("asked").items() if isinstance(text, str)]
         return rows + [("", "Asked by the room", text, likes[key]) for key, text in asked]
-
-    def _rows_without_slide(self) -> Iterator[tuple[object, ...]]:
-        """Yield result rows for answers that were given before an upgrade, to options that the present parser hides."""
-        for renamed in self._deck.renamed:
-            question = renamed.question
-            for text, votes in count_answers(question, self._state.map(answers_name(question)).copy()).items():
-                if votes and not renamed.target_of(text) and question["id"] not in self._written:
-                    yield renamed.slide + 1, question["text"], text, votes
 
     def _announce(self) -> None:
         """Update the key ``version`` of the shared state if anything has changed. All pages then reload the slides."""

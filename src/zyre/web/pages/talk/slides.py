@@ -8,7 +8,6 @@ from collections.abc import Iterator
 from typing import Any, Final, NamedTuple
 
 from zyre.web.pages.questions import new_question
-from zyre.web.pages.talk.earlier_answers import Earlier, Renamed, Target, earlier_questions
 from zyre.web.pages.talk.notes import Line, collect_warnings, read_lines
 from zyre.web.pages.talk.other_programs import (
     heading_level,
@@ -47,9 +46,6 @@ class _Located(NamedTuple):
 
     slide: Slide
     first_line: int
-    question_lines: dict[int, str]
-    """Maps the number of each line of the question to the option in that line, or to "" for a line such as ``?
-    words``."""
 
 
 def read_slides(text: str) -> list[Slide]:
@@ -57,30 +53,11 @@ def read_slides(text: str) -> list[Slide]:
     return [one.slide for one in _read(text)]
 
 
-def read_talk(text: str) -> tuple[list[Slide], list[Renamed]]:
-    """Return the slides, with the parser's warnings added to their speaker notes. Also return the questions that had
-    other ids in version 0.3. Raises ValueError."""
+def read_talk(text: str) -> list[Slide]:
+    """Return the slides, with the parser's warnings added to their speaker notes. Raises ValueError."""
     with collect_warnings() as warnings:
         located = list(_read(text))
-    earlier = {one.question["id"]: one for one in earlier_questions(text)}
-    targets: dict[int, Target] = {}
-    for slide, _, lines in located:
-        if question := slide.question:
-            _avoid_taken_id(question, lines, earlier)
-            targets |= {number: Target(question, option) for number, option in lines.items()}
-    kept = {target.question["id"] for target in targets.values()}
-    renamed = [Renamed(one, targets) for name, one in earlier.items() if name not in kept]
-    return list(_with_warnings(located, warnings)), renamed
-
-
-def _avoid_taken_id(question: dict[str, Any], lines: dict[int, str], earlier: dict[str, Earlier]) -> None:
-    """Give ``question`` a new id if version 0.3 used its id for a question in other lines.
-
-    Equal questions are told apart by counting the earlier slides with the same title. The two versions may count
-    differently, and one question would then get the answers of another.
-    """
-    if (other := earlier.get(question["id"])) and lines.keys().isdisjoint(other.lines.values()):
-        question["id"] = new_question(question["id"])["id"]
+    return list(_with_warnings(located, warnings))
 
 
 def _with_warnings(located: list[_Located], warnings: set[tuple[int, str]]) -> Iterator[Slide]:
@@ -91,7 +68,7 @@ def _with_warnings(located: list[_Located], warnings: set[tuple[int, str]]) -> I
     for number, problem in sorted(warnings):
         for index in {0, bisect_right(starts, number) - 1}:
             sentences.setdefault(index, []).append(f"Line {number} of the slides: {problem}.")
-    for index, (slide, _, _) in enumerate(located):
+    for index, (slide, _) in enumerate(located):
         yield slide._replace(
             notes="\n".join([*sentences.get(index, [])[:_MAX_WARNINGS_PER_SLIDE], slide.notes]).strip()
         )
@@ -119,7 +96,7 @@ def _joined(lines: list[Line]) -> str:
 
 def _slide(lines: list[Line], references: dict[str, Any], earlier_titles: Counter[str]) -> _Located:
     notes = "\n".join(note for line in lines for note in line.notes if not is_directive(note))
-    asked, sources, others = take_question(lines)
+    asked, others = take_question(lines)
     title, html, files = render(_joined(others), references)
     labels = _labels(asked)
     right = [labels[option] for option, is_right in asked.options.items() if is_right]
@@ -128,8 +105,7 @@ def _slide(lines: list[Line], references: dict[str, Any], earlier_titles: Counte
         kind = asked.kind or ("several" if len(right) > 1 else "one")
         choices = [] if kind in ("words", "text") else list(labels.values())
         question = new_question(title, choices, kind, earlier_titles[title]) | {"isQuiz": bool(right)}
-    question_lines = {number: labels.get(source, "") for number, source in sources.items()}
-    return _Located(Slide(title, html, question, right, notes, files), lines[0].number, question_lines)
+    return _Located(Slide(title, html, question, right, notes, files), lines[0].number)
 
 
 def _labels(asked: Asked) -> dict[str, str]:
