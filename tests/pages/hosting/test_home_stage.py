@@ -15,11 +15,11 @@ ICONS = """Object.fromEntries([...document.querySelectorAll("#tiles a")].map((li
     const icon = link.querySelector("i"), isDrawn = getComputedStyle(icon, "::before").webkitMaskImage.includes("<svg");
     return [link.pathname.replaceAll("/", ""), (isDrawn ? "drawn" : "") + icon.textContent];
 }))"""
-#: A tile as the first home pages sent it, without a heading or an author.
+#: A tile as a browser has stored it under version 0.3, without a heading or an author.
 EARLIER_TILE = {"name": "old", "title": "Old", "about": "", "icon": "\N{MUSICAL NOTE}", "status": ""}
 
 
-def test_ready_pages_have_drawn_icons_and_other_pages_keep_their_emoji(web, browser, guest, tmp_path):
+def test_ready_pages_have_drawn_icons_and_other_pages_keep_their_emoji(web, browser, tmp_path):
     (tmp_path / "bell.html").write_text('<title>Bell</title><meta name="zyre-icon" content="&#x1f514;">')
     (tmp_path / "plain.html").write_text("<title>Plain</title>")
     url = web("--add", tmp_path / "bell.html", "--add", tmp_path / "plain.html").url
@@ -33,8 +33,6 @@ def test_ready_pages_have_drawn_icons_and_other_pages_keep_their_emoji(web, brow
     phone.says("Plain")
     drawn = dict.fromkeys((*READY_PAGES, "plain"), "drawn")
     assert phone.run(ICONS) == drawn | {"bell": "\N{BELL}", "old": "\N{MUSICAL NOTE}"}
-    # A home page of an earlier version shows the field as text.
-    assert [tile["name"] for tile in guest(url).call("tiles") if tile["icon"].isascii()] == []
 
 
 def test_a_remote_control_reaches_each_tile_and_returns_to_the_one_that_it_opened(web, browser):

@@ -118,13 +118,8 @@ def test_a_song_waits_for_its_file(time):
     assert one.state["now"]["start"] > time.now
 
 
-def test_neither_a_song_that_an_earlier_version_has_ended_nor_a_bad_entry_begins(time):
+def test_a_bad_entry_does_not_begin(time):
     one = Computer(lambda: time.now)
-    one.add("a")
     one.state.map("begun")["bad"] = 7
     one.step()
-    del one.state["now"]
-    for _ in range(3):
-        one.step()
-        assert "now" not in one.state
-        one.files.clear()
+    assert "now" not in one.state

@@ -73,13 +73,13 @@ def test_a_song_plays_beyond_the_guess_of_its_length(web, browser, tmp_path, mon
 
 
 @pytest.mark.full
-def test_songs_of_earlier_pages_are_measured_and_bad_ones_stall_nothing(web, guest, browser, tmp_path):
+def test_songs_of_programs_are_measured_and_bad_ones_stall_nothing(web, guest, browser, tmp_path):
     host = web("music", "--silent")
-    phone, earlier = browser.open(host.url), guest(host.url)
-    earlier.upload("Text.mp3", b"no song")
-    earlier.upload("Old.mp3", headerless(tmp_path / "Old.mp3", 200).read_bytes())
+    phone, program = browser.open(host.url), guest(host.url)
+    program.upload("Text.mp3", b"no song")
+    program.upload("Old.mp3", headerless(tmp_path / "Old.mp3", 200).read_bytes())
     for title, text in (("Gone", "does not have it"), ("Text", "Text cannot be read"), ("Old", "3:20")):
-        earlier.write({title: {"file": f"{title}.mp3", "title": title, "seconds": 5, "at": 0}}, "queue")
+        program.write({title: {"file": f"{title}.mp3", "title": title, "seconds": 5, "at": 0}}, "queue")
         phone.says(text)
     assert "loudspeaker" in host.record("obstacle")["text"]
     phone.call("Network.enable")

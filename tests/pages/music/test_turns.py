@@ -29,23 +29,29 @@ def computer(*peers):
 
 
 @pytest.mark.parametrize(
-    ("uuid", "headers", "groups", "waits"),
+    ("uuid", "protocol", "groups", "waits"),
     [
-        ("A", {"takes-turns": "yes"}, OF_COMPUTER, True),
-        ("C", {"takes-turns": "yes"}, OF_COMPUTER, False),
-        ("C", {}, OF_COMPUTER, True),
-        ("A", {}, {"MUSIC"}, False),
+        ("A", 2, OF_COMPUTER, True),
+        ("C", 2, OF_COMPUTER, False),
+        ("A", 1, OF_COMPUTER, False),
+        ("A", 2, {"MUSIC"}, False),
     ],
-    ids=["first computer", "later computer", "earlier version", "other program"],
+    ids=["first computer", "later computer", "other protocol", "other program"],
 )
-def test_only_one_computer_ends_a_song_at_once(monkeypatch, uuid, headers, groups, waits):
+def test_only_one_computer_ends_a_song_at_once(monkeypatch, uuid, protocol, groups, waits):
     monkeypatch.setattr(program, "monotonic", clock := Mock(return_value=0))
-    music, state, _ = computer(SimpleNamespace(uuid=uuid, headers=headers, groups=groups))
+    music, state, _ = computer(SimpleNamespace(uuid=uuid, protocol=protocol, headers={}, groups=groups))
     music.decide()
     assert ("now" in state) == waits
     clock.return_value = 2
     music.decide()
     assert "now" not in state
+
+
+def test_the_loudspeaker_of_a_computer_with_another_protocol_does_not_count():
+    music, state, _ = computer(SimpleNamespace(uuid="A", protocol=1, headers={program._HEADER: "yes"}, groups=()))
+    music.decide()
+    assert state["hasComputer"] is False
 
 
 def test_a_song_that_begins_during_a_decision_stays():

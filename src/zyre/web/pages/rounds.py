@@ -118,8 +118,8 @@ class Round:
             self._say(f"The {self._page.name} continues with its earlier answers. --fresh begins a new one.")
 
     def _name_unstored(self) -> None:
-        """If a recent CSV result exists, warn that its round cannot be continued. Earlier versions saved only the
-        totals, and not each guest's answer."""
+        """If a recent CSV result exists, warn that its round cannot be continued. Version 0.3 stored only
+        these totals, and not each guest's answer."""
         if path := recent_result(self._page, _RESUME_AFTER_CRASH_SECONDS):
             loss = f"The last {self._page.name} was not stored: answers of its closed pages do not count here."
             self._say(loss, f"Its result: {path}")

@@ -60,7 +60,7 @@ export class Pieces {
     const sinceQuestion = stopwatch();
     const answer = await fetchSignedIn(this.#room.address("next", fields), { signal: timeLimit(1000 * TIMEOUT) });
     if (!answer.ok) return undefined;
-    const taken = Number(answer.headers.get("Zyre-Taken")); // 0 from earlier versions
+    const taken = Number(answer.headers.get("Zyre-Taken"));
     const age = () => sinceQuestion() - taken;
     const view = new DataView(await answer.arrayBuffer());
     const pieces = [];

@@ -30,7 +30,7 @@ export class Sender {
   /** @type {AbortController | undefined} */
   #run;
   #tappedAt = 0;
-  /** @type {number | undefined} seconds by which the computer's clock is at least ahead; earlier versions do not say it */
+  /** @type {number | undefined} seconds by which the computer's clock is at least ahead */
   #offset;
 
   /** @param {import("./zyre.js").Room} room @param {string} secret @param {() => void} onAccepted */
@@ -88,7 +88,7 @@ export class Sender {
     try {
       const date = this.#offset === undefined ? {} : { taken: seconds() + this.#offset };
       const time = await this.#room.call("put", { kind, ...date, body: seal(this.#secret, bytes) });
-      this.#offset = typeof time === "number" ? time - seconds() : undefined;
+      this.#offset = time - seconds();
     } catch (error) {
       const { code } = /** @type {{code?: string}} */ (error);
       if (code !== "camera-taken") return sleep(RETRY); // an interruption

@@ -4,7 +4,7 @@ import { converted, failures, isFetching, isWebKitGtk, kept, keyOf, piecesOf } f
 import { explain, t } from "./page.js";
 import { transact } from "./storage.js";
 import { titleText, titleWithFolders } from "./titles.js";
-import { chooseSound, conversionOf, decodes, mustConvert, subtitlesOf } from "./tracks.js";
+import { chooseSound, decodes, mustConvert, subtitlesOf } from "./tracks.js";
 import { byName, sleep, toast } from "./zyre-kit.js";
 import { fetchSignedIn } from "./zyre-login.js";
 import { timeLimit } from "./zyre-safari.js";
@@ -79,9 +79,9 @@ const startAgain = (film, changes) => update(film, { ...changes, have: 0 }, (pie
 async function advance(film, url) {
   if (!film.about) return prepare(film);
   if (!film.isConverted) return fetchPiece(film, url);
-  // The converted file of an earlier version may have the same size, but its parts lie in another order.
+  // A download that an earlier version has stored begins again: the parts of its converted file lie in another order.
   if (film.sound === undefined) return startAgain(film, { about: undefined, copy: false });
-  const fields = conversionOf(film, film.about, film.sound, Boolean(film.copy));
+  const fields = { name: film.name, sound: film.sound, copy: Boolean(film.copy) };
   converted.set(film.id, await call("convert", fields));
   await (converted.get(film.id) === 1 ? fetchPiece(film, address("converted", fields)) : sleep(0.5));
 }

@@ -4,7 +4,7 @@ import { address, call, computer, messageOf, redraw, urlOf } from "./computer.js
 import { contentOf, copyOf } from "./keep.js";
 import { explain, t } from "./page.js";
 import { fact, isNearEnd, notePlace, placeOf, setWatched } from "./progress.js";
-import { chooseSound, conversionOf, decodes, hasFittingTracks, mustConvert, rememberSound } from "./tracks.js";
+import { chooseSound, decodes, hasFittingTracks, mustConvert, rememberSound } from "./tracks.js";
 import { sleep } from "./zyre-kit.js";
 
 /** @typedef {import("./tracks.js").About} About */
@@ -138,7 +138,7 @@ export class Playback {
     this.#unload();
     const own = this.source === "kept" && this.#copy();
     if (own) this.sound = own.sound ?? 0;
-    const content = own ? await contentOf(own) : await this.#address(about, isCurrent);
+    const content = own ? await contentOf(own) : await this.#address(isCurrent);
     if (!isCurrent() || !content) return;
     this.problem = "";
     this.video.src = typeof content === "string" ? content : URL.createObjectURL(content);
@@ -181,10 +181,10 @@ export class Playback {
     return decodes(about) && !this.failed.has("copied") ? "copied" : "coded";
   }
 
-  /** @param {About} about @param {() => boolean} isCurrent */
-  async #address(about, isCurrent) {
+  /** @param {() => boolean} isCurrent */
+  async #address(isCurrent) {
     if (this.source === "file") return urlOf(this.film);
-    const fields = conversionOf(this.film, about, this.sound, this.source === "copied");
+    const fields = { name: this.film.name, sound: this.sound, copy: this.source === "copied" };
     if (this.#hasStreams()) return address("playlist.m3u8", fields);
     for (let part = await call("convert", fields); part < 1 && isCurrent(); part = await call("convert", fields)) {
       this.problem = t("converting-first", { percent: Math.floor(100 * part) });

@@ -29,7 +29,7 @@ export function rememberedIds() {
   }
 }
 
-/** `time` is when the film played last, or 0 in a place from version 1.0 or earlier. @param {Film} film */
+/** `time` is when the film played last, or 0 in a place that version 1.0 or earlier has stored. @param {Film} film */
 export function placeOf(film) {
   const [second, length, time] = fact(film, "place").split(" ").map(Number);
   return { second: second || 0, length: length || 0, time: time || 0 };

@@ -16,7 +16,7 @@ const KINDS = /** @type {(keyof typeof PREFIXES)[]} */ (Object.keys(PREFIXES));
 /** The computer's answers, by the id of a film and the time of its last change. @type {Map<string, string>} */
 const fingerprints = new Map();
 
-/** Returns nothing if the computer is away or has an earlier version. @param {ServedFilm} film */
+/** Returns nothing if the computer is away. @param {ServedFilm} film */
 async function fingerprintOf({ id, name, changed }) {
   const key = `${changed} ${id}`;
   if (!fingerprints.get(key)) fingerprints.set(key, await call("fingerprint", { name }).catch(() => ""));

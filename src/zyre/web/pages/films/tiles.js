@@ -14,7 +14,7 @@ const posters = new Map();
 /** The addresses that have not loaded in each picture. @type {WeakMap<Element, string[]>} */
 const failed = new WeakMap();
 
-/** Returns the addresses of a tile's picture, the best first. Earlier versions have no posters of folders.
+/** Returns the addresses of a tile's picture, the best first.
  * @param {Item} item @param {string} [folder] the folder whose poster the tile prefers */
 function postersOf({ id, film, inside = [film] }, folder) {
   const fields = { name: film.name, version: film.size };

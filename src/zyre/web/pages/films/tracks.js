@@ -9,12 +9,12 @@ import { isWebKit, needsConversion } from "./zyre-safari.js";
 /** @typedef {{language?: string, title?: string, isDefault?: boolean, isForced?: boolean}} Track */
 /** @typedef {Track & {label: string, number?: number, text?: string, problem?: string}} Subtitles */
 /**
- * The answer to the call "about". Earlier versions, and the films that they have kept, lack the optional fields.
+ * The answer to the call "about". With a film that an earlier version has stored, it lacks the optional fields.
  * @typedef {object} About
  * @property {boolean} isPlayable
  * @property {boolean} isConvertible
  * @property {boolean} hasFfmpeg
- * @property {(string | Subtitles)[]} subtitles
+ * @property {(string | Subtitles)[]} [subtitles] only with such a stored film, in place of `subtitleTracks`
  * @property {Subtitles[]} [subtitleTracks]
  * @property {Track[]} [sounds]
  * @property {number} [defaultSound]
@@ -28,7 +28,7 @@ const OPTIONAL_CODECS = { hevc: "hvc1.1.6.L93.B0", av1: "av01.0.04M.08", vp9: "v
 
 /** @param {About} about @returns {Subtitles[]} */
 export function subtitlesOf(about) {
-  about.subtitleTracks ??= about.subtitles
+  about.subtitleTracks ??= (about.subtitles ?? [])
     .map((one) => (typeof one === "string" ? { label: one } : one))
     .map((one) => ({ ...one, [/^[a-z]{2}$/.test(one.label) ? "language" : "title"]: one.label }));
   return about.subtitleTracks;
@@ -50,10 +50,6 @@ export const hasFittingTracks = (about, sound) =>
  * @param {About} about @param {number} sound */
 export const mustConvert = (about, sound) =>
   about.isConvertible && (!hasFittingTracks(about, sound) || needsConversion(about));
-
-/** Returns the fields that ask for a conversion. An earlier version on another computer refuses further fields.
- * @param {Film} film @param {About} about @param {number} sound @param {boolean} copy */
-export const conversionOf = ({ name }, about, sound, copy) => (about.sounds ? { name, sound, copy } : { name });
 
 /** @param {string} code */
 function languageName(code) {

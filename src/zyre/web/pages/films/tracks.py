@@ -34,7 +34,6 @@ def tracks_of(page: Page, name: str, *, shows_all_files: bool) -> dict[str, Any]
     return {
         "sounds": [_described(track) for track in media.sounds],
         "defaultSound": media.default_sound,
-        "subtitles": list(files),
         "subtitleTracks": [*_outer_tracks(page, name, files), *_inner_tracks(page, name, media.subtitles)],
     }
 

@@ -28,7 +28,7 @@ const SHAPES = [
 export const paintOf = (seat) => ({ ...COLORS[seat % COLORS.length], shape: SHAPES[seat % SHAPES.length] });
 
 /**
- * Gives an element the paint of a player, or none. A player with a page of an earlier version has only a colour.
+ * Gives an element the paint of a player, or none. A player without a seat has only a colour.
  * @param {HTMLElement} element
  * @param {{ seat?: number, color?: string }} [player]
  */

@@ -43,8 +43,7 @@ class _Head(HTMLParser):
 def tile_of(page: Page) -> dict[str, str]:
     """Return the texts with which the home page shows a page. Raises OSError.
 
-    The ``icon`` is always an emoji, because home pages of earlier versions show it as text. For a page whose ``author``
-    is zyre, home.js draws an SVG icon instead.
+    The ``icon`` is an emoji. For a page whose ``author`` is zyre, home.js draws an SVG icon instead.
     """
     head = _Head()
     head.feed(decode_for_page(read_bytes(first_file(page))))

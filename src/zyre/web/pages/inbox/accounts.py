@@ -61,7 +61,7 @@ class Accounts:
         self._accounts: dict[str, dict[str, str]] = read_records(self._path, _TITLE, loss=loss, remedy=remedy) or {}
         self._key, former = page.surroundings.key, page.surroundings.former_key
         if not all("link" in one for one in self._accounts.values()):
-            # Earlier versions did not store the link with an account, so add it now.
+            # The accounts that version 0.3 has stored name no link, so add it now.
             link = self._key if former is None else former
             self._accounts = {uuid: {"link": link} | one for uuid, one in self._accounts.items()}
             write_records(self._path, _TITLE, self._accounts)

@@ -88,11 +88,10 @@ class Overview:
         contents: Contents,
         accounts: Accounts,
         copier: Copier | None,
-        returning: Returning | None = None,
+        returning: Returning,
     ) -> None:
         self._page, self._contents, self._accounts, self._copier = page, contents, accounts, copier
-        # Users' copies of an earlier version of program.py don't pass ``returning``.
-        self._returning = returning or Returning(accounts, contents.folder)
+        self._returning = returning
         self._views: dict[frozenset[str] | None, tuple[tuple[int, int], _View]] = {}
         self.status = ""
         """The summary of the whole inbox, as of the last ``refresh``."""
@@ -112,8 +111,6 @@ class Overview:
             "amounts": view.amounts,
             "targetFolder": copier.target.folder_name if copier else "",
             "total": len(view.files),
-            # Report this number even if the disk is not separate. Pages of earlier versions take a number below the
-            # total to mean that copying is still in progress.
             "safe": view.safe,
             "isSeparate": is_separate,
             "where": _where(copier) if copier else "",

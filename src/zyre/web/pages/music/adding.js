@@ -1,6 +1,6 @@
 // Brings a song from this device into the queue.
 import { make, t } from "./page.js";
-import { lacksProgram, MOST_SECONDS } from "./party.js";
+import { isAway, MOST_SECONDS } from "./party.js";
 
 const ENDING = /\.\w{1,5}$/;
 /** Bytes and seconds up to which a song is decoded to measure it. That takes about 20 MB of memory for each minute. */
@@ -35,12 +35,12 @@ async function lengthOf(song) {
 }
 
 /**
- * Calls the program. Returns no fields if it is away, or of an earlier version that lacks the call.
+ * Calls the program. Returns no fields if it is away.
  * @param {import("./zyre.js").Room} room @param {string} call @param {Record<string, unknown>} fields
  */
 function ask(room, call, fields) {
   return room.call(call, fields).catch((error) => {
-    if (lacksProgram(error)) return {};
+    if (isAway(error)) return {};
     throw error;
   });
 }

@@ -3,7 +3,7 @@
 After a delay or a network partition, another computer may overwrite the key ``now``, or skip the song because it lacks
 the file. The song has already left the queue by then, and would be lost. But its entry in ``begun`` stays until a
 computer that has the file ends the song, so we can start it again. We cannot leave the song in the queue, because pages
-of all versions show each entry there as waiting.
+show each entry there as waiting.
 """
 
 from __future__ import annotations
@@ -16,9 +16,7 @@ if TYPE_CHECKING:
 
 __all__ = ["BEGUN_CHECK_INTERVAL", "Begun"]
 
-#: Seconds between two checks for interrupted songs. A song is started again only if two checks in a row find it. The
-#: reason is that a computer with an earlier version ends a song only by deleting its file, and the deletion takes a few
-#: seconds to reach us. If it takes longer, the song plays a second time.
+#: Seconds between two checks for interrupted songs.
 BEGUN_CHECK_INTERVAL: Final = 5.0
 
 
@@ -29,16 +27,14 @@ class Begun:
     def __init__(self, state: State, is_here: Callable[[Any], bool]) -> None:
         self.songs = state.map("begun")
         self._state, self._is_here = state, is_here
-        self._seen_once: set[str] = set()
-        self._seen_twice: set[str] = set()
+        self._interrupted: set[str] = set()
 
     def check(self) -> None:
         """Note the songs that have begun and not ended, but are not playing now."""
         present = (self._state.get("now") or {}).get("id")
-        found = {name for name, song in self.songs.items() if name != present and self._is_here(song)}
-        self._seen_once, self._seen_twice = found, found & self._seen_once
+        self._interrupted = {name for name, song in self.songs.items() if name != present and self._is_here(song)}
 
     def displaced(self, present: str | None) -> dict[str, Any]:
         """Return the interrupted songs that must be started again, by their ids. ``present`` is the id of the playing
         song."""
-        return {name: song for name in self._seen_twice - {present} if self._is_here(song := self.songs.get(name))}
+        return {name: song for name in self._interrupted - {present} if self._is_here(song := self.songs.get(name))}

@@ -20,8 +20,8 @@ import { t } from "./page.js";
 /** Limit of a song's length, as in sound.py. */
 export const MOST_SECONDS = 86400;
 
-/** @param {{why?: string, code?: string}} error of a call */
-export const lacksProgram = ({ why, code }) => why === "offline" || code === "no-such-call";
+/** @param {{why?: string}} error of a call */
+export const isAway = ({ why }) => why === "offline";
 
 export class Party {
   /** @param {import("./zyre.js").Room} room @param {import("./zyre.js").State<Record<string, any>>} state */
@@ -77,11 +77,11 @@ export class Party {
     return this.#change("remove", id, () => this.queue.set({ [id]: undefined }));
   }
 
-  /** A guest may write only its own entries, so the program changes a song. If it is away or older, we try to write.
+  /** A guest may write only its own entries, so the program changes a song. If it is away, we try to write.
    * @param {string} call @param {string} song @param {() => unknown} write */
   #change(call, song, write) {
     return this.room.call(call, { song }).catch((error) => {
-      if (!lacksProgram(error)) throw error;
+      if (!isAway(error)) throw error;
       write();
     });
   }

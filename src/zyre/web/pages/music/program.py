@@ -18,6 +18,8 @@ from time import monotonic
 from typing import Any, Final
 
 from zyre.identity import PeerId
+from zyre.peer_versions import speaks_other_protocol
+from zyre.roster import Peer
 from zyre.share.own_node import GROUP
 from zyre.support.plain_text import counted
 from zyre.web.files.media.reading import Unreadable
@@ -46,8 +48,6 @@ _DISCOVERY_TIMEOUT: Final = 3.0
 _HEADER: Final = "loudspeaker"
 #: The node header that holds the id of the present song while this computer lacks its file.
 _LACKS: Final = "lacks-song"
-#: The node header by which a computer announces that it waits for its turn before it changes the song; see ``Turns``.
-_TAKES_TURNS: Final = "takes-turns"
 
 _NO_LOUDSPEAKER: Final = Obstacle("A song waits for a loudspeaker.", 'Tap "Play here" on a phone or TV.')
 _ONLY_PAGES: Final = 'No loudspeaker yet: tap "Play here" on a phone or TV.'
@@ -95,7 +95,6 @@ class _Music:
         self.begun = Begun(page.state, lambda song: _is_song(song) and bool(songs.find(song)))
         self._headers = {_HEADER: "no", _LACKS: ""}
         self._turns = Turns(self._node.uuid)
-        self._node.set_header(_TAKES_TURNS, "yes")
         self._started_at = monotonic()
         self._lacks_loudspeaker = False
         self._has_output = True
@@ -140,8 +139,8 @@ class _Music:
         return _NO_LOUDSPEAKER if self._lacks_loudspeaker else None
 
     def read_unprepared(self) -> None:
-        """Measure the present song if its length is only a guess. That is the case if a program or a page of an earlier
-        version added it."""
+        """Measure the present song if its length is only a guess. That is the case if a program added it, or a page
+        that could not reach this program."""
         now = self._state.get("now")
         if now is None or now.get("isRead") or now["id"] in self._read:
             return
@@ -159,7 +158,7 @@ class _Music:
     def _decide(self) -> None:
         self._announce(_HEADER, "yes" if self._speaker.works else "no")
         people, time = self._page.people, self._node.clock.now()
-        computers = [peer.uuid for peer in self._node.peers.nodes if peer.headers.get(_HEADER) == "yes"]
+        computers = [peer.uuid for peer in self._other_nodes() if peer.headers.get(_HEADER) == "yes"]
         computers += [self._node.uuid] * self._speaker.works
         players = [person for person in people.values() if person.get("plays") is True]
         self._has_output = bool(computers or players)
@@ -180,6 +179,10 @@ class _Music:
         self._publish(before, now, bool(computers))
         self._play(now if not has_page and min(ready, default=None) == self._node.uuid else None, time)
 
+    def _other_nodes(self) -> list[Peer]:
+        """Return the nodes that can share our queue. One with another protocol plays only its own songs."""
+        return [peer for peer in self._node.peers.nodes if not speaks_other_protocol(peer)]
+
     def _has_file(self, computer: PeerId, song: _Song) -> bool:
         """Whether ``computer`` has the song's file. The file may still be in transfer, and the song's clock must not
         run while no loudspeaker can play it."""
@@ -198,7 +201,7 @@ class _Music:
             self._turns.stop_waiting()
             return True
         groups = {self._page.group, GROUP + _SONGS}
-        others = {one.uuid: _TAKES_TURNS in one.headers for one in self._node.peers.nodes if groups <= set(one.groups)}
+        others = [one.uuid for one in self._other_nodes() if groups <= set(one.groups)]
         return self._turns.may_replace(present, others, monotonic())
 
     def _announce(self, header: str, value: str) -> None:
@@ -220,7 +223,7 @@ class _Music:
         self._announce(_LACKS, lacked)
         if not lacked or monotonic() - self._started_at < _DISCOVERY_TIMEOUT:
             return False
-        others = [peer for peer in self._node.peers.nodes if self._page.group in peer.groups]
+        others = [peer for peer in self._other_nodes() if self._page.group in peer.groups]
         return all(peer.headers.get(_LACKS) == lacked for peer in others)
 
     def _has_ended(self, song: _Song, time: float) -> bool:

@@ -2,13 +2,12 @@
 
 In the shared state, the later of two concurrent writes wins. Suppose that one computer starts a new song from the
 queue, while another still sees an empty queue and ends the music. The new song is then cut off, and must begin again.
-If a computer with an earlier version started it, the song is even lost, because it has no entry in ``begun``. So the
-computers are ordered by uuid, and each writes only if those before it have not done so in time.
+So the computers are ordered by uuid, and each writes only if those before it have not done so in time.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable
 from typing import Final
 
 from zyre.identity import PeerId
@@ -28,12 +27,11 @@ class Turns:
         self._waiting: tuple[str | None, float] | None = None
         """The id of the song that we want to replace, and the time at which we began to wait."""
 
-    def may_replace(self, song: str | None, others: Mapping[PeerId, bool], now: float) -> bool:
-        """Whether we have waited long enough to replace ``song``. ``others`` says for each other computer whether it
-        takes turns. Computers with earlier versions do not, so they always count as ahead of us."""
+    def may_replace(self, song: str | None, others: Iterable[PeerId], now: float) -> bool:
+        """Whether we have waited long enough to replace ``song``. ``others`` are the other computers."""
         if self._waiting is None or self._waiting[0] != song:
             self._waiting = song, now
-        ahead = sum(not takes_turns or uuid < self._uuid for uuid, takes_turns in others.items())
+        ahead = sum(uuid < self._uuid for uuid in others)
         return now >= self._waiting[1] + _TURN_SECONDS * ahead
 
     def stop_waiting(self) -> None:

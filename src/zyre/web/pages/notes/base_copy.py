@@ -36,7 +36,7 @@ def read_base(path: Path) -> Base | None:
     if stored is not None:
         text, document, link, ties = json.loads(stored)
         return Base(text, b64decode(document), link, tuple(ties))
-    plain = path.with_suffix(".txt")  # earlier versions stored the base as plain text
+    plain = path.with_suffix(".txt")  # a base that an earlier version has stored is plain text
     return Base(plain.read_bytes().decode("utf-8", "replace")) if plain.exists() else None
 
 

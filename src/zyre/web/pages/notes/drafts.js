@@ -6,7 +6,7 @@ import { failed, load, localItems, store } from "./zyre-storage.js";
 
 /** @import { Room } from "./zyre.js" */
 /** @typedef {[start: number, end: number, text: string]} Edit */
-/** @typedef {{ edits: Edit[], version: string, count?: number }} Answer earlier versions do not count */
+/** @typedef {{ edits: Edit[], version: string, count: number }} Answer */
 
 /** @type {(text: string, edits: Edit[]) => string} */
 const applied = (text, edits) =>
@@ -20,9 +20,6 @@ function editBetween(old, text) {
   while (tail < shortest - start && old.at(-1 - tail) === text.at(-1 - tail)) tail++;
   return [start, old.length - tail, text.slice(start, text.length - tail)];
 }
-
-/** Earlier versions refuse half an emoji. @param {string} text */
-const wellFormed = (text) => text.replace(/\p{Surrogate}/gu, "\ufffd");
 
 /** @param {Room} room */
 const placeOf = (room) =>
@@ -47,10 +44,10 @@ export class Draft {
     base: "",
     /** @type {Edit[]} the others */
     edits: [],
-    /** @type {string | undefined} of the site that gave the last answer, if it counts edits */
+    /** @type {string | undefined} of the site that gave the last answer */
     edition: undefined,
   };
-  /** The number of edits in a call without an answer. Earlier versions recognise only an equal call. */
+  /** The number of edits in a call without an answer. The next call repeats just these. */
   #tried = 0;
   #key = "";
   #place;
@@ -83,7 +80,7 @@ export class Draft {
     return failed.has(this.#key);
   }
 
-  /** Whether the computer that gave the last answer counts edits. */
+  /** Whether a computer has answered, and so counts the edits of this page. */
   get isCounted() {
     return this.#stored.edition !== undefined;
   }
@@ -109,17 +106,17 @@ export class Draft {
     const last = count + this.#tried;
     const text = this.#tried === edits.length ? this.text : applied(base, edits.slice(0, this.#tried));
     const ticket = `${page} ${count} ${last}${this.isCounted && edition === this.#room.edition ? " counted" : ""}`;
-    const fields = { base: wellFormed(base), text: wellFormed(text), ticket, repeated };
+    const fields = { base, text, ticket, repeated };
     /** @type {Answer} */
     const answer = await this.#room.call("sync", fields).catch((error) => {
       if (isFull(error)) [this.#tried, this.refused] = [0, text];
       throw error;
     });
-    const confirmed = edits.splice(0, Math.min(answer.count ?? last, last) - count);
+    const confirmed = edits.splice(0, Math.min(answer.count, last) - count);
     [this.#tried, this.refused] = [0, undefined];
     this.#stored.count += confirmed.length;
     this.#stored.base = this.#stored.count === last ? text : applied(base, confirmed);
-    this.#stored.edition = answer.count === undefined ? undefined : this.#room.edition;
+    this.#stored.edition = this.#room.edition;
     this.#store();
     return this.isUnsent ? undefined : answer;
   }
@@ -152,7 +149,7 @@ export const isFull = ({ code }) => code === "notes-full";
  */
 
 /**
- * Returns the text that version 0.3 has left in localStorage, if there is one.
+ * Returns the text that version 0.3 has stored in localStorage, if there is one.
  * @param {Room} room
  * @returns {Leftover[]}
  */

@@ -40,11 +40,9 @@ __all__ = ["start"]
 _MAX_TEXT_CHARS: Final = 500_000
 #: Seconds between two comparisons of the document with the file.
 _FILE_POLL_INTERVAL: Final = 0.25
-#: Number of merged changes that we remember, to detect duplicates. Pages of earlier versions need this: they send a
-#: change again if they get no reply.
+#: Number of merged changes without counted edits that we remember, to detect duplicates; see ``_accept_once``.
 _MAX_REMEMBERED_CHANGES: Final = 10_000
-#: The ticket (the id of a change) with which a page of an earlier version sends a text that was left unsent in the
-#: browser's storage.
+#: The ticket (the id of a change) for an unsent text that a browser has stored under version 0.3, without a ticket.
 _LEFT: Final = "left"
 #: A text that was typed in this run must have at least this many characters before we share the notes with a computer
 #: that has the same text. Two people can type the same first words, and another computer could guess a short text
@@ -229,17 +227,13 @@ class _Notes:
         return span.last
 
     def _accept_once(self, guest: Caller, base: str, text: str, ticket: str, is_repeated: bool) -> None:
-        """Merge a change that a page of an earlier version has made."""
-        content = blake2b(ascii((guest.uuid, base, text)).encode(), digest_size=16).hexdigest()
-        ticket = content if ticket == _LEFT else ticket
+        """Merge an unsent change that a browser has stored under version 0.3. Its edits are not counted, and several
+        tabs may send it."""
+        if ticket == _LEFT:
+            ticket = blake2b(ascii((guest.uuid, base, text)).encode(), digest_size=16).hexdigest()
         if ticket in self._done:
             return
-        if content in self._done:
-            # Another tab found this page's unsent text in the browser's storage and sent it, but the page was only
-            # asleep. Now the page sends the same change, which must not be merged twice.
-            del self._done[content]
-        else:
-            self._accept(base, text, is_repeated)
+        self._accept(base, text, is_repeated)
         self._done[ticket] = None
         if len(self._done) > _MAX_REMEMBERED_CHANGES:
             self._done.popitem(last=False)

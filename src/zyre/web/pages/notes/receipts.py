@@ -30,13 +30,13 @@ class Span(NamedTuple):
     first: int
     last: int
     is_counted: bool
-    """Whether the document's count would include an earlier attempt to send this change. It would not if that attempt
-    went to an earlier version, which does not count, or if --fresh has deleted the counts since."""
+    """Whether the document's count would include an earlier attempt to send this change. It would not if --fresh has
+    deleted the counts since."""
 
 
 def read_span(ticket: str) -> Span | None:
-    """Parse the ticket that a page sends with a change. Returns None for pages of earlier versions, which send a random
-    text."""
+    """Parse the ticket that a page sends with a change. Returns None for a change that a browser has stored under
+    version 0.3, whose ticket is a random text."""
     match = _TICKET.fullmatch(ticket)
     return Span(_FIRST_WRITER + int(match[1], 16), int(match[2]), int(match[3]), bool(match[4])) if match else None
 

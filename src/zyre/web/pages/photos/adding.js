@@ -9,7 +9,7 @@ import { sendFiles } from "./zyre-sending.js";
 const LISTED = 300;
 /** Seconds by which a file's time may differ after it was stored. Memory cards round it. */
 const ROUNDING = 2;
-/** The start of a stored summary without failures. Earlier versions showed this check mark as text. */
+/** The start of a stored summary without failures. */
 const SUCCESS = "\u2713 ";
 
 /**
@@ -31,7 +31,7 @@ function summaryOf(sent, repeated, failed) {
  * @param {(names: string[]) => void} onAdded is called after a choice with new files
  */
 export function offerAdding(room, own, onAdded) {
-  // A summary in another language is not shown again. English has the key of earlier versions.
+  // A summary in another language is not shown again. The key of the stored English one names no language.
   const stored = () => `zyre-photos-summary ${room.key}${format.language === "en" ? "" : ` ${format.language}`}`;
   /** @type {Set<string>} the new files of the present choice */
   const added = new Set();

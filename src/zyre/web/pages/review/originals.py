@@ -7,8 +7,8 @@
     .zyre-originals/replaced/TICKET/NAME    a photo that may not be the result of its original
     .zyre-originals/checks/HASH             the digest of one of these files, and those of the edits of an original
 
-An original belongs to a content, not to a name. Earlier versions wrote no checks, so the edits of their originals are
-unknown. A check is written before its file, so a crash leaves no file without one.
+An original belongs to a content, not to a name. An original that an earlier version has stored has no check, so its
+edits are unknown. A check is written before its file, so a crash leaves no file without one.
 
 ``PHOTO.xmp`` stays when its photo is deleted, if a raw file has that name, too. A damaged original replaces nothing,
 and stays as ``PHOTO.damaged``, also when the originals are deleted.
@@ -57,7 +57,7 @@ class Originals:
             self._adopt()
 
     def _adopt(self) -> None:
-        """Upgrade the files that earlier versions have kept: write their missing checksums, and move the original of
+        """Upgrade the files that earlier versions have stored: write their missing checksums, and move the original of
         each deleted photo out of ``edited``, where those versions left it."""
         for kept in self.edited + self.deleted:
             if not self._check_of(kept).exists():

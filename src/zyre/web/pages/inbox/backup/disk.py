@@ -109,7 +109,7 @@ class Disk:
         """Whether the folder looks like an empty mount point that still waits for its disk.
 
         Normally, any file in it shows that the user wants a plain folder. Behind an rclone remote, only ``no-disk``
-        shows that, because earlier versions let rclone write into empty mount points.
+        shows that, because an empty mount point may hold copies that an earlier version has stored there.
         """
         if not drive.lacks_mount():
             return False
