@@ -58,7 +58,7 @@ def test_a_rounded_integer_is_named(browser, node, tmp_path, caplog):
         page.until("window.room")
         mia = node.wait_for("Mia", timeout=PATIENCE)
         node.whisper(mia, {"t": 2**53 + 1})
-        node.whisper(mia, b'{"unchecked": 9007199254740993}')  # as from an earlier version, or from another site
+        node.whisper(mia, b'{"unchecked": 9007199254740993}')  # as from a plain peer, or from another site
         page.until("window.got?.unchecked === 2 ** 53")
         page.run(f"room.request('{node.uuid}', 'count', {{}}).then(() => (window.done = true)), 1")
         page.until("window.done")

@@ -6,13 +6,9 @@
 See docs/reference/web.md. Needs the extra ``web``.
 """
 
-import sys
-
 try:
     from zyre.web.access.invitation import Invitation
     from zyre.web.limits import WebLimits
-    from zyre.web.pages import results
-    from zyre.web.site import page
     from zyre.web.site.page import Caller, Obstacle, Page, Refusal
     from zyre.web.site.server import Link, Site, app, serve
 except ModuleNotFoundError as error:
@@ -21,7 +17,3 @@ except ModuleNotFoundError as error:
     raise ImportError(f"zyre.web needs {missing_module(error.name, 'web')}") from error
 
 __all__ = ["Caller", "Invitation", "Link", "Obstacle", "Page", "Refusal", "Site", "WebLimits", "app", "serve"]
-
-# The manual offers the game as an example for users' pages. Copies of that example import these two modules under their
-# former names, so those names must keep working.
-sys.modules.update({"zyre.web.page": page, "zyre.web.results": results})

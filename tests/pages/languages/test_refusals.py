@@ -36,15 +36,12 @@ EXEMPT = {
     "a page that works never causes it; guests read a translated 'Not sent' before it": (
         *("like a message of zyre itself", "services of zyre itself", "belong to zyre itself"),
         *("belongs to zyre itself", "a group of zyre itself", "is too complex", "subscribes to at most"),
-        "This store cannot be written",
+        *("This store cannot be written", "has an outdated zyre.js"),
     ),
 }
 #: Sentences that reach a page as a RoomError with this `why`, although the code does not say so beside them.
 BY_WHY = {
-    "store": (
-        *("A page has at most", "There is no store", "shares no files"),
-        "without subscriptions for pages",
-    ),
+    "store": ("A page has at most", "There is no store", "shares no files"),
     "barrier": (" barriers ",),
     "value": ("neither a map nor a counter", "was not written", "In a crowd, the function"),
 }

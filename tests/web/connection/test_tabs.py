@@ -73,18 +73,9 @@ def test_wrong_changes_violate_the_protocol(wrong):
         read_changes(wrong)
 
 
-async def test_a_page_of_an_earlier_version_changes_only_the_fields_that_it_has_changed(gateway):
-    old, new = Tab(gateway, "old"), Tab(gateway, "new", merges=True)
-    old.send("show", fields={"team": "red", "x": 1, "y": 1})
-    stamp = new.read("shown")[0]["changes"][0][1]
-    new.send("show", changes=[["team", stamp + 1, "blue"]])
-    assert new.read("shown") == old.read("shown") == []
-    Tab(gateway, "old", since=1).send("show", fields={"team": "red", "x": True})
-    assert new.person.shown == '{"team":"blue","x":true}'
-
-    slept = Tab(gateway, "slept", since=1)
-    slept.send("show", fields={"team": "green", "y": 2, "hat": 1})
-    assert new.shown == {"team": "blue", "x": True, "hat": 1}
+async def test_an_outdated_script_is_told_to_update(gateway):
+    (old := Tab(gateway, "old")).send("show", fields={"team": "red"})
+    assert "outdated zyre.js: update" in old.read("refusal")[0]["error"]
 
 
 @pytest.mark.parametrize("how", ["reloaded", "closed", "crashed"])
@@ -112,7 +103,7 @@ async def test_a_sleeping_tab_keeps_its_fields_as_long_as_its_session_and_shows_
     for seconds, fields in [(0, {"team": "red"}), (30, {"team": "red"}), (200, {})]:
         gateway.look_after(time.monotonic() + seconds, 0)
         assert awake.shown == fields
-    awake.send("show", changes=awake.read("shown")[0]["changes"])  # as a page of 8a5a45de does
+    awake.read("shown")
     asleep = Tab(gateway, "2", merges=True, since=1)
     asleep.read("shown")
     asleep.send("show", changes=[["team", 1, "red"]])
@@ -131,7 +122,7 @@ async def test_the_later_name_and_headers_count_whichever_tab_returns_first(gate
 
 async def test_a_new_tab_keeps_the_headers_of_a_sleeping_tab_but_not_of_a_closed_one(gateway):
     first = Tab(gateway, "1", headers={"team": "red"})
-    first.send("show", fields={"x": 1})
+    first.send("show", changes=[["x", 1, 1]])
     first.cut()
     second = Tab(gateway, "2", headers={"seat": "4"})
     assert second.guest.headers == {"team": "red", "seat": "4"}

@@ -3,11 +3,9 @@
 import json
 
 import pytest
-from websockets.sync.client import connect
 
 from tests.pages.host import Host
 from tests.support.nodes import until
-from tests.support.patience import PATIENCE
 from tests.web.phones import PAGE, open_phone
 from zyre.web import serve
 from zyre.web.frames import decode_frame, encode_frame, json_text
@@ -117,11 +115,3 @@ def test_texts_reach_the_program_of_a_page_and_return(browser, port, tmp_path):
         for body in ("undefined", "new Uint8Array(1)"):
             call = f"async (t) => (await room.call('echo', {{ [t]: t, body: {body} }}))[t] === t"
             assert all(mia.run(f"Promise.all({json.dumps(texts)}.map({call}))"))
-
-
-def test_a_page_of_an_earlier_version_returns_although_it_repeats_refused_headers(node):
-    hello = {"type": "hello", "guest": "a" * 32, "key": "classroom", "since": 1}
-    with serve(node, key="classroom") as site, connect(f"ws://127.0.0.1:{site.port}/zyre.ws", proxy=None) as link:
-        link.send(json.dumps({**hello, "headers": {"": "a", "a": "\0", "team": "red"}}))
-        assert json.loads(link.recv(PATIENCE))["type"] == "welcome"
-        until(lambda: [peer.headers for peer in node.peers] == [{"team": "red"}])

@@ -7,7 +7,6 @@ import zyre
 from tests.support.nodes import until
 from tests.web.page_client import PageClient
 from zyre.errors import InvalidConfig
-from zyre.state.wire import Flag
 from zyre.web import WebLimits, serve
 
 STATE = "state CLASS"
@@ -47,15 +46,15 @@ def test_the_gateway_keeps_the_rights_of_links_whatever_pages_send(node, site):
             assert page.read("refusal")["store"] == store
         assert [item[1] for item in follow(page)["items"]] == ["title"]
         assert write(page, 1, ["free", 1]) == ["rights"]
-        page.send("show", fields={"x": 1})
+        page.send("show", changes=[["x", 1, 1]])
         assert "read-only" in page.read("refusal")["error"]
         page.send("barrier", id="1", group="CLASS", name="go", size=1)
         assert "cannot wait" in page.read("barrier")["error"]
     with PageClient(site, key=key_of(site.invite(["CLASS"], rights="own"))) as page:
         follow(page)
         assert [write(page, 1, ["title"]), write(page, 2, ["free", 1])] == [["rights"], []]
-        for fields in ([1], {"x": float("nan")}, {"x": "x" * 5000}):
-            page.send("show", fields=fields)
+        for stamp, value in enumerate((float("nan"), "x" * 5000), 1):
+            page.send("show", changes=[["x", 10 * stamp, value]])
             assert "an object of at most" in page.read("refusal")["error"]
     assert node.state("CLASS").copy() == {"title": "Trip", "free": 1}
     with pytest.raises(InvalidConfig, match="'all', 'own' or 'nothing'"):
@@ -104,28 +103,6 @@ def test_a_page_that_does_not_read_gets_only_the_last_values(node, site):
         assert len(numbers) <= 6
 
 
-def test_a_write_is_confirmed_when_a_member_of_an_earlier_version_has_it(node, site, port, monkeypatch):
-    """Such members send no receipts, so the gateway asks for their reports."""
-    monkeypatch.setattr("zyre.state.group_sync.Flag", _WithoutReceipts())
-    with zyre.Node("old", interface="lo", port=port) as old, PageClient(site) as page:
-        state = old.state("CLASS")
-        state["first"] = 1
-        until(lambda: node.state("CLASS").get("first"))
-        follow(page)
-        assert write(page, 1, ["a", 1]) == []
-        assert state.copy() == {"first": 1, "a": 1}
-
-
-class _WithoutReceipts:
-    RECEIPT = Flag(0)
-
-    def __call__(self, number):
-        return Flag(number)
-
-    def __getattr__(self, name):
-        return getattr(Flag, name)
-
-
 def test_a_stored_state_is_offered_to_programs_before_any_page_returns(node, port, tmp_path):
     with zyre.Node("first", interface="lo", port=0) as first, serve(first, groups=["CLASS"], store=tmp_path) as site:
         with PageClient(site, "Mia") as page:
@@ -146,7 +123,7 @@ def test_pages_are_told_when_the_node_of_their_site_has_stopped(node, site, capl
         assert [page.read("closed")["error"] for _ in range(2)] == ["", ""]
         page.send("open", store=STATE)
         assert "stopped" in page.read("closed")["error"]
-        page.send("show", fields={"x": 1})
+        page.send("show", changes=[["x", 1, 1]])
     site.close()
     assert caplog.text == ""
 

@@ -71,13 +71,13 @@ async def test_the_common_frame_goes_only_to_pages_that_lack_nothing_else():
 
 
 @pytest.mark.full
-def test_a_page_keeps_up_with_a_crowd_and_an_earlier_one_gets_whole_fields(browser, node, page):
+def test_a_page_keeps_up_with_a_crowd_and_a_client_without_brief_frames_gets_whole_fields(browser, node, page):
     with serve(node, page) as site, PageClient(site, "Old", backlog=None) as old:
         tom = open_phone(browser, site.url, "Tom")
         crowd = [old.enter_context(PageClient(site, backlog=None)) for _ in range(50)]
         for step in range(100):
             for one in crowd:
-                one.send("show", fields={"team": "red", "__proto__": {"x": step}})
+                one.send("show", changes=[["team", 1, "red"], ["__proto__", step + 1, {"x": step}]])
             tom.until(f"room.people.data.filter((one) => one.team && one.__proto__.x === {step}).length === 50")
             if tom.run("frames_.filter((frame) => frame.includes('confirm')).length") > 4:
                 break

@@ -1,4 +1,4 @@
-// A wrong argument of a page's author is reported. Nothing is thrown, because earlier versions ran such a page.
+// A wrong argument of a page's author is reported. Nothing is thrown, because the rest of the page may still work.
 
 /** @type {Set<string>} */
 const reported = new Set();

@@ -77,7 +77,7 @@ export function connect({ home, key, single, crowd, waits, guest, WebSocket, hel
   const diagnosis = new Diagnosis(home, events.signal, onProblem);
   const passes = new Map(); // only `home` gets the key: each other gateway gets a pass that opens no other
   const owners = new Set([home]); // the gateways that may get the files of this page
-  let urls = [home], held = [], rights;
+  let urls = [home], held = [];
   let seen = 0, acked = 0, tries = 0, taken = 0, takenSize = 0, wasOpen, isExpecting, socket, timer, end;
 
   let renewAt = 0; // a new timer for each frame would take longer than most frames
@@ -131,10 +131,9 @@ export function connect({ home, key, single, crowd, waits, guest, WebSocket, hel
     later(crowd && tries > urls.length ? 15 + 30 * Math.random() : 8);
   };
 
-  const noteGateways = ({ gateways, passes: given, foreign = [] }) => {
+  const noteGateways = ({ gateways, passes: given, foreign }) => {
     for (const url of gateways) {
-      // An earlier version gives no passes, but tells the other gateways the one that it has accepted.
-      passes.set(url, given ? given[url] || passes.get(url) || "" : passes.get(url) || link.pass);
+      passes.set(url, given[url] || passes.get(url) || "");
       if (foreign.includes(url) && url !== home) owners.delete(url);
       else if (!link.isForeign) owners.add(url);
     }
@@ -164,7 +163,6 @@ export function connect({ home, key, single, crowd, waits, guest, WebSocket, hel
     if (type === "ack") return on(message);
     if (message.fresh) seen = acked = 0;
     attempt(() => (identity.phone["zyre-gateway"] = link.url));
-    ({ rights } = message);
     diagnosis.onWelcome(message);
     link.isOpen = wasOpen = true;
     tries = taken = takenSize = 0;
@@ -205,7 +203,7 @@ export function connect({ home, key, single, crowd, waits, guest, WebSocket, hel
     send: (frame) => (socket.send(frame), expectAnswer()),
     /** Sends a frame only if there is a connection. The caller repeats it after the next "welcome". */
     tell(type, fields) {
-      if (!link.isOpen || !(rights || type === "bye")) return; // earlier gateways name no rights, and have no stores
+      if (!link.isOpen) return;
       socket.send(JSON.stringify({ type, ...fields }));
       if (["open", "write", "time"].includes(type)) expectAnswer();
     },

@@ -215,8 +215,8 @@ export class Diagnosis {
     });
   }
 
-  /** Lets the gateway check the address of its proxy. Earlier versions do not say whether they have one. */
-  onWelcome({ proxied = true }) {
+  /** Lets the gateway check the address of its proxy. @param {{ proxied: boolean }} welcome */
+  onWelcome({ proxied }) {
     if (proxied && !this.#hasToldAddress && globalThis.document) check(this.#present, "address");
     this.#hasToldAddress = true;
   }

@@ -16,7 +16,7 @@ export function useRoom(joined) {
 }
 
 const ownLink = () => `${location.href.split("#")[0]}#${room ? room.places.key : pageKeys()[0]}`; // no other gateway gets the key
-const isPrivate = () => (room ? room.is_private || room.page?.isHost : hasPrivateKey()); // an earlier gateway sends only `isHost`
+const isPrivate = () => (room ? room.is_private || room.page?.isHost : hasPrivateKey());
 const isGuest = () => room && !isPrivate(); // a page that has not joined may have the host's link
 
 async function ask(mayRepeatKey) {

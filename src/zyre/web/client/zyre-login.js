@@ -11,12 +11,8 @@ export class LoginNeeded extends Error {}
 /** Functions that get the address of each probe that has met a login. @type {Set<(probe: string) => void>} */
 const watchers = new Set();
 
-/** Whether an error comes from zyre. Earlier versions have no header of their own. @param {Response} answer */
-export const isFromGateway = ({ headers, status, type }) =>
-  headers.has("Zyre-Site") ||
-  (headers.get("Content-Type") === "text/plain; charset=utf-8" &&
-    status !== 502 &&
-    (type === "cors" || headers.get("Referrer-Policy") === "no-referrer"));
+/** Whether an error comes from zyre, and not from a proxy. @param {Response} answer */
+export const isFromGateway = ({ headers }) => headers.has("Zyre-Site");
 
 /** Whether an answer may be that of a proxy without a valid login. @param {Response} answer */
 export const seemsLogin = (answer) =>

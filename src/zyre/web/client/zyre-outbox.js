@@ -31,8 +31,6 @@ const STRANDED = "A change waits in this browser that was made with another link
 const UNSTORED = "This browser cannot store changes. Keep the page open until it is connected again.";
 
 export class Outbox {
-  /** Whether the gateway knows a repeated write by its number. Earlier versions know only whole batches. */
-  hasNumbers = false;
   /** The edition of the site at the page's own computer. */
   edition = "";
   /** @type {Map<string, Writes>} */
@@ -164,12 +162,11 @@ export class Outbox {
   }
 
   /**
-   * @param {{ numbers?: boolean, edition?: string }} welcome
+   * @param {{ edition: string }} welcome
    * @param {boolean} isHome
    */
-  onWelcome({ numbers = false, edition = "" }, isHome) {
+  onWelcome({ edition }, isHome) {
     const { key, identity } = this.#context.link;
-    this.hasNumbers = numbers;
     this.#refusal = undefined;
     this.#forbidden.clear();
     if (isHome && edition !== this.edition) {

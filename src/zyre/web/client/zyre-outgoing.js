@@ -1,6 +1,6 @@
 // The counted frames of a page, until the gateway confirms them: see docs/reference/unsent-messages.md.
 
-import { encode, random, write } from "./zyre-connection.js";
+import { encode, write } from "./zyre-connection.js";
 import { Farewell } from "./zyre-farewell.js";
 import { withText } from "./zyre-messages.js";
 import { failed, save } from "./zyre-storage.js";
@@ -20,7 +20,7 @@ import { fieldsOf, forget, isLasting, keep, loadMessages, prefixOf } from "./zyr
  * @property {(frame: Message["frame"]) => void} send
  */
 /** @typedef {{ life: string, highest: Record<string, number> }} Receipts */
-/** @typedef {{ gateway: string, got: number, fresh: boolean, longest: number, receipts?: Receipts }} Welcome */
+/** @typedef {{ got: number, longest: number, receipts: Receipts }} Welcome */
 
 const MOST_VALUES = 64;
 const KEEP = 120; // seconds, as long as a gateway waits for a page; a much later command would surprise
@@ -35,7 +35,7 @@ export class Outgoing {
   /** @type {{ turn: number, resolve: () => void, reject: (error: Error) => void }[]} the calls of sent() */
   #waiters = [];
   /** @type {Welcome} the last one */
-  #welcome = { gateway: "", got: 0, fresh: true, longest: 0 };
+  #welcome = { got: 0, longest: 0, receipts: { life: "", highest: {} } };
   /** @type {Set<string>} the kinds of calls that were refused since the room has ended */
   #refused = new Set();
   #life = "";
@@ -170,14 +170,12 @@ export class Outgoing {
 
   /** @param {Welcome} welcome */
   onWelcome(welcome) {
-    const { gateway, got, fresh, receipts } = welcome;
-    const isSameSession = gateway === this.#welcome.gateway && (got > 0 || !fresh);
-    const life = receipts?.life ?? (isSameSession ? this.#life : random(8));
+    const { got, receipts } = welcome;
+    const { life } = receipts;
     this.#welcome = welcome;
-    if (receipts) this.#remove([...this.#queue.keys()].filter((message) => this.#hasArrived(message)));
-    else if (isSameSession) this.onAck(got);
+    this.#remove([...this.#queue.keys()].filter((message) => this.#hasArrived(message)));
     // A gateway that has just started must first meet the receivers. Then it knows the time, too.
-    this.#isHeld = Boolean(receipts) && this.size > 0 && (life !== this.#life || this.#isHeld);
+    this.#isHeld = this.size > 0 && (life !== this.#life || this.#isHeld);
     [this.#life, this.#got, this.#flying] = [life, got, []];
     this.#refused.clear();
     if (!this.#isHeld) this.#repeat();
@@ -185,7 +183,7 @@ export class Outgoing {
 
   /** @param {Message} message */
   #hasArrived({ by, n }) {
-    return n <= (this.#welcome.receipts?.highest[by] ?? 0);
+    return n <= (this.#welcome.receipts.highest[by] ?? 0);
   }
 
   /** Whether a message was sent to a gateway that cannot be asked for its receipt. @param {Message} message */
@@ -247,7 +245,7 @@ export class Outgoing {
   /** Takes over the messages of an earlier page in this tab, and of tabs that have sent none since the last search. */
   async #look() {
     const { link, time } = this.#context;
-    const canTake = () => link.isOpen && !link.ending && time.isSure && this.#welcome.receipts;
+    const canTake = () => link.isOpen && !link.ending && time.isSure;
     if (!canTake() || this.size > MOST_TAKEN) return;
     const { lists, damaged } = await loadMessages(this.#prefix);
     if (damaged) this.#report("shout", "A message that this browser had stored is damaged.");

@@ -12,8 +12,6 @@ const SHOW_PAUSE = 50; // ms for each frame with the own fields
 
 /** Sends the own fields, and confirms the gateway's frames, so that old positions never queue up for a slow page. */
 class Sender {
-  /** Whether the gateway merges the fields of tabs. Earlier versions want all fields in each frame. */
-  merges = false;
   #context;
   #own;
   #nextAt = 0;
@@ -33,9 +31,7 @@ class Sender {
     this.#own = own;
   }
 
-  /** @param {boolean} merges */
-  onWelcome(merges) {
-    this.merges = merges;
+  onWelcome() {
     this.#seen = undefined;
     if (this.#context.room.rights !== "nothing") this.#own.repeat();
     this.send();
@@ -45,7 +41,7 @@ class Sender {
     clearTimeout(this.#fieldTimer);
     clearTimeout(this.#confirmationTimer);
     const changes = this.#own.takeUnsent();
-    const fields = changes.length ? (this.merges ? { changes } : { fields: this.#own.values() }) : {};
+    const fields = changes.length ? { changes } : {};
     this.#context.link.tell("show", { hidden: globalThis.document?.hidden, seen: this.#seen, ...fields });
     this.#fieldTimer = this.#confirmationTimer = this.#seen = undefined;
   }
@@ -109,7 +105,7 @@ export function openPeople(context, time, group) {
   let wasSubscribed = false;
   let isOwnOutdated = false; // until a new connection has brought the fields of the other tabs
 
-  const ownFields = () => own.values(sender.merges ? {} : me.shows);
+  const ownFields = () => own.values();
   /** @param {Entry} entry */
   const personOf = (entry) => (entry === me ? entry.ownPerson(ownFields, room.name) : entry.person());
   /** @param {Entry} entry */
@@ -147,13 +143,12 @@ export function openPeople(context, time, group) {
       return { ...(listed.since && { color: listed.color, since: listed.since }), ...confirmedHeaders };
     },
     me: () => personOf(me),
-    /** @param {boolean} merges @param {About} [person] this guest, for a page in a crowd */
-    onWelcome(merges = false, person = undefined) {
+    /** @param {About} [person] this guest, for a page in a crowd */
+    onWelcome(person) {
       if (me.uuid !== room.uuid) me = guests.entryOf(room.uuid); // a copied tab has become a guest of its own
       if (person) apply([[room.uuid, "is", person]], true);
-      if (!merges) confirmedHeaders = {};
       isOwnOutdated = true;
-      sender.onWelcome(merges);
+      sender.onWelcome();
     },
     /** @param {{ changes: import("./zyre-shown.js").Change[], headers?: object, stamps?: object }} frame */
     onShown({ changes, headers, stamps }) {

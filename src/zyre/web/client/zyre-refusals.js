@@ -1,8 +1,8 @@
 // Gives refusals their codes, and says them in the language of the guest: see docs/reference/languages.md.
 //
-// A sentence without a code comes from an earlier version, from a store, or from a place without room for a code. It is
-// recognized by the English text in the catalogue. There, {{detail}} stands for words that help only a programmer or
-// the host, and that translations leave out.
+// A sentence without a code comes from a store, or from a place without room for a code. It is recognized by the
+// English text in the catalogue. There, {{detail}} stands for words that help only a programmer or the host, and that
+// translations leave out.
 import { catalogue, PLACEHOLDER, t, translation } from "./zyre-texts.js";
 
 /** @typedef {import("./zyre-texts.js").Values} Values */

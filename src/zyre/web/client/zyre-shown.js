@@ -27,13 +27,9 @@ export class ShownFields {
     this.#room = room;
   }
 
-  /**
-   * Returns the fields.
-   * @param {Fields} [others] Those of other tabs, from a gateway of an earlier version.
-   * @returns {Fields}
-   */
-  values(others = {}) {
-    const pairs = Object.entries(others).filter(([name]) => !this.#changes.has(name));
+  /** @returns {Fields} */
+  values() {
+    const pairs = [];
     for (const [name, , value] of this.#changes.values()) if (value !== undefined) pairs.push([name, value]);
     return Object.fromEntries(pairs);
   }

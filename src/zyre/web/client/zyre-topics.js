@@ -1,16 +1,14 @@
 // The subscriptions of a room to topics: see docs/reference/web.md. The gateway matches the patterns.
-import { RoomError, safely } from "./zyre-store.js";
+import { safely } from "./zyre-store.js";
 
 /** @typedef {(value: any, message: import("./zyre.js").Publication) => unknown} Listener */
 /** @typedef {import("./zyre.js").Events["shout"] & { patterns: string[] }} Frame */
 
 const MOST_PATTERNS = 64;
-const TOO_OLD = "The host runs an earlier version of zyre, without subscriptions for pages.";
 
 export class Topics {
   /** @type {Set<{ pattern: string, listener: Listener, hasWarned?: boolean }>} */
   #subscriptions = new Set();
-  #isSupported = false;
   #wasUsed = false;
   #link;
 
@@ -26,7 +24,6 @@ export class Topics {
   /** @type {(pattern: string, listener: Listener) => () => void} */
   subscribe(pattern, listener) {
     if (typeof listener !== "function") throw new TypeError("subscribe(pattern, listener) needs a function");
-    if (!this.#isSupported) throw new RoomError("store", TOO_OLD);
     if (this.#patterns.add(pattern).size > MOST_PATTERNS) throw new RangeError(`over ${MOST_PATTERNS} patterns`);
     const own = { pattern, listener };
     this.#subscriptions.add(own);
@@ -35,15 +32,12 @@ export class Topics {
     return () => void (this.#subscriptions.delete(own) && this.#tell());
   }
 
-  /** @param {boolean} isSupported whether this gateway knows subscriptions */
-  onWelcome(isSupported) {
-    this.#isSupported = isSupported;
-    if (!isSupported && this.#subscriptions.size) console.warn(TOO_OLD);
+  onWelcome() {
     if (this.#wasUsed) this.#tell(); // even an empty list, because the last subscription may have ended while offline
   }
 
   #tell() {
-    if (this.#isSupported) this.#link.tell("subscribe", { patterns: [...this.#patterns] });
+    this.#link.tell("subscribe", { patterns: [...this.#patterns] });
   }
 
   /** @param {Frame} frame */

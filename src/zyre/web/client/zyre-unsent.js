@@ -28,7 +28,7 @@ import { failed, load, localItems, store } from "./zyre-storage.js";
  */
 /** @typedef {Content & Origin} Write */
 
-const EARLIER = "zyre-writes "; // begins the items of version 0.3
+const EARLIER = "zyre-writes "; // begins the items that version 0.3 has stored
 
 /** @param {Write} write */
 export const nameOf = ({ page, id, index = 0, store }) => `${page} ${id} ${index} ${store}`;
@@ -57,7 +57,7 @@ function isWhole({ store, page, id, size, stamp, section, values, at, after = {}
 }
 
 /**
- * Returns the writes in an item that version 0.3 has left in localStorage. May throw.
+ * Returns the writes in an item that version 0.3 has stored in localStorage. May throw.
  * @param {string} name
  * @param {string} text
  * @returns {Write[]}

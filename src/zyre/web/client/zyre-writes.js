@@ -212,7 +212,7 @@ export class Writes {
    * @param {Write} first
    */
   #nextEntries(first) {
-    const isOneId = first.index !== undefined || !this.#outbox.hasNumbers; // then the gateway knows only whole batches
+    const isOneId = first.index !== undefined; // a batch that version 0.3 has stored is known only as a whole
     const objection = this.#outbox.objectionTo(first);
     const counters = new Set(); // a second part of a counter depends on the outcome of the first
     const entries = [];

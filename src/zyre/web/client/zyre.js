@@ -45,7 +45,6 @@ async function joinAt(site, key, groups, options) {
 
   // Each store is opened once. After a refusal, it can be tried again.
   const once = async (kind, group = firstGroup(), open) => {
-    if (!room.rights) throw new RoomError("store", "The host runs an earlier version of zyre, without shared state for pages.");
     if (typeof group !== "string" || group.length > 255) {
       throw new RoomError("store", `${kind}() needs the name of a group. Serve the page with --group NAME, or build it with the plugin zyre/vite.`);
     }
@@ -113,7 +112,7 @@ async function joinAt(site, key, groups, options) {
     mirrors.forEach(({ timer }) => clearTimeout(timer));
   };
 
-  const welcome = ({ files, upload, merges, receipts, proxied, person, topics: hasTopics, ...message }) => {
+  const welcome = ({ files, upload, merges, receipts, proxied, person, topics: _, ...message }) => {
     if (message.fresh) room.peers.clear();
     Object.assign(room, message, { places: { files, code: beside("zyre.qr"), key: link.pass }, download: beside(files), upload: beside(upload) });
     if (upload) import("./files.js").catch(() => {}); // at the first upload, the server may be away or ask for a login
@@ -125,11 +124,11 @@ async function joinAt(site, key, groups, options) {
     name = message.name;
     time.onWelcome();
     outbox.onWelcome(message, link.isHome);
-    topics.onWelcome(Boolean(hasTopics)); // before the waiting messages, which may cause publications
+    topics.onWelcome(); // before the waiting messages, which may cause publications
     outgoing.onWelcome({ ...message, receipts });
     mirrors.forEach((mirror) => mirror.open());
-    people ??= openPeople(context, time, crowd ? undefined : room.rights && firstGroup());
-    people.onWelcome(merges, person);
+    people ??= openPeople(context, time, crowd ? undefined : firstGroup());
+    people.onWelcome(person);
     onWelcome();
     onChange();
     emit("welcome", message);
@@ -176,7 +175,7 @@ async function joinAt(site, key, groups, options) {
   const warn = () => link.problem || ((options.onProblem ?? console.error)(silence), welcomed.then(() => options.onProblem?.("")));
   const timer = setTimeout(() => (url && !options.signal && !link.isWaiting ? onRefused(new Error(link.problem || silence)) : warn()), PATIENCE * 1000);
   try {
-    await Promise.race([refused, welcomed.then(() => room.rights && Promise.all([measured.then(() => outgoing.start()), people.loaded]))]);
+    await Promise.race([refused, welcomed.then(() => Promise.all([measured.then(() => outgoing.start()), people.loaded]))]);
   } catch (error) {
     options.signal?.removeEventListener("abort", abort);
     room.close();

@@ -75,7 +75,7 @@ def _encode(event: Event, **fields: object) -> Frame:
     record.pop("content", None)
     record.pop("content_base64", None)
     content = plain_frames(event.content)
-    # Warn about integers that are too large for JavaScript. A sender of an earlier version, or in another site, has not
+    # Warn about integers that are too large for JavaScript. A plain ZRE peer, or a sender in another site, has not
     # checked its message.
     warn_of_message(content, event.peer, event.name, event.group if isinstance(event, Shout) else "")
     return encode_frame({**record, **fields}, content)

@@ -20,7 +20,7 @@ from typing import Any, Final, NamedTuple
 from zyre.errors import DecodeError
 from zyre.web.frames import json_text
 
-__all__ = ["Change", "ShownFields", "change_of", "read_changes"]
+__all__ = ["Change", "ShownFields", "read_changes"]
 
 #: Tombstones of removed fields may take this multiple of the size limit. By default, that is about 1,000 short names.
 _TOMBSTONE_SIZE_FACTOR: Final = 8
@@ -37,7 +37,7 @@ class Change(NamedTuple):
     """One value, or none if the field was removed."""
 
 
-def change_of(name: str, stamp: int, fields: dict[str, Any]) -> Change:
+def _change_of(name: str, stamp: int, fields: dict[str, Any]) -> Change:
     """Return the change that makes a field equal to the one in ``fields``."""
     return Change(name, stamp, (fields[name],) if name in fields else ())
 
@@ -96,7 +96,7 @@ class ShownFields:
         removals = [one for one in new if not one.value]
         fits = self._apply(new)
         if not fits:
-            self._apply(removals + [change_of(name, stamp + 1, self._values) for name, stamp, value in new if value])
+            self._apply(removals + [_change_of(name, stamp + 1, self._values) for name, stamp, value in new if value])
         for change in own:
             # Once a field is removed, the older values of other tabs must not come back, so we drop them. Values are
             # thus stored only for fields that are shown, which bounds the memory.
@@ -114,18 +114,15 @@ class ShownFields:
         for name, made in self._made.items():
             if made.pop(tab, None) is not None:
                 change = max(made.values(), key=lambda one: one.stamp, default=Change(name, 0))
-                if repr(change.value) != repr(change_of(name, 0, self._values).value):  # 1 == True
+                if repr(change.value) != repr(_change_of(name, 0, self._values).value):  # 1 == True
                     following.append(change)
         if not self._apply(following):  # the other tabs' values exceed the size limit, so remove those fields
             self._apply([Change(one.name, 0) for one in following])
         self._forget_removed()
 
     def _is_new(self, change: Change, tab: str) -> bool:
-        if (before := self._made.get(change.name, {}).get(tab)) is not None:
-            return change.stamp > before.stamp
-        # Pages of version 0.4 echo the removals that the gateway has sent them. If we took an echo for a new change, a
-        # tab that reconnects could not show that field again.
-        return bool(change.value) or change.name not in self._changes or change != self._changes[change.name][1]
+        before = self._made.get(change.name, {}).get(tab)
+        return before is None or change.stamp > before.stamp
 
     def _keep_only_removals(self, name: str) -> None:
         self._made[name] = {tab: one for tab, one in self._made.get(name, {}).items() if not one.value}

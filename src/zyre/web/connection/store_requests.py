@@ -70,8 +70,6 @@ class PageStores:
         self._unconfirmed = 0
         self._calls: set[tuple[str, asyncio.Task[Record]]] = set()
         self._fields = TabFields(visit, limits.shown)
-        self._time_queries = 0
-        """Number of ``time`` frames received. A page sends its second one only after it has processed the welcome."""
 
     def close(self) -> None:
         """Stop following all stores. Writes that still wait are dropped, because the page repeats them."""
@@ -168,7 +166,7 @@ class PageStores:
     def _on_show(self, record: Record) -> None:
         self._visit.is_hidden = record.get("hidden") is True
         try:
-            self._fields.receive(record, is_first=self._time_queries < 2)
+            self._fields.receive(record)
         except UsageError as error:
             self._answers.append({"type": "refusal", "what": "show", "error": str(error)})
         self._visit.visitor.publish()
@@ -178,7 +176,6 @@ class PageStores:
                 follower.confirm(seen)
 
     def _on_time(self, record: Record) -> None:
-        self._time_queries += 1
         clock = self._node.clock
         answer: Record = {"type": "time", "arrived": clock.now(), "sent": number_field(record, "sent")}
         if any(one.guest and len(one.store.followers) > _LARGE_CROWD_PAGES for one in self._followers.values()):

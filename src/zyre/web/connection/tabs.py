@@ -104,8 +104,6 @@ class Visit:
         self.is_hidden = False
         self.hello = hello
         """The first frame of the page's latest connection."""
-        self.fields: Record | None = None
-        """The fields that a page of an earlier version has last shown."""
         self._first = hello
         self._missing_since: float | None = None
 
@@ -118,7 +116,6 @@ class Visit:
     def end_fields(self) -> None:
         """Withdraw the fields that this page has shown. If the page is still running, it sends them again when it
         reconnects."""
-        self.fields = None
         self.visitor.shown.end(self.tab)
         self.visitor.wake_tabs()
 
@@ -175,14 +172,7 @@ class Visitor:
         self._node, self._wanted_name = node, hello.name
         self._tabs: list[Tab] = []
         hear = partial(on_event, self)
-        try:
-            self._guest: Guest = node.guests._add(name, self.uuid, hello.headers, groups, hear, is_watching=False)
-        except UsageError:
-            if not hello.is_returning:
-                raise
-            # A returning page of an earlier version also sends headers that we have refused before. Add the guest
-            # without headers; ``new_tab`` then sets the valid ones.
-            self._guest = node.guests._add(name, self.uuid, {}, groups, hear, is_watching=False)
+        self._guest: Guest = node.guests._add(name, self.uuid, hello.headers, groups, hear, is_watching=False)
         self._runner = runner_of(node)
         with self._runner.use() as machine:
             color = machine.people.free_color(self.uuid, hello.color)
@@ -224,13 +214,12 @@ class Visitor:
     def _set_header(self, name: str, value: str, stamp: int | None = None) -> None:
         if self._guest.headers.get(name) != value:
             self._guest.set_header(name, value)
-        self.header_stamps[name] = self.stamp_after(self.header_stamp) if stamp is None else stamp
+        self.header_stamps[name] = self._next_header_stamp() if stamp is None else stamp
         self.header_stamp = max(self.header_stamp + 1, self.header_stamps[name])
         self.wake_tabs()
 
-    def stamp_after(self, latest: int) -> int:
-        """Return the stamp for a change that is made now."""
-        return max(round(self._node.clock.now() * 1e6), latest + 1)
+    def _next_header_stamp(self) -> int:
+        return max(round(self._node.clock.now() * 1e6), self.header_stamp + 1)
 
     def wake_tabs(self, but: Visit | None = None) -> None:
         """Let the tabs get the fields and headers that they lack."""

@@ -1,5 +1,5 @@
 """Builds the response that refuses a request. The body has an English sentence, and a header has a code by which pages
-translate it. Pages of earlier versions ignore the header.
+translate it.
 
 The header ``Zyre-Refusal`` is a JSON object with ``code`` and, if they are short, ``values``.
 """

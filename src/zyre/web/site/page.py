@@ -48,8 +48,8 @@ class Refusal(Exception):
 
     code: str
     values: Mapping[str, object]
-    #: The code and values that are sent to the page. They are kept separately, because a subclass that was written for
-    #: an earlier version may use ``code`` and ``values`` for its own data, which pages must not get.
+    #: The code and values that are sent to the page. They are kept separately, because a subclass may use
+    #: ``code`` and ``values`` for its own data, which pages must not get.
     _for_page: tuple[str, Mapping[str, object]] = ("", {})
 
     def __init__(self, *text: object, code: str = "", **values: object) -> None:
@@ -98,7 +98,7 @@ class Surroundings(NamedTuple):
     is_encrypted: bool
     ties: Ties | None = None
     former_key: str | None = None
-    """The key that files written by earlier versions belong to, if it differs from ``key``."""
+    """The key to which the stored files of version 0.3 belong, which name no link, if it differs from ``key``."""
     rounds: Path | None = None
     """The folder for the answers of votes and talks. None if the link ends with this run."""
 

@@ -483,8 +483,7 @@ def start_site(
 
 
 def _has_zeroconf() -> bool:
-    """Whether zeroconf is installed; warns if not. It is missing in environments that were set up for an earlier
-    version, which must still serve their sites."""
+    """Whether zeroconf is installed; warns if not. A site works without it, but has no name."""
     if find_spec("zeroconf") is None:
         _log.warning("the site has no name for bookmarks, which needs zeroconf; %s", how_to_install("web"))
         return False

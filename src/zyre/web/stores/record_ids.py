@@ -17,8 +17,8 @@ _MAX_PAGE_LOADS: Final = 20_000
 
 
 def record_id(uuid: str, page: str, batch: int, index: int, write: Record) -> str:
-    """Return the id of the record for a write. If the write has its own number ``n``, it gets the id that earlier
-    versions give to a batch with only this write. Raises DecodeError."""
+    """Return the id of the record for a write. A write without its own number ``n``, such as one that a browser has
+    stored under version 0.3, is known by its batch and its place there. Raises DecodeError."""
     number = int(number_field(write, "n", 0))
     return f"{uuid} {page} {number} 0" if number else f"{uuid} {page} {batch} {index}"
 

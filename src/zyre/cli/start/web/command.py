@@ -19,8 +19,7 @@ from zyre.support.system.command_lines import quote
 __all__ = ["web"]
 
 _FOLDER: Final = "folder"
-#: For these names, ``zyre web NAME`` always serves the built-in page, even if a folder of that name exists. Earlier
-#: versions did so, too.
+#: For these names, ``zyre web NAME`` always serves the built-in page, even if a folder of that name exists.
 _FIRST_PAGES: Final = ("chat", "vote", "photos", "map")
 #: Options that apply when a user's folder is served. They show that an ambiguous name means the folder, not a built-in
 #: page.

@@ -1,6 +1,6 @@
 """The secret of a household's cluster.
 
-Earlier versions made it of 48 hexadecimal digits, without a checksum. Such a file stays as it is, because other
+A file that an earlier version has stored has 48 hexadecimal digits, and no checksum. It stays as it is, because other
 computers and programs have the same secret. Its checksums are kept in a file beside it.
 """
 
