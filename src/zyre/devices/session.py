@@ -20,7 +20,7 @@ from zyre.errors import DecodeError, UsageError
 from zyre.events import Event, Exit, Gap, Shout, Whisper
 from zyre.guests import Guest
 from zyre.guests.fields import is_internal, number_field, plain_content, text_field
-from zyre.guests.peer_calls import PeerCalls
+from zyre.guests.peer_calls import PeerCalls, require_same_protocol
 from zyre.identity import PeerId
 from zyre.peer_versions import upgrade_advice
 from zyre.roster import Peer, Roster
@@ -212,8 +212,12 @@ class Session:
     def _ask(self, head: Record, content: tuple[bytes, ...], now: float) -> None:
         number = number_field(head, "id")
         try:
-            peer = self._next_provider(text_field(head, "service")) if head.get("peer") is None else self._find(head)
-            self.calls.ask(head, peer, content, now, lambda: self.guest.peers)
+            if head.get("peer") is None:
+                peer = self._next_provider(text_field(head, "service"))
+            else:
+                peer = self._find(head)
+                require_same_protocol(self.guest.peers.get(peer))
+            self.calls.ask(head, peer, content, now)
         except (UsageError, DecodeError) as error:
             self.calls.fail(number, str(error))
 

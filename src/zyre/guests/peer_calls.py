@@ -26,11 +26,11 @@ from zyre.requests.wire import (
     encode_ask,
     encode_fault,
 )
-from zyre.roster import Roster
+from zyre.roster import Peer
 from zyre.support.event_json import Record
 from zyre.valid_names import check_service
 
-__all__ = ["PeerCalls", "is_request"]
+__all__ = ["PeerCalls", "require_same_protocol", "is_request"]
 
 #: Default timeout of a request, and the largest possible one, in seconds.
 _DEFAULT_TIMEOUT: Final = 10.0
@@ -96,6 +96,13 @@ def _mask_of(epoch: str) -> int:
     return int.from_bytes(blake2b(epoch.encode("utf-8", "replace"), digest_size=8).digest())
 
 
+def require_same_protocol(peer: Peer | None) -> None:
+    """Raise UsageError for a peer with another protocol. It would ignore a request, and the guest would wait for its
+    timeout."""
+    if peer is not None and (advice := upgrade_advice([peer])):
+        raise UsageError(f"the peer takes no requests{advice}")
+
+
 class PeerCalls:
     """The unanswered requests of one guest: those that it has sent to peers, and those that peers have sent to it.
     ``max_pending`` limits the requests in each direction. Requests to the guest are numbered from ``number + 1``."""
@@ -126,10 +133,8 @@ class PeerCalls:
 
     # -- requests of the guest --------------------------------------------------------------------------------------
 
-    def ask(
-        self, record: Record, peer: PeerId, content: tuple[bytes, ...], now: float, peers: Callable[[], Roster]
-    ) -> None:
-        """Send a request to a peer. ``peers`` is called only to explain a failure. Raises UsageError, DecodeError."""
+    def ask(self, record: Record, peer: PeerId, content: tuple[bytes, ...], now: float) -> None:
+        """Send a request to a peer. Raises UsageError, DecodeError."""
         id, seconds = record.get("id"), record.get("timeout", _DEFAULT_TIMEOUT)
         if type(id) is not int or not 0 <= id < 1 << 53 or type(seconds) not in (int, float):
             raise DecodeError("a request of a guest needs a number as id, and one as timeout")
@@ -141,8 +146,6 @@ class PeerCalls:
             raise UsageError("a guest may not call the services of zyre itself")
         ask = encode_ask(Ask(id ^ self._mask, seconds, service))
         if not self._whisper(peer, ask, *content):
-            if advice := upgrade_advice(one for one in peers() if one.uuid == peer):
-                raise UsageError(f"the peer takes no requests{advice}")
             raise UsageError("the peer is not here, or reads too slowly")
         self._asked[id] = _Asked(peer, now + seconds)
 

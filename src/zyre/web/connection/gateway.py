@@ -188,6 +188,7 @@ class Gateway:
         self._visitors[hello.uuid] = visitor
         others = partial(self._others, hello.prefix, grant, groups)
         receipts = self._receipts.of(hello.uuid)
+        host = runtime_of(self.node).host
         if crowd := hello.is_in_crowd:
             fields["person"] = visitor.about
         return Session(
@@ -203,7 +204,8 @@ class Gateway:
             is_in_crowd=crowd,
             is_excluded=circles_of(self.node).is_excluded,
             is_personal=self._is_personal,
-            providers=partial(providers_in, host=runtime_of(self.node).host),
+            providers=partial(providers_in, host=host),
+            look_up=lambda uuid: host.roster.get(uuid),
         )
 
     def _is_personal(self, group: str) -> bool:

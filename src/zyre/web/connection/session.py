@@ -22,7 +22,7 @@ from typing import Any, Final, NamedTuple
 from zyre.errors import DecodeError, UsageError
 from zyre.events import Enter, Event, Exit, Join, Leave, Shout, Updated, Whisper
 from zyre.guests.fields import is_internal, plain_content, text_field
-from zyre.guests.peer_calls import PeerCalls
+from zyre.guests.peer_calls import PeerCalls, require_same_protocol
 from zyre.identity import GuestId, PeerId
 from zyre.peer_versions import upgrade_advice
 from zyre.roster import Peer, Roster
@@ -68,7 +68,8 @@ class Session:
 
     With ``is_in_crowd``, the page sees neither other guests nor their shouts. ``is_excluded(group, peer)`` hides one
     peer in one group. ``is_personal(group)`` says whether a group belongs to a private or personal page. ``providers``
-    maps the name of each function to the peers that offer it.
+    maps the name of each function to the peers that offer it. ``look_up`` returns one peer, without the cost of
+    ``guest.peers``.
     """
 
     def __init__(
@@ -86,6 +87,7 @@ class Session:
         is_excluded: Callable[[str, PeerId], bool] = lambda group, peer: False,
         is_personal: Callable[[str], bool] = lambda group: False,
         providers: Callable[[Roster], Mapping[str, list[Peer]]] = lambda peers: {},
+        look_up: Callable[[PeerId], Peer | None] = lambda uuid: None,
     ) -> None:
         self.is_in_crowd = is_in_crowd
         self._is_excluded = is_excluded
@@ -102,6 +104,7 @@ class Session:
         self._calls = PeerCalls(guest.whisper, self._outbox, limits.requests)
         self._subscriptions = Subscriptions(guest, invitation, limits.groups, is_personal)
         self._providers = providers
+        self._look_up = look_up
         self._turn = 0
         """Counts the page's function calls, to choose among the providers by round robin."""
         self._page = ""
@@ -289,9 +292,10 @@ class Session:
     def _on_request(self, record: Record, content: tuple[bytes, ...], now: float) -> None:
         if "peer" in record:
             peer = self._find(text_field(record, "peer"))
+            require_same_protocol(self._look_up(peer))
         else:
             peer = self._next_provider(text_field(record, "service"))
-        self._calls.ask(record, peer, content, now, lambda: self.guest.peers)
+        self._calls.ask(record, peer, content, now)
 
     def _on_answer(self, record: Record, content: tuple[bytes, ...], now: float) -> None:
         self._calls.answer(record, content)
