@@ -113,3 +113,17 @@ def test_only_durable_messages_have_numbers(database):
     message = zyre.Whisper(peer_id(1), "billing", (b"1",))
     with pytest.raises(zyre.UsageError, match="mode='durable', not a Whisper"):
         zyre.once(database, message).__enter__()
+
+
+def test_zyre_done_has_the_highest_stream_and_a_foreign_row_in_it_counts(database):
+    def process(stream, number):
+        with zyre.once(database, durable_message(number, stream=stream)) as fresh:
+            pass
+        return fresh, *database.execute("SELECT stream, number FROM zyre_done").fetchone()
+
+    assert process(2, 1) == (True, 2, 1)
+    database.execute("UPDATE zyre_done SET stream = 5, number = 3")  # as version 0.3 stores it
+    database.commit()
+    assert process(9, 1) == (True, 9, 1)
+    assert process(4, 1) == process(5, 3) == (False, 9, 1)
+    assert process(7, 1) == (True, 9, 1)

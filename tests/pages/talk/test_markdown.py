@@ -180,3 +180,15 @@ def test_names_and_descriptions_stay_text():
 def test_a_file_in_another_encoding(open_deck, tmp_path, encoding, title):
     (path := tmp_path / "talk.txt").write_text(f"# {title}\n---\n{PLAIN}", encoding)
     assert open_deck(path).slides[0].title == title
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "# A\n\n___\n\ntext\n# B\n\n___\n\n# C\n# D",
+        "# A\n## B\ntext\n## C\n\n***\n\n## D",
+        "# A\n## subtitle\n***\n## B\n***\nC\n***\n## D",
+    ],
+)
+def test_a_ruler_does_not_keep_titles_from_beginning_slides(text):
+    assert [slide.title for slide in read_slides(text)] == list("ABCD")

@@ -103,3 +103,13 @@ def test_a_mounted_application_has_a_public_address(node, pages, stack, terminal
     assert httpx.post(f"{own}zyre.qr", content=url, headers=headers, **LOCAL).json()["url"] == url
     assert httpx.post(f"{own}zyre.qr", content=own, **LOCAL).json()["url"] == url
     assert terminal() == ""
+
+
+@pytest.mark.parametrize(
+    ("variable", "proxies", "client"),
+    [("::1, 10.0.0.0/24", [], "192.0.2.7"), ("10.0.0.1", ["10.0.0.2"], "10.0.0.1"), ("*,0.0.0.0/0", [], "10.0.0.1")],
+)
+def test_the_variable_of_uvicorn_names_proxies(variable, proxies, client, monkeypatch):
+    monkeypatch.setenv("FORWARDED_ALLOW_IPS", variable)
+    request = {"type": "http", "path": "/", "client": ("10.0.0.1", 1), "headers": [(b"x-forwarded-for", b"192.0.2.7")]}
+    assert Proxy(proxies).read(request, bool)["client"][0] == client

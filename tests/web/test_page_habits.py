@@ -1,21 +1,21 @@
-"""Pages that were written for an earlier release work with today's zyre.js. They share one browser and one site."""
+"""Properties of zyre.js that pages rely on without naming them. The tests share one browser and one site."""
 
 import shutil
 import subprocess
 
 import pytest
+
 from tests.pages.host import Host
 from tests.peers.harness import unused_port
 from tests.support.patience import PATIENCE
+from tests.support.releases import ROOT
 from tests.web.browser import Browser
 from tests.web.conftest import chromium_options
 from tests.web.phones import PAGE, open_phone, reload
 
-from zyre.web.site.app import PAGES
+pytestmark = pytest.mark.full
 
-pytestmark = pytest.mark.slow
-
-#: The page has a module of its own, with a name that zyre.js took later.
+#: The page has a module of its own, with the name of one that zyre.js loads.
 OWN_MODULE = "zyre-storage.js"
 #: A phone is locked for ten minutes, in which performance.now() stands still.
 SLEEP = """{
@@ -104,7 +104,7 @@ def test_an_alarm_rings_in_a_phone_that_wakes_up_offline(mia):
 
 @pytest.mark.skipif(not shutil.which("node"), reason="needs Node.js")
 def test_a_program_survives_the_calls_that_end_with_its_room(site):
-    module = (PAGES / "shared" / "zyre.js").as_uri()
+    module = (ROOT / "src/zyre/web/client/zyre.js").as_uri()
     command = ["node", "--experimental-websocket", "--input-type=module", "-e", PROGRAM, module, site.url]
     result = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE)
     assert (result.returncode, result.stdout) == (0, "went on\n"), result.stderr
