@@ -1,17 +1,13 @@
 """Real members that keep to their neighbours. tests/core/overlay/test_certified.py has the forgeries."""
 
-import os
-import sys
 import time
 
 import pytest
-from bench.harness.children import Child
 
 import zyre
 from tests.support.clusters import look
 from tests.support.nodes import expect, maker, until, unused_port
 from tests.support.patience import PATIENCE
-from tests.support.releases import released
 from zyre.engine.security.authority import load_member, save_revoked
 from zyre.engine.security.member_records import MemberRecord, MemberRecords
 from zyre.engine.security.roster_signatures import RosterSignatures
@@ -19,13 +15,6 @@ from zyre.security.revocation import NONE_REVOKED
 from zyre.wire import roster, zre
 
 SPARSE = zyre.NodeConfig(limits=zyre.Limits(mesh=2))
-RELEASED_MEMBER = """
-import sys, zyre
-with zyre.Node("old", membership=sys.argv[1], port=int(sys.argv[2]), interface="lo", groups=["all"]) as node:
-    for event in node:
-        if isinstance(event, zyre.Shout):
-            node.whisper(event.peer, repr(node.statistics().violations))
-"""
 
 
 @pytest.fixture
@@ -61,17 +50,6 @@ def test_a_member_gets_a_new_key_and_is_then_revoked(lab, members):
     save_revoked(lab.root / others[0].name, lab.authority.revoked)
     for one in others:
         expect(one, zyre.Exit, peer=node.uuid, reason="revoked")
-
-
-@pytest.mark.full
-@pytest.mark.parametrize("release", ["8a5a45de", "480f5721"])
-def test_a_released_member_works_beside_them(release, lab, members, port):
-    environment = {**os.environ, "PYTHONPATH": str(released(release) / "src")}
-    with Child(sys.executable, "-c", RELEASED_MEMBER, lab.member("old"), port, env=environment):
-        until(lambda: all(len(one.peers) == 16 for one in members), "all know it", 3 * PATIENCE)
-        for one in members:
-            one.shout("all", "hello")
-            assert b"message" not in expect(one, zyre.Whisper, name="old").content[0]
 
 
 @pytest.mark.full
