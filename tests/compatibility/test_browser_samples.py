@@ -31,7 +31,7 @@ RESTORE = """async (text) => {
     }
 }"""
 
-pytestmark = [pytest.mark.slow, pytest.mark.lan]
+pytestmark = [pytest.mark.full, pytest.mark.lan]
 
 
 @pytest.fixture(params=samples_of("browser.json"))

@@ -14,11 +14,9 @@ import zyre
 
 pytestmark = pytest.mark.slow
 
-#: The gate opens the oldest samples, which need the most migrations, and those of the last release.
-*BETWEEN, LATEST = samples_of("pages")
 
-
-@pytest.fixture(params=["0dfd30be", *(pytest.param(name, marks=pytest.mark.full) for name in BETWEEN), LATEST])
+# The gate serves only the oldest samples, which need the most migrations. test_format_samples.py reads the later files.
+@pytest.fixture(params=["0dfd30be", *(pytest.param(name, marks=pytest.mark.full) for name in samples_of("pages"))])
 def copy_sample(request, home):
     """Copies a sample into the home folder, and returns the values that it must give."""
 
@@ -72,6 +70,7 @@ def test_a_review_brings_its_originals_back(copy_sample, home, web, guest):
         assert (home / "Zyre" / "Review" / name).read_bytes() == (home / "before" / name).read_bytes()
 
 
+@pytest.mark.full
 @pytest.mark.lan  # it needs the right to make namespaces
 @pytest.mark.only_on_linux("has no namespaces")
 @pytest.mark.parametrize("host_name", ["sample", "b81e44d09a6c"], ids=["same host name", "new host name"])

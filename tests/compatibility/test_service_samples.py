@@ -106,7 +106,7 @@ def test_a_recording_is_read(stored):
     assert reader.unreadable == 0
 
 
-@pytest.mark.slow
+@pytest.mark.full  # without the partial file, a transfer would only start over
 def test_half_a_film_is_continued(stored, tmp_path, port):
     """Both ends are of today. The receiver has the first half from a program that was killed."""
     expected, inbox = written(stored)["partial"], stored / "partial" / "inbox"
