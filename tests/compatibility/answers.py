@@ -1,4 +1,4 @@
-"""The fields with which commands and HTTP routes answer, and their types. To write those of a checkout:
+"""The fields with which commands and HTTP routes answer, and their types. To write those of a release:
 
 PYTHONPATH=CHECKOUT/src:CHECKOUT unshare -rn sh -c 'ip link set lo up; python answers.py FILE'
 
@@ -96,6 +96,13 @@ def services():
             yield "zyre receive", {f"exit {receive.end()[0]}": list(map(json.loads, receive.lines))}
 
 
+def topics_and_functions():
+    with zyre.Node("ben") as ben, ben.subscribe("climate/hall"):
+        ben.function(name="add")(lambda a, b: a + b)
+        ben.publish("climate/hall", 21.5, retain=True)
+        yield from map(ask, ["topics --for 1", "call", "call add 1 2"])
+
+
 def site():
     Path("class.html").write_text("<title>Class</title>")
     Path("shared").mkdir()
@@ -135,7 +142,7 @@ def directory_and_metrics():
         yield "GET /metrics", dict.fromkeys(re.findall("# TYPE (.*)", http.get("http://127.0.0.1:8001/metrics").text))
 
 
-SCENES = [files_and_keys, messages, services, site, home_page, directory_and_metrics]
+SCENES = [files_and_keys, messages, services, topics_and_functions, site, home_page, directory_and_metrics]
 
 
 def observe(scene):

@@ -1,3 +1,3 @@
-"""The fixtures with which the samples of pages are served."""
+"""The fixtures with which pages are served."""
 
 from tests.pages.conftest import browser, guest, home, stack, web  # noqa: F401, fixtures

@@ -1,44 +1,32 @@
 """The public interface as plain data, and what of an earlier one is missing or has changed.
 
 ``describe`` reads modules and the command line; ``losses`` compares two descriptions. Additions are no losses: new
-names, new optional parameters, new options, further base classes. To write the description of a checkout:
+names, new optional parameters, new options, further base classes. As a program, it prints the description of a release:
 
-    cd CHECKOUT
-    PYTHONPATH=src python /path/to/interface.py FILE
+    PYTHONPATH=RELEASE/src python interface.py RELEASE
 """
 
 import ast
 import importlib
 import importlib.metadata
+import importlib.util
 import inspect
 import json
 import os
 import re
 import sys
+from contextlib import suppress
 from enum import Enum
 from pathlib import Path
-from types import UnionType
+from types import SimpleNamespace, UnionType
 from unittest.mock import patch
 
 import click
 
-#: The documented modules. What docs and examples import from elsewhere is added to them.
-MODULES = (
-    *("zyre", "zyre.requests", "zyre.config", "zyre.errors", "zyre.events", "zyre.gossip", "zyre.groups", "zyre.node"),
-    *("zyre.sockets", "zyre.sockets.errors", "zyre.streams", "zyre.testing"),
-    *("zyre.lowlevel", "zyre.sim", "zyre.sim.actions", "zyre.sim.faults"),
-    *("zyre.files", "zyre.share", "zyre.localsend", "zyre.filemq", "zyre.web", "zyre.guests", "zyre.bridge"),
-    *("zyre.bridge.mqtt", "zyre.bridge.nats", "zyre.state", "zyre.documents", "zyre.eventlog", "zyre.clock"),
-    *("zyre.timeline", "zyre.jobs", "zyre.compute", "zyre.logs", "zyre.metrics", "zyre.recording", "zyre.triggers"),
-    *("zyre.vitals", "zyre.cli.top", "zyre.doctor", "zyre.devices", "zyre.services"),
-    *("zyre.pyre", "zyre.pyre.zactor", "zyre.pyre.zbeacon", "zyre.pyre.zhelper", "zyre.pyre.zsocket"),
-)
+import zyre
 
-#: Modules that promise their names, and no more: they say that their classes may change in shape before 1.0.
-NAMES_ONLY = ("zyre.lowlevel", "zyre.sim", "zyre.sim.actions", "zyre.sim.faults")
-
-#: Methods that no page mentions, and that take or give objects of internal modules.
-INTERNAL = ("on_host", "source")
+#: Stands for a module in a description. It has the classes that programs get from methods, and cannot import.
+RETURNED = "(returned)"
 
 #: Settings whose defaults may be tuned: what counts is that there is one.
 TUNED = ("Timing", "Limits", "GossipConfig", "Conditions")
@@ -47,39 +35,80 @@ _SAME = "= "
 #: A default that click does not know, because the command finds it itself, is stated at the end of the option's help.
 _STATED_DEFAULT = re.compile(r"[\[(]default\b[^:\])]*: (.*)[\])]\.?$")
 _BLOCK = re.compile(r"^```python[^\n]*\n(.*?)^```", re.MULTILINE | re.DOTALL)
+_DOTTED = re.compile(r"`(zyre(?:\.\w+)+)")
 
 
-def describe(imported):
-    """``imported``: names that documentation imports, by module."""
-    names = {module: set(imported.get(module, ())) for module in [*MODULES, *imported]}
-    modules = {name: importlib.import_module(name) for name in names}
-    shown = {name: _shown(module) | names[name] for name, module in modules.items()}
-    classes = {}
-    for name, module in modules.items():
-        for item in sorted(shown[name]):
-            if inspect.isclass(found := getattr(module, item)):
-                classes.setdefault(found, f"{name}.{item}")
-    return {
-        "python": {
-            name: sorted(shown[name])
-            if name in NAMES_ONLY
-            else {item: _describe(getattr(module, item), f"{name}.{item}", classes) for item in sorted(shown[name])}
-            for name, module in modules.items()
-        },
-        "commands": _describe_command(command_line()),
+def describe(root, wanted=None):
+    """Describe the imported package, whose manual is in the checkout ``root``.
+
+    ``wanted`` has names by module, by default those that the manual shows. Those that are missing are left out.
+    """
+    reference = _api_reference(root)
+    is_promise, wanted = wanted is None, wanted or _documented(root, reference)
+    public = sorted(reference.public_names().values(), key=lambda name: name.returned_by is not None)
+    modules = {RETURNED: SimpleNamespace(**{name.path.rpartition(".")[2]: name.value for name in public})}
+    for name in wanted.keys() - {RETURNED}:
+        with suppress(ModuleNotFoundError):
+            modules[name] = importlib.import_module(name)
+    found = {
+        name: {item: getattr(modules[name], item) for item in sorted(items) if hasattr(modules[name], item)}
+        for name, items in wanted.items()
+        if name in modules
     }
+    names_only = reference.LAYOUT["names_only"]
+    classes = {}
+    for name in (name for name in found if name not in names_only):
+        for item, value in found[name].items():
+            if inspect.isclass(value):
+                classes.setdefault(value, f"{name}.{item}")
+    python = {
+        name: list(items)
+        if name in names_only
+        else {item: _describe(value, f"{name}.{item}", classes) for item, value in items.items()}
+        for name, items in found.items()
+    }
+    if is_promise:
+        _drop_the_internal(python, classes, reference)
+    return {"python": python, "commands": describe_command(command_line())}
 
 
-def documented_imports(root):
-    """What the Python blocks of the documentation and the examples import of this package."""
-    found = {}
-    pages = [root / "README.md", *(root / "docs").rglob("*.md")]
-    sources = [block for page in pages for block in _BLOCK.findall(page.read_text())]
-    sources += [path.read_text() for path in (root / "examples").rglob("*.py")]
+def _api_reference(root):
+    """The module with which the documentation site of a checkout finds the public names."""
+    spec = importlib.util.spec_from_file_location("names_of_checkout", root / "docs/site/public_names.py")
+    sys.modules[spec.name] = module = importlib.util.module_from_spec(spec)  # its dataclass looks there
+    spec.loader.exec_module(module)
+    return module
+
+
+def _documented(root, reference):
+    """The names in the API reference, and those that the pages for users and the examples import or mention."""
+    found = {name: {*reference.exports(module)} for name, module in reference.public_modules().items()}
+    found["zyre"] |= {*zyre._MODULES}
+    found |= {name: _own_names(importlib.import_module(name)) for name in reference.LAYOUT["names_only"]}
+    pages = [root / "README.md", *root.glob("docs/guides/**/*.md"), *root.glob("docs/reference/**/*.md")]
+    text = "".join(page.read_text("utf-8") for page in pages)
+    sources = [*_BLOCK.findall(text), *(path.read_text("utf-8") for path in root.glob("examples/**/*.py"))]
     for node in (node for source in sources for node in ast.walk(ast.parse(source))):
         if isinstance(node, ast.ImportFrom) and str(node.module).split(".")[0] == "zyre":
-            found.setdefault(str(node.module), set()).update(alias.name for alias in node.names)
-    return {module: sorted(names) for module, names in sorted(found.items())}
+            found.setdefault(node.module, set()).update(alias.name for alias in node.names)
+    for dotted in sorted({*_DOTTED.findall(text)}):
+        module, _, name = dotted.rpartition(".")
+        with suppress(ImportError):  # a member of a class
+            if not inspect.ismodule(getattr(importlib.import_module(module), name, sys)):  # nor a file such as zyre.js
+                found.setdefault(module, set()).add(name)
+    returned = (name.value for name in reference.public_names().values() if name.returned_by is not None)
+    return found | {RETURNED: {kind.__name__ for kind in returned}}
+
+
+def _drop_the_internal(python, classes, reference):
+    """Leave out the members and constructors that the API reference does not show, because only zyre calls them."""
+    for kind, path in classes.items():
+        module, _, name = path.rpartition(".")
+        described = python[module][name]
+        for member in reference.internal_members(kind):
+            described.get("has", {}).pop(member, None)
+        if module == RETURNED or path.removeprefix("zyre.") in reference.LAYOUT["returned"]:
+            described.pop("call", None)
 
 
 def command_line():
@@ -92,7 +121,7 @@ def command_line():
 # -- Python ------------------------------------------------------------------------------------------------------------
 
 
-def _shown(module):
+def _own_names(module):
     """What a module offers: its ``__all__``, or else all that is its own."""
     names = getattr(module, "__all__", None)
     if names is None:
@@ -101,13 +130,11 @@ def _shown(module):
 
 
 def _describe(item, name, classes):
-    """A callable or a class, a module with what it shows, or the value of a constant. A class is described under the
-    first of its names, and refers to that elsewhere."""
+    """A callable or a class, or the value of a constant. A class is described under the first of
+    its names, and refers to that elsewhere."""
     if inspect.isclass(item):
         first = classes.get(item, name)
         return _describe_class(item, classes) if first == name else f"{_SAME}{first}"
-    if inspect.ismodule(item):
-        return {"module": {each: _describe(getattr(item, each), each, classes) for each in sorted(_shown(item))}}
     if inspect.isbuiltin(item):
         return "callable"
     if inspect.isroutine(item):
@@ -127,9 +154,7 @@ def _describe_class(kind, classes):
     except ValueError:  # a builtin constructor
         pass
     own = [base for base in kind.__mro__ if base.__module__.startswith("zyre")]
-    names = {
-        name for base in own for name in (*vars(base), *getattr(base, "__annotations__", ())) if name[0] != "_"
-    } - {*INTERNAL}
+    names = {name for base in own for name in (*vars(base), *getattr(base, "__annotations__", ())) if name[0] != "_"}
     described["has"] = {name: _describe_member(kind, name) for name in sorted(names)}
     return {key: value for key, value in described.items() if value}
 
@@ -174,14 +199,14 @@ class _Default:
 # -- commands ----------------------------------------------------------------------------------------------------------
 
 
-def _describe_command(command):
+def describe_command(command):
     context = click.Context(command)
     described = {"parameters": dict(map(_describe_parameter, command.params))}
     if stated := _STATED_DEFAULT.search(command.help or ""):  # an argument has no help of its own
         described["stated"] = stated[1]
     if isinstance(command, click.Group):
         found = {name: command.get_command(context, name) for name in command.list_commands(context)}
-        described["commands"] = {name: _describe_command(each) for name, each in sorted(found.items()) if each}
+        described["commands"] = {name: describe_command(each) for name, each in sorted(found.items()) if each}
     return described
 
 
@@ -246,9 +271,6 @@ def _compare(name, then, now, everything):
         yield f"{name} is gone"
     elif isinstance(then, str) or isinstance(now, str):
         yield from _compare_member(name, then, now)
-    elif "module" in then:
-        for item, described in then["module"].items():
-            yield from _compare(f"{name}.{item}", described, now.get("module", {}).get(item), everything)
     elif "constant" in then:
         if then != now:
             yield f"{name} was {then['constant']!r}, and is {now.get('constant', 'a class')!r}"
@@ -376,16 +398,5 @@ def _restated(then, now):
     return ""
 
 
-def _text(value, indent=""):
-    """JSON with one line for what fits into it."""
-    line = json.dumps(value, ensure_ascii=False)
-    if not isinstance(value, dict) or len(indent + line) < 120:
-        return line
-    items = (f"{indent} {json.dumps(key)}: {_text(item, indent + ' ')}" for key, item in value.items())
-    return "{\n" + ",\n".join(items) + f"\n{indent}}}"
-
-
 if __name__ == "__main__":
-    imported = documented_imports(Path.cwd())
-    described = {"imported": imported} | describe(imported)
-    Path(sys.argv[1]).write_text(_text(described) + "\n")
+    print(json.dumps(describe(Path(sys.argv[1]))))

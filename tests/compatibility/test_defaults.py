@@ -1,27 +1,27 @@
 """Defaults that click does not know, because a command finds them itself. They are checked by their effects.
 
-test_interface.py compares click's defaults, and the words in which the help states the others.
+test_released_manual.py compares click's defaults, and the words in which the help states the others.
 """
 
 import json
 import re
 import socket
+import threading
 from pathlib import Path
 
 import pytest
 from tests.cli.command import Command
-from tests.compatibility.test_interface import RELEASED
+from tests.compatibility.interface import command_line, describe_command
 from tests.compatibility.test_samples import run
 from tests.pages.host import Guest, Host
-from tests.support.nodes import expect, until
+from tests.support.nodes import SOON, expect, until
 from tests.support.patience import PATIENCE
-from tests.support.releases import LAST
 
 import zyre
 from zyre.sockets import Socket
 from zyre.web.pages.questions import answers_name, new_question
 
-pytestmark = [pytest.mark.slow, pytest.mark.lan]
+pytestmark = [pytest.mark.full, pytest.mark.lan]
 
 #: The stated defaults that have a test here, as texts such as "--http: from 8080".
 CHECKED = set()
@@ -54,8 +54,8 @@ def stated_defaults(command):
         yield from stated_defaults(inner)
 
 
-def test_no_default_in_the_help_of_the_last_release_is_forgotten():
-    assert set(stated_defaults(RELEASED[LAST]["commands"])) == CHECKED | LEFT_TO_THEIR_FEATURES
+def test_no_default_in_the_help_is_forgotten():
+    assert set(stated_defaults(describe_command(command_line()))) == CHECKED | LEFT_TO_THEIR_FEATURES
 
 
 @pytest.fixture(autouse=True)
@@ -71,7 +71,7 @@ def result(*words):
 @checks("--name: COMMAND@HOST", "--cluster: ZYRE_CLUSTER, else the unnamed cluster", "--scope: ZYRE_SCOPE, else any")
 @checks("--interface: ZYRE_INTERFACE, else all", "--join: ZYRE_JOIN", "--membership: ZYRE_MEMBERSHIP")
 def test_a_command_names_its_node_and_leaves_the_rest_to_the_environment(monkeypatch):
-    """test_interface.py and test_samples.py check that a node without these arguments reads the variables."""
+    """The next test and test_samples.py check that a node without these arguments reads the variables."""
     given, plain_start = [], zyre.Node.__init__
 
     def start(node, name, **arguments):
@@ -81,6 +81,17 @@ def test_a_command_names_its_node_and_leaves_the_rest_to_the_environment(monkeyp
     monkeypatch.setattr(zyre.Node, "__init__", start)
     run("listen", "--for", 0.01)
     assert given == [[f"listen@{socket.gethostname()}", None, None, None, None, None]]
+
+
+def test_the_environment_says_what_a_program_does_not(monkeypatch, port):
+    with zyre.Node("one", cluster="robots", scope="host", port=port, config=SOON) as one:
+        monkeypatch.setenv("ZYRE_CLUSTER", "robots")
+        monkeypatch.setenv("ZYRE_SCOPE", "host")
+        with zyre.Node("two", port=port, config=SOON) as two:
+            expect(one, zyre.Enter, peer=two.uuid)
+            monkeypatch.setenv("ZYRE_JOIN", two.endpoint.removeprefix("tcp://"))
+            with zyre.Node("three", port=0) as three:
+                expect(two, zyre.Enter, peer=three.uuid)
 
 
 @checks("--name: name of the directory", "--node: its host name", "--name: name of the file")
@@ -156,6 +167,18 @@ def test_a_socket_replies_with_the_request(port):
     with Command("sockets", "rep", "--bind", endpoint), Socket("req", connect=endpoint, linger=0) as client:
         client.send("echo")
         assert list(client.recv(timeout=PATIENCE)) == [b"echo"]
+
+
+@checks("--timeout: 5")
+def test_a_call_waits_as_long_as_a_request():
+    with zyre.Node("ben") as ben:
+        answered = threading.Event()
+        ben.function(name="wait")(lambda: answered.wait(3 * PATIENCE))
+        with Command("call", "wait") as call:
+            call.process.wait(2 * PATIENCE)
+            _, error = call.end()
+        answered.set()
+    assert "within 5 s" in error
 
 
 @checks("--cores: all but one", "--threads: 1 for up to 8 cores")

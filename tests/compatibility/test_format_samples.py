@@ -61,7 +61,8 @@ def samples():
     for sample in samples_of("formats.tar.xz"):
         with tarfile.open(path := SAMPLES / sample) as archive:
             for name, expected in json.load(archive.extractfile("expected.json")).items():
-                yield pytest.param(path, name, expected, id=f"{path.parent.name}-{name}")
+                if name != "journal":  # only its own version replays one; see test_journal_samples.py
+                    yield pytest.param(path, name, expected, id=f"{path.parent.name}-{name}")
 
 
 @pytest.mark.parametrize(("path", "name", "expected"), list(samples()))

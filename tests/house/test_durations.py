@@ -9,8 +9,8 @@ from types import MethodType
 import pytest
 
 import zyre
-from tests.compatibility.interface import MODULES, NAMES_ONLY
 from tests.costs.situations import Cues
+from tests.docs.test_api_reference import MODULES
 from tests.support.patience import PATIENCE
 from zyre import compute, filemq, localsend, logs, recording, services, sockets, streams, testing, triggers, web
 
@@ -35,7 +35,7 @@ def methods_of(kind):
 
 
 def public_functions():
-    for module in map(importlib.import_module, set(MODULES) - set(NAMES_ONLY) - FOREIGN):
+    for module in map(importlib.import_module, set(MODULES) - FOREIGN):
         for item in (getattr(module, name) for name in getattr(module, "__all__", ())):
             if inspect.isclass(item):
                 yield from methods_of(item).values()

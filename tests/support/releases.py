@@ -10,11 +10,9 @@ from pathlib import Path
 from tests.support.conda import CACHE
 
 ROOT = Path(__file__).resolve().parents[2]
-#: The commits for which docs/reference/compatibility.md gives its promises, the oldest first.
+#: The commits whose stored data must open, the oldest first. The programs of only the last one must run.
 RELEASES = ("b47053c", "eb1b977c", "0dfd30be", "8a5a45de", "480f5721", "b217c3594")
 LAST = RELEASES[-1]
-#: The releases whose own tests run against today's package. Those of 0.4 also play the examples of earlier releases.
-WITH_TESTS = RELEASES[3:]
 
 
 def released(commit):
