@@ -149,3 +149,10 @@ def test_no_leader_is_elected_while_older_members_could_elect_one_too(lan, old):
         group.leader(timeout=5)
     other.leave("LAB")
     assert group.leader(timeout=3).name == "new"
+
+
+def test_an_older_member_takes_part_in_a_contest_without_size(lan, old):
+    """Each side waited for the first vote of the other one, so both had a leader."""
+    node, other = lan.node("new"), old()
+    node.group("LAB").contest()
+    lan.run_until(lambda: other.leader("LAB") == node.uuid, within=5)

@@ -160,7 +160,7 @@ class Elections(Part):
         members = self._reach.members(group)
         if self._votes_to_all:
             return members
-        return [peer for peer, record in members.items() if record.extensions or peer in election.voters]
+        return [peer for peer, record in members.items() if _is_zyre(record) or peer in election.voters]
 
     def _is_postponed(self, group: str, now: float) -> bool:
         """Whether a group is too large for libzyre's election. If so, elect its leader by polls instead, and start a
@@ -242,7 +242,7 @@ class Elections(Part):
         if election.is_outdated(candidate, self._reach.members(vote.group)):
             return
         election.note_spelling(candidate, vote.candidate)
-        is_new_voter = not (record.extensions or self._votes_to_all or record.peer in election.voters)
+        is_new_voter = not (_is_zyre(record) or self._votes_to_all or record.peer in election.voters)
         if message_id == zre.ELECT and is_new_voter:
             self._apply(vote.group, election, election.on_first_vote(record.peer, candidate), now)
         members = self._electorate(vote.group, election)
@@ -320,7 +320,7 @@ class Elections(Part):
         if self._votes_to_all or (candidate in everyone and everyone[candidate].extensions):
             return
         known = election.voters | election.abstainers
-        undecided = {peer for peer, record in everyone.items() if not record.extensions and peer not in known}
+        undecided = {peer for peer, record in everyone.items() if not _is_zyre(record) and peer not in known}
         if undecided and not election.undecided:
             self._timers.add(now + _FIRST_VOTE_TIMEOUT, Abstention(group, election))
         election.undecided = undecided
@@ -389,6 +389,15 @@ class Elections(Part):
                         self._delivery.send(record, message_id, fields)
         if ballot.elected is not None and (leader := self._reach.receiver(ballot.elected)) is not None:
             self.terms.elected(group, leader, now)
+
+
+def _is_zyre(record: PeerRecord) -> bool:
+    """Whether a member is known to answer election messages, because it runs any version of this package.
+
+    A node with another protocol takes this node for another implementation, and waits for its first vote. If this node
+    waited too, each would make itself the leader.
+    """
+    return bool(record.extensions or record.protocol)
 
 
 class RecentlyDeparted:
