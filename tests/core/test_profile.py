@@ -1,6 +1,7 @@
 import pytest
 
 from tests.core.rig import OWN
+from tests.support.extensions import without
 from zyre.config import SUPPORTED_EXTENSIONS, Limits, NodeConfig
 from zyre.core.profile import NodeProfile
 from zyre.errors import InvalidConfig, InvalidName
@@ -25,12 +26,12 @@ def test_extensions_can_be_left_out():
 
 
 def test_only_a_node_with_a_store_supports_durable_messages():
-    assert NodeProfile.make(OWN).extensions == SUPPORTED_EXTENSIONS - {"durable"}
+    assert NodeProfile.make(OWN).extensions == without("durable")
     assert NodeProfile.make(OWN, durable=True, extensions=()).extensions == frozenset()
 
 
 def test_a_private_node_lists_this_among_its_extensions():
-    assert NodeProfile.make(OWN, private=True).extensions == SUPPORTED_EXTENSIONS - {"durable"} | {"private"}
+    assert NodeProfile.make(OWN, private=True).extensions == without("durable") | {"private"}
     assert NodeProfile.make(OWN, private=True, extensions=()).extensions == frozenset()
     with pytest.raises(InvalidConfig, match="private"):  # the argument decides, not a list of extensions
         NodeProfile.make(OWN, extensions=["private"])

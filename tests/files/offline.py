@@ -3,14 +3,13 @@
 from unittest.mock import MagicMock, Mock
 from uuid import uuid4
 
-from zyre.config import NodeConfig
+from zyre.config import BASE_EXTENSIONS, NodeConfig
 from zyre.errors import PeerGone, ServiceError
 from zyre.files.service import Files
 from zyre.files.wire import SERVICE, encode
 from zyre.identity import PeerId
 from zyre.roster import Peer, Roster
 from zyre.services.runtime import Runtime
-from zyre.services.sending import EXTENSION
 
 
 class OfflineNode:
@@ -21,7 +20,7 @@ class OfflineNode:
 
     def __init__(self, name, site):
         self.name, self.uuid, self.site = name, PeerId.parse(uuid4().hex), site
-        self.peer = Peer(self.uuid, name, self.endpoint, {}, frozenset({"LAB"}), "beacon", frozenset({EXTENSION}))
+        self.peer = Peer(self.uuid, name, self.endpoint, {}, frozenset({"LAB"}), "beacon", BASE_EXTENSIONS)
         self.jobs, self.requests = [], []
         self.on_request = lambda message, timeout: None
         """Called before each request of this node. It may raise an error, or return a reply."""

@@ -1,9 +1,8 @@
 """A simulated group that is large for its nodes."""
 
-from zyre.config import SUPPORTED_EXTENSIONS, Limits, NodeConfig
+from zyre.config import Limits, NodeConfig
 
 CONFIG = NodeConfig(limits=Limits(mesh=6))
-EARLIER = SUPPORTED_EXTENSIONS - {"polls"}
 
 
 def crowd(lan, count, seconds=4, **options):

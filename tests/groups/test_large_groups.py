@@ -6,7 +6,8 @@ from unittest.mock import Mock, patch
 import pytest
 
 import zyre
-from tests.groups.crowd import CONFIG, EARLIER, crowd, links
+from tests.groups.crowd import CONFIG, crowd, links
+from tests.support.extensions import without
 from tests.support.nodes import in_threads, meeting, until
 from tests.support.patience import PATIENCE
 from zyre.core.elections.lease_state import Claim, VoterState
@@ -136,8 +137,8 @@ def test_a_holder_that_stops_frees_the_lock(lan):
     lan.run_until(lambda: waiting.finished, within=4)
 
 
-def test_an_earlier_version_takes_part_up_to_the_limit_and_is_named_above_it(lan):
-    (old,), nodes = crowd(lan, 1, 0, extensions=EARLIER), crowd(lan, 9)
+def test_a_node_without_roster_takes_part_up_to_the_limit_and_is_named_above_it(lan):
+    (old,), nodes = crowd(lan, 1, 0, extensions=without("roster")), crowd(lan, 9)
     texts, leader = warnings_of(nodes[0]), elect(lan, nodes[:2], 10)
     (text,) = texts
     assert "take no part in its leaders and locks: n0. Run them with this version" in text
@@ -150,8 +151,8 @@ def test_an_earlier_version_takes_part_up_to_the_limit_and_is_named_above_it(lan
     lan.run_until(lambda: old.leader("ALL") == leader.uuid, within=5)
 
 
-def test_a_leader_of_an_earlier_version_gets_no_second_one_beside_it(lan):
-    old, nodes = crowd(lan, 1, 0, extensions=EARLIER), crowd(lan, 3)
+def test_a_leader_without_roster_gets_no_second_one_beside_it(lan):
+    old, nodes = crowd(lan, 1, 0, extensions=without("roster")), crowd(lan, 3)
     leader = elect(lan, old, None)
     nodes += crowd(lan, 6)
     for node in nodes:

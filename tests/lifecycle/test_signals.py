@@ -10,10 +10,10 @@ from functools import partial
 import pytest
 
 import zyre
+from tests.support.extensions import without
 from tests.support.nodes import expect, is_waited_for, meeting, until
 from tests.support.patience import PATIENCE
 from zyre import sockets
-from zyre.config import SUPPORTED_EXTENSIONS
 from zyre.process import signals, users
 from zyre.state.machine import StateMachine
 
@@ -56,7 +56,7 @@ def completed(call, *arguments):
 
 
 #: Only ZeroMQ connections send a message frame by frame.
-ZEROMQ = SUPPORTED_EXTENSIONS - {"direct", "durable"}
+ZEROMQ = without("direct", "durable")
 
 
 def signal_between_frames(node):

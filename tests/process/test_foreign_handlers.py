@@ -11,8 +11,8 @@ pytestmark = [pytest.mark.slow, pytest.mark.not_on_windows("has no SIGUSR1, and 
 #: ``raise_inside`` whispers, and the signal arrives between two frames of the message.
 INSIDE = """
 import zyre
-from zyre.config import SUPPORTED_EXTENSIONS
-alice, bob = (node(name, extensions=SUPPORTED_EXTENSIONS - {"direct", "durable"}) for name in ("alice", "bob"))
+from zyre.config import BASE_EXTENSIONS
+alice, bob = (node(name, extensions=BASE_EXTENSIONS) for name in ("alice", "bob"))
 alice.start(), bob.start(), alice.wait_for("bob")
 def raise_inside(*numbers):
     senders = alice._host.transport.dealers._senders

@@ -3,12 +3,13 @@
 import pytest
 
 import zyre
-from zyre.config import SUPPORTED_EXTENSIONS, Limits, NodeConfig
+from tests.support.extensions import without
+from zyre.config import Limits, NodeConfig
 from zyre.services import Service, start
 
 MESH = 20
 CONFIG = NodeConfig(limits=Limits(mesh=MESH))
-WITHOUT_ROSTER = SUPPORTED_EXTENSIONS - {"roster"}
+WITHOUT_ROSTER = without("roster")
 
 
 def cluster(lan, count=50, groups=(), extensions=None):

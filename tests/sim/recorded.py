@@ -1,6 +1,7 @@
 """Record journals of simulated nodes, for histories that are impossible to stage on a real network."""
 
-from zyre.config import SUPPORTED_EXTENSIONS, Limits, NodeConfig, Timing
+from tests.support.extensions import without
+from zyre.config import Limits, NodeConfig, Timing
 from zyre.engine.storage.journal_file import Recorder
 from zyre.sim import LOSSY_WIFI, World
 
@@ -11,7 +12,7 @@ GROUPS = ["G", "H", "I"]
 
 def record(world, name, path, *, limit=1 << 26, contents=True, **options):
     """Start a node with a journal. Like real nodes with a journal, it has no direct connections."""
-    options.setdefault("extensions", SUPPORTED_EXTENSIONS - {"direct"})
+    options.setdefault("extensions", without("direct"))
     node = world.node(name, start=False, **options)
     driver = node.driver
     recorder = Recorder(path, node.host.profile, node.machine, contents=contents, limit=limit, clock=node.box.clock.now)

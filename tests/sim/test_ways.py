@@ -2,7 +2,7 @@
 
 import pytest
 
-from zyre.config import SUPPORTED_EXTENSIONS
+from tests.support.extensions import without
 from zyre.core.journal.checkpoint import freeze, thaw
 from zyre.endpoint import Endpoint
 from zyre.events import Evasive, Exit, Gap, ReliableWhisper, Whisper
@@ -151,7 +151,7 @@ def test_reliable_messages_survive_failures_at_any_moment(seed):
 
 
 @pytest.mark.parametrize(
-    "options", [{"interface": "wlan1"}, {"extensions": SUPPORTED_EXTENSIONS - {"direct"}}], ids=["interface", "zeromq"]
+    "options", [{"interface": "wlan1"}, {"extensions": without("direct")}], ids=["interface", "zeromq"]
 )
 def test_a_pair_with_one_usable_way_tries_nothing(options, monkeypatch):
     monkeypatch.delattr(SimTransport, "try_way")

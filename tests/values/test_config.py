@@ -5,6 +5,7 @@ from functools import partial
 import pytest
 
 import zyre
+from tests.support.extensions import without
 from zyre.config import (
     BASE_EXTENSIONS,
     DISCOVERY_PORT,
@@ -117,7 +118,7 @@ def test_wildcards_cannot_be_advertised(wildcard):
         ("", frozenset()),
         (" none ", frozenset()),
         (",".join(sorted(BASE_EXTENSIONS)), BASE_EXTENSIONS),
-        (" ".join(sorted(SUPPORTED_EXTENSIONS - {"memory"})), SUPPORTED_EXTENSIONS - {"memory"}),
+        (" ".join(sorted(without("memory"))), without("memory")),
     ],
 )
 def test_environment_selects_extensions(monkeypatch, variable, chosen):
@@ -134,7 +135,7 @@ def test_argument_overrides_the_environment(monkeypatch):
     assert chosen_extensions(BASE_EXTENSIONS) == BASE_EXTENSIONS
 
 
-@pytest.mark.parametrize("wanted", [["empty"], ["direct"], SUPPORTED_EXTENSIONS - {"chunk"}])
+@pytest.mark.parametrize("wanted", [["empty"], ["direct"], sorted(BASE_EXTENSIONS)[1:]])
 def test_a_part_of_the_base_set_is_refused_with_the_options(wanted):
     with pytest.raises(InvalidConfig, match=r"circuits, direct, durable, memory, roster.*extensions=\(\)"):
         chosen_extensions(wanted)

@@ -60,7 +60,7 @@ KINDS = {
 
 
 @pytest.mark.parametrize("name", KINDS)
-def test_nodes_of_earlier_versions_understand_each_message(name):
+def test_the_bytes_of_each_message_stay_the_same(name):
     meaning, data = KNOWN[name]
     codec = KINDS[name][1]
     message = codec.decode(bytes.fromhex(data))

@@ -542,10 +542,7 @@ class OwnNode:
         guests, so their shouts reach the bridge only if its node is a member itself."""
         with self._host.calling("bridge") as driver:
             plain = {
-                group
-                for peer in driver.roster
-                if peer.via is None and "services" not in peer.extensions
-                for group in peer.groups
+                group for peer in driver.roster if peer.via is None and not peer.extensions for group in peer.groups
             }
             for group in plain.intersection(groups) - driver.machine.own_groups:
                 driver.join(group)

@@ -29,7 +29,6 @@ from zyre.engine.network.routes import own_address_toward
 from zyre.errors import UsageError
 from zyre.peer_versions import speaks_other_protocol, upgrade_notice, versions_of
 from zyre.roster import Peer
-from zyre.services.sending import EXTENSION
 
 __all__ = ["examine_cluster", "examine_with"]
 
@@ -192,7 +191,7 @@ def examine_cluster(service: RemoteDiagnosis, seconds: float) -> Diagnosis:
     Blocks the calling thread. Raises NodeNotStarted, NodeStopped.
     """
     _begin(service)
-    if service.describe().local or EXTENSION not in service.host.machine.extensions:
+    if service.describe().local or not service.host.machine.extensions:
         own, roster = examine(service.host, seconds), service.host.roster
         return replace(own, findings=worst_first([*own, *_other_versions(roster)]), versions=versions_of(roster))
     service.station.keep_open(min(seconds, _MAX_NAT_WATCH_SECONDS))

@@ -44,7 +44,6 @@ from zyre.engine.doctor.doctor import reach
 from zyre.engine.network.dns_lookup import look_up
 from zyre.errors import DecodeError, InvalidEndpoint, NetworkError
 from zyre.identity import PeerId
-from zyre.services.sending import EXTENSION
 from zyre.support.system.selecting import ready_keys
 from zyre.wire.discovery.knock import QUESTION
 
@@ -274,7 +273,7 @@ class Inquiry:
             service.host.roster.identify(self._peer)  # raises InvalidPeer, which lists the peers with this name
         peer = service.host.roster.get(known) if (known := service.find(self._peer)) is not None else None
         if peer is not None:
-            self._able = peer.uuid if EXTENSION in peer.extensions else None
+            self._able = peer.uuid if peer.extensions else None
             endpoint = Endpoint.parse(peer.address)
             if endpoint.is_tcp and is_address(endpoint.host):
                 self._addresses[endpoint.host] = endpoint.port

@@ -33,7 +33,7 @@ from zyre.identity import PeerId
 from zyre.roster import Peer
 from zyre.services.machine import Frames
 from zyre.services.runtime import ServiceNode, runtime_of, service_of
-from zyre.services.sending import EXTENSION, send_outbox
+from zyre.services.sending import send_outbox
 from zyre.support.system.identifiers import boot_id
 from zyre.version import VERSION
 
@@ -82,7 +82,7 @@ class RemoteDiagnosis:
         this lock first.
         """
         self._arrived: deque[tuple[float, PeerId, Frames]] = deque(maxlen=_MAX_QUEUED_MESSAGES)
-        if EXTENSION in host.machine.extensions:
+        if host.machine.extensions:
             host.set_doctor(self._on_knocks, self._on_request)
 
     # -- information about this end ----------------------------------------------------------------------------------
@@ -132,7 +132,7 @@ class RemoteDiagnosis:
 
     def able_peers(self) -> Iterator[PeerId]:
         """The peers that understand messages of services."""
-        return (peer.uuid for peer in self.host.roster.nodes if EXTENSION in peer.extensions)
+        return (peer.uuid for peer in self.host.roster.nodes if peer.extensions)
 
     def has_network(self, addresses: Iterable[str]) -> bool:
         """Whether this computer has a working link over which the other node could be reached.

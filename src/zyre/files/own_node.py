@@ -24,7 +24,6 @@ from zyre.requests import outgoing_requests
 from zyre.services.circles import circles_of
 from zyre.services.meeting.absence import add_refusal
 from zyre.services.runtime import ServiceNode, runtime_of
-from zyre.services.sending import EXTENSION
 from zyre.wire.guests import NO_NODE_HEADER, ROUTE_HEADER
 from zyre.wire.services import FILES, MARK
 
@@ -208,7 +207,7 @@ class OwnNode:
     def is_ours(self, peer: PeerId) -> bool:
         """Whether a peer runs this package, and has not switched off its protocol extensions."""
         known = self.peers.get(peer)
-        return known is not None and EXTENSION in known.extensions
+        return known is not None and bool(known.extensions)
 
     def is_ready(self, peer: PeerId, timeout: float) -> bool:
         """Ask a peer's node to load its code for file transfers, and wait until it confirms this. Returns False after

@@ -29,7 +29,7 @@ from zyre.flight.wire import OFF
 from zyre.identity import PeerId
 from zyre.services.machine import Frames, ServiceMachine
 from zyre.services.runtime import ServiceNode, runtime_of, service_of
-from zyre.services.sending import EXTENSION, send_outbox
+from zyre.services.sending import send_outbox
 from zyre.services.work_thread import WorkThread
 from zyre.support.event_json import Record, json_line
 
@@ -140,7 +140,7 @@ class RecordingService:
         """Collect the recordings of all peers while the ``with`` block runs. They cover the past ``last`` seconds and
         the next ``following`` seconds.
         """
-        peers = [peer.uuid for peer in self._host.roster.nodes if EXTENSION in peer.extensions]
+        peers = [peer.uuid for peer in self._host.roster.nodes if peer.extensions]
         request = int.from_bytes(os.urandom(8))
         collector = Collector(request, peers, last, following, timeout, clock.now())
         with self._thread.lock:

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from numbers import Real
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
-from zyre.core.elections.lease_voting import FEATURE, LEADER
+from zyre.core.elections.lease_voting import LEADER
 from zyre.core.host import require_own_process
 from zyre.errors import GroupTimeout, InvalidConfig, InvalidType, LockTimeout, RecvTimeout
 from zyre.groups.changes import AsyncChanges, BaseChanges, Changes
@@ -83,7 +83,7 @@ class BaseGroup:
         _check_vote(size, lease)
         VoteLimit(self._node, "group.contest").require(self.name, size)
         self._node.join(self.name)
-        if FEATURE not in runtime_of(self._node).host.machine.extensions:
+        if not runtime_of(self._node).host.machine.extensions:
             _log.warning("%s cannot become the leader of %r: %s", self._node.name, self.name, NO_VOTE)
         runtime_of(self._node).host.claim(self.name, LEADER, lease, size)
 

@@ -5,7 +5,6 @@ Users of a node, such as ``web``, import them from here, so that they do not dep
 
 from __future__ import annotations
 
-from zyre.core.guests.messages import FEATURE as GUESTS_EXTENSION
 from zyre.core.host import PEER_POLL_INTERVAL as PEER_POLL_INTERVAL
 from zyre.core.peers.followers import (
     MAX_HEADER_BYTES,
@@ -20,7 +19,6 @@ from zyre.wire.extensions import application_headers
 from zyre.wire.services import WEB as WEB_SERVICE
 
 __all__ = [
-    "GUESTS_EXTENSION",
     "MAX_HEADER_BYTES",
     "MAX_PATTERNS",
     "NEVER",

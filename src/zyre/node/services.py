@@ -75,7 +75,7 @@ class Services:
         OnDemand(node, VITALS, _vitals)
         OnDemand(node, RECORDING, _recording)
         OnDemand(node, FILES, _files)
-        if "services" in node._host.machine.extensions:
+        if node._host.machine.extensions:
             diagnosis = OnDemand(node, DIAGNOSIS, _doctor)
             node._host.answer_doctor(diagnosis.start_soon)
 

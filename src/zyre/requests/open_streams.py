@@ -27,7 +27,6 @@ from weakref import WeakValueDictionary
 
 from zyre.core.effects import Intercepted
 from zyre.core.messaging.outcome import Outcome
-from zyre.core.messaging.reliable import EXTENSION as RELIABLE
 from zyre.errors import PeerGone, ZyreError
 from zyre.events import ReliableWhisper
 from zyre.fates import Fate
@@ -79,7 +78,7 @@ class Streams:
         host = self._calls.host
         if (known := host.roster.get(peer)) is None:
             return False
-        return known.via is not None or RELIABLE not in known.extensions or RELIABLE not in host.machine.extensions
+        return known.via is not None or not known.extensions
 
     def add_outgoing(self, stream: OutgoingStream) -> None:
         with self._lock:

@@ -26,7 +26,7 @@ from zyre.large_content import frames_of
 from zyre.roster import Peer, Roster
 from zyre.services.machine import REPLY_TIMEOUT, Frames, ServiceMachine, changed_groups
 from zyre.services.meeting.other_versions import OtherVersions
-from zyre.services.sending import EXTENSION, send_to, send_to_all
+from zyre.services.sending import send_to, send_to_all
 from zyre.support.signals import ShieldedLock
 from zyre.wire.services import MARK, is_service_message
 
@@ -395,7 +395,7 @@ class Runner(Generic[M]):
                 machine.peer_left(event.peer, event.group, now)
         else:  # an Enter event, or a Peer that was already connected when the service started
             peer = self._find(event.peer) if isinstance(event, Enter) else event
-            if peer is not None and EXTENSION in peer.extensions:
+            if peer is not None and peer.extensions:
                 members[peer.uuid] = peer.groups
                 machine.peer_entered(peer.uuid, peer.name, peer.groups, now)
             elif peer is not None:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Final
 
 from zyre.core.host import Host
 from zyre.errors import NodeNotStarted, NodeStopped
@@ -11,10 +10,7 @@ from zyre.identity import PeerId
 from zyre.services.machine import Frames, ServiceMachine
 from zyre.wire.services import MARK
 
-__all__ = ["EXTENSION", "send_outbox", "send_to", "send_to_all"]
-
-#: The protocol extension of peers that understand messages of services.
-EXTENSION: Final = "services"
+__all__ = ["send_outbox", "send_to", "send_to_all"]
 
 
 def send_to(host: Host, peer: PeerId, content: Frames) -> bool:

@@ -24,7 +24,7 @@ from zyre.events import Shout
 from zyre.identity import PeerId
 from zyre.roster import Peer
 from zyre.services.runtime import Runtime
-from zyre.services.sending import EXTENSION, send_to
+from zyre.services.sending import send_to
 from zyre.services.work_thread import WorkThread
 from zyre.support.patterns import selects_group
 from zyre.topics.backlog import Batch
@@ -95,7 +95,7 @@ class Retained:
     def begin(self, topic: str) -> None:
         """Hold back the replies for a topic while its next value is being shouted, so that no reply overtakes the
         shout. The caller must call ``end`` afterwards."""
-        if not self._has_header and EXTENSION in self._host.machine.extensions:
+        if not self._has_header and self._host.machine.extensions:
             self._host.set_header(HEADER, "1")
             self._has_header = True
         with self.lock:
@@ -210,7 +210,7 @@ class Retained:
 def _retains(peer: Peer | None) -> bool:
     """Whether a peer can be queried for retained values. A peer behind a bridge may have the header, too, but service
     messages do not cross bridges."""
-    return peer is not None and HEADER in peer.headers and peer.via is None and EXTENSION in peer.extensions
+    return peer is not None and HEADER in peer.headers and peer.via is None and bool(peer.extensions)
 
 
 def _batch_of(shout: Shout) -> Batch:

@@ -83,7 +83,7 @@ def _count_peers(machine: NodeMachine, with_details: bool) -> dict[PeerId, PeerC
             continue
         fates = machine.transfers.fates(record.peer) or Fates()
         lost = fates.lost + fates.expired + fates.refused
-        can_answer = "services" in record.extensions
+        can_answer = bool(record.extensions)
         public = record.to_public()
         peers[record.peer] = PeerCounts(public.link, received, fates.offered, lost, can_answer, public.relay)
     return peers

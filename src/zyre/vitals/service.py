@@ -19,7 +19,7 @@ from zyre.identity import PeerId
 from zyre.roster import Roster
 from zyre.services.machine import Frames, ServiceMachine
 from zyre.services.runtime import ServiceNode, runtime_of, service_of
-from zyre.services.sending import EXTENSION, send_outbox
+from zyre.services.sending import send_outbox
 from zyre.services.work_thread import WorkThread
 from zyre.support.closing import Closing
 from zyre.vitals.measuring import Measuring
@@ -103,7 +103,7 @@ class VitalsService:
         roster = self._host.roster
         if roster is not self._roster:
             self._roster = roster
-            self._able = {peer.uuid for peer in roster.nodes if EXTENSION in peer.extensions}
+            self._able = {peer.uuid for peer in roster.nodes if peer.extensions}
         now, able = self._clock(), self._able
         if self.is_large(roster):
             opened = self._opened if self._opened in able else None

@@ -1,4 +1,4 @@
-"""The messages CHUNK, CHUNKED and WHOLE: large messages, for peers that support the extension ``chunk``.
+"""The messages CHUNK, CHUNKED and WHOLE: large messages, for peers with extensions.
 
 Specified in docs/reference/protocol/wire-delivery.md.
 """

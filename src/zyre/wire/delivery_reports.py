@@ -1,4 +1,4 @@
-"""The messages TALLY and TALLIED: reports about how many messages have arrived, for peers with the extension ``tally``.
+"""The messages TALLY and TALLIED: reports about how many messages have arrived, for peers with extensions.
 
 Specified in docs/reference/protocol/wire-delivery.md.
 """

@@ -3,7 +3,8 @@
 import pytest
 
 from tests.core.rig import Rig, fates
-from zyre.config import SUPPORTED_EXTENSIONS, Limits, NodeConfig
+from tests.support.extensions import without
+from zyre.config import Limits, NodeConfig
 from zyre.core.effects import LinkBlocked, LinkWritable, Send
 from zyre.core.messaging.outcome import Outcome
 from zyre.core.peers.outqueue import window_of
@@ -15,7 +16,7 @@ from zyre.wire import bundle
 
 PLAIN = ()
 #: The sender in these tests has no direct connections: they lose nothing, and add messages of their own.
-ZEROMQ = SUPPORTED_EXTENSIONS - {"direct", "durable"}
+ZEROMQ = without("direct", "durable")
 MANY = [b"text %d" % number for number in range(20)]
 
 

@@ -3,7 +3,8 @@
 import pytest
 
 from tests.core.rig import Rig, fates
-from zyre.config import SUPPORTED_EXTENSIONS, Limits, NodeConfig, Timing
+from tests.support.extensions import without
+from zyre.config import Limits, NodeConfig, Timing
 from zyre.core.peers.outqueue import byte_window_of
 from zyre.events import Shout, Whisper
 from zyre.sim import World
@@ -20,7 +21,7 @@ def pair(extensions=None):
 
 
 #: A peer without direct connections, which lose nothing.
-ZEROMQ = tuple(SUPPORTED_EXTENSIONS - {"direct", "durable"})
+ZEROMQ = tuple(without("direct", "durable"))
 
 
 def test_arrived_messages_are_confirmed():

@@ -4,7 +4,7 @@ import pytest
 
 import zyre
 from tests.newest.test_real_nodes import contents, film, frame
-from zyre.config import SUPPORTED_EXTENSIONS
+from tests.support.extensions import without
 from zyre.core.journal.checkpoint import freeze, thaw
 from zyre.core.peers.congestion import CongestionWindow
 from zyre.core.peers.outqueue import OutQueue, Waiting
@@ -31,9 +31,9 @@ def frames(*numbers):
     return [frame(number)[:5] for number in range(*numbers)]
 
 
-@pytest.mark.parametrize("without", [set(), {"direct"}], ids=["direct", "zeromq"])
-def test_requests_pass_old_frames_in_their_order(lan, without):
-    camera, viewer = pair(lan, extensions=SUPPORTED_EXTENSIONS - without)
+@pytest.mark.parametrize("left_out", [(), ("direct",)], ids=["direct", "zeromq"])
+def test_requests_pass_old_frames_in_their_order(lan, left_out):
+    camera, viewer = pair(lan, extensions=without(*left_out))
     lan.stall(viewer, 2)
     film(camera, 20, SIZE)
     camera.whisper(viewer, "plain")

@@ -7,7 +7,7 @@ import pytest
 
 from tests.sim.recorded import record
 from tests.sim.test_sparse_histories import play
-from zyre.config import SUPPORTED_EXTENSIONS
+from tests.support.extensions import without
 from zyre.core.overlay.copies import COPY_RETENTION
 from zyre.core.overlay.stream import stream_of
 from zyre.engine.security.authority import Authority
@@ -269,7 +269,7 @@ def test_all_follow_new_permissions(cluster, liar):
 
 
 def test_a_member_without_the_extension_sees_all(cluster, victim):
-    cluster.add("earlier", extensions=SUPPORTED_EXTENSIONS - {"roster"})
+    cluster.add("outsider", extensions=without("roster"))
     cluster.agree()
     shout_and_hear(cluster, victim, cluster.world.alive)
 

@@ -4,7 +4,8 @@ import random
 
 import pytest
 
-from zyre.config import SUPPORTED_EXTENSIONS, Limits, NodeConfig
+from tests.support.extensions import without
+from zyre.config import Limits, NodeConfig
 from zyre.core.effects import FewDescriptors, LinkFailed, LinkLost, PeerRefused
 from zyre.core.journal.checkpoint import freeze, thaw
 from zyre.events import Collision, Evasive, Exit, Join, Leave, Updated
@@ -218,7 +219,7 @@ def test_a_change_of_headers_and_groups_causes_one_event_at_each_node():
 
 
 @pytest.mark.full
-@pytest.mark.parametrize("extensions", [(), SUPPORTED_EXTENSIONS - {"roster"}], ids=["plain", "earlier version"])
+@pytest.mark.parametrize("extensions", [(), without("roster")], ids=["plain", "without roster"])
 def test_a_peer_without_the_roster_sees_all_and_is_seen_by_all(extensions):
     cluster = Cluster().settled()
     outsider = cluster.add("outsider", extensions=extensions)

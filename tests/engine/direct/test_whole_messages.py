@@ -8,9 +8,9 @@ import pytest
 import zyre
 from tests.engine.direct.helpers import SECRET, connected
 from tests.engine.helpers import meet_all
+from tests.support.extensions import without
 from tests.support.nodes import expect, maker, until
 from tests.support.patience import PATIENCE
-from zyre.config import SUPPORTED_EXTENSIONS
 from zyre.core.messaging import link_speed
 from zyre.engine.direct import opening
 from zyre.sim.replay import Replay
@@ -29,7 +29,7 @@ def test_a_flood_goes_whole_survives_a_break_and_is_replayed(secret, monkeypatch
     monkeypatch.setattr(link_speed, "_FAST_WINDOW_SECONDS", PATIENCE)
     monkeypatch.setattr(opening, "is_own_user", lambda _: False)
     config = zyre.NodeConfig(timing=zyre.Timing(send_patience=PATIENCE))
-    extensions = SUPPORTED_EXTENSIONS - {"memory", "durable"}
+    extensions = without("memory", "durable")
     with maker(interface="va", secret=secret, extensions=extensions, config=config) as start:
         alice, bob = (start(name, journal=tmp_path / name, journal_contents=False) for name in ("alice", "bob"))
         meet_all(alice, bob)

@@ -13,9 +13,9 @@ import pytest
 import zyre
 from tests.engine.direct.helpers import SECRET, connected, connection_of
 from tests.engine.memory.helpers import SHARED, frame, mappings, place_of, shared_bytes, sharing, whispered
+from tests.support.extensions import without
 from tests.support.nodes import drain, expect, in_threads, maker, meeting, until
 from tests.support.patience import PATIENCE
-from zyre.config import SUPPORTED_EXTENSIONS
 from zyre.engine.memory import borrower, pool, shared_memory
 from zyre.engine.sending import batching
 from zyre.sim.replay import Replay
@@ -259,7 +259,7 @@ def test_journals_of_both_ends_replay(tmp_path, floods):
 
 def test_a_node_without_the_extension_uses_the_socket():
     with maker(interface="lo") as make:
-        alice, bob = make("alice"), make("bob", extensions=SUPPORTED_EXTENSIONS - {"memory"})
+        alice, bob = make("alice"), make("bob", extensions=without("memory"))
         alice.wait_for(bob, PATIENCE)
         connected(alice, bob)
         assert not any(place_of(whispered(alice, bob, frame(number)).view[0]) for number in range(20))

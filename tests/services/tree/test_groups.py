@@ -6,8 +6,8 @@ import pytest
 
 import zyre
 from tests.services.tree.history import KINDS, Agreed, Group, Log, State
+from tests.support.extensions import without
 from tests.support.nodes import drain
-from zyre.config import SUPPORTED_EXTENSIONS
 from zyre.core.overlay.exchange import Exchange
 from zyre.core.overlay.overload import OverloadDetector
 from zyre.services.circles import circles_of
@@ -19,7 +19,7 @@ from zyre.wire.services import CLOCK
 
 pytestmark = pytest.mark.slow
 each_kind = pytest.mark.parametrize("kind", KINDS)
-WITHOUT_ROSTER = SUPPORTED_EXTENSIONS - {"roster"}
+WITHOUT_ROSTER = without("roster")
 
 
 @pytest.fixture

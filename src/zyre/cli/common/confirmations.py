@@ -41,7 +41,7 @@ def wait_for_confirmations(
     ``links_of`` before the first message was sent.
     """
     peers = list(peers)
-    able = [peer for peer in peers if "tally" in peer.extensions and not peer.uuid.via and peer.link != "on demand"]
+    able = [peer for peer in peers if peer.extensions and not peer.uuid.via and peer.link != "on demand"]
     with runtime_of(node).host.calling("sync") as driver:
         driver.ask_for_reports([peer.uuid for peer in able])
     skip_events(node, FAREWELL_DELAY)

@@ -57,7 +57,7 @@ def services_of(node: zyre.Node, peers: Sequence[zyre.Peer]) -> dict[str, list[z
     Nodes announce their functions in a header, but not their other services. The names of these appear only in a node's
     statistics (vitals), so we request those.
     """
-    asked = [peer for peer in peers if "services" in peer.extensions and peer.via is None]
+    asked = [peer for peer in peers if peer.extensions and peer.via is None]
     with Watch(node) as watch:
         if watch.is_partial and len(asked) > MAX_WATCHED_PEERS:
             warn(

@@ -51,7 +51,7 @@ def _reason(entry: Entry) -> str:
         return "This peer is a guest of another node, and has no counters."
     if notice := upgrade_notice([entry.peer]):
         return f"No counters: {notice}."
-    if "services" not in entry.peer.extensions:
+    if not entry.peer.extensions:
         return "This node uses another implementation of the protocol, which has no counters."
     return "No counters yet."
 

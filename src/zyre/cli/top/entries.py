@@ -39,7 +39,7 @@ class Entry:
     @property
     def can_answer(self) -> bool:
         """Whether this peer can report its counters."""
-        return self.peer.via is None and "services" in self.peer.extensions
+        return self.peer.via is None and bool(self.peer.extensions)
 
     @cached_property
     def name(self) -> str:

@@ -40,10 +40,8 @@ from zyre.wire.extensions import decode_extension, encode_extension
 if TYPE_CHECKING:
     from zyre.core.elections.polling.campaigns import Campaigns
 
-__all__ = ["FEATURE", "LEADER", "Leases", "LockFreed", "LockTaken", "longest_handover"]
+__all__ = ["LEADER", "Leases", "LockFreed", "LockTaken", "longest_handover"]
 
-#: The protocol extension of nodes that vote.
-FEATURE: Final = "leases"
 #: A holder renews its lease this many times within the lease's duration. Failed requests are retried at the same rate.
 _REQUESTS_PER_LEASE: Final = 3
 #: Longest time in seconds to wait for votes, however long the lease is.

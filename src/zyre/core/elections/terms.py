@@ -1,6 +1,6 @@
 """Terms of elected leaders: numbers that increase with each election, so that programs can recognise an old leader.
 
-libzyre's election (election.py) has no terms. Nodes with the protocol extension ``terms`` send these additional
+libzyre's election (election.py) has no terms. Nodes with extensions send these additional
 messages:
 
 - SEEN: a member tells a candidate the highest term that it knows.

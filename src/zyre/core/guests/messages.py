@@ -11,7 +11,7 @@ they are in the group.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
-from typing import Any, Final
+from typing import Any
 
 from zyre.core.dispatch import Dispatch, ForGuests
 from zyre.core.effects import DeliverEvents
@@ -31,10 +31,7 @@ from zyre.wire.bundle import Content
 from zyre.wire.guests import SENDER, RelayedShout, RelayedWhisper, encode
 from zyre.wire.services import is_service_message, stays_in_network
 
-__all__ = ["FEATURE", "GuestMessages"]
-
-#: The protocol extension of peers that understand messages about guests.
-FEATURE: Final = "services"
+__all__ = ["GuestMessages"]
 
 
 class GuestMessages(Component):

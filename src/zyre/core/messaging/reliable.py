@@ -41,7 +41,6 @@ from zyre.wire.reliable import ANSWER, GAP, LAST, Ack
 
 __all__ = ["Reliable"]
 
-EXTENSION: Final = "reliable"
 #: Time in seconds for which an acknowledgement is delayed, to combine it with later ones. The first acknowledgement
 #: after a pause is sent at once.
 _ACK_DELAY: Final = 0.01

@@ -193,7 +193,7 @@ class Keyring:
         """Return the members of the hosts' group that haven't sent their marks yet. We must assume that each is a host
         that is just busy."""
         members = self._node.peers.in_group(GROUP)
-        return [peer for peer in members if peer.uuid not in exchange.heard and "services" in peer.extensions]
+        return [peer for peer in members if peer.uuid not in exchange.heard and peer.extensions]
 
     def _sync(self) -> None:
         """Synchronise the issued and revoked keys with the disk and the other hosts now. Raises StoreError."""

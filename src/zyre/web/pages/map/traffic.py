@@ -19,7 +19,6 @@ from zyre.events import Event, Exit, Join, Shout
 from zyre.guests import Guest
 from zyre.guests.fields import is_internal
 from zyre.node.node import Node
-from zyre.node.protocol import GUESTS_EXTENSION
 
 __all__ = ["COUNTER", "Traffic"]
 
@@ -53,7 +52,7 @@ class Traffic:
 
     def _join(self, event: Join) -> None:
         peer = self._node.peers.get(event.peer)
-        if peer is not None and peer.via is None and GUESTS_EXTENSION not in peer.extensions:
+        if peer is not None and peer.via is None and not peer.extensions:
             self._node.join(event.group)
         if event.group not in self._counter.groups:
             try:
