@@ -31,6 +31,7 @@ from zyre.large_content import frames_of
 from zyre.roster import Roster
 from zyre.statistics import Statistics
 from zyre.support.environment import from_environment
+from zyre.support.token_bucket import TokenBucket
 
 if TYPE_CHECKING:
     from zyre.engine.receiving.event_queue import EventQueue
@@ -150,10 +151,8 @@ class FlightRecorder:
         """Estimated memory of the newest segment, in bytes."""
         self._max_bytes = 0
         """Largest memory in bytes for all segments of this recorder."""
-        self._tokens = 0.0
-        """The token bucket: how many bytes of messages may still be recorded. ``_refill_tokens`` tops it up when it
-        runs out.
-        """
+        self._bucket = TokenBucket(0, 0)
+        """Limits the bytes of messages that are recorded. ``_begin_segment`` sets its rate and size."""
         self.paused_until = 0.0
         """Until this time, messages are only counted."""
         self.skipped = 0
@@ -163,9 +162,10 @@ class FlightRecorder:
         _open[self._number] = None
         weakref.finalize(self, _open.pop, self._number, None).atexit = False
         recent_warnings.watch()
-        now = self._filled_at = clock.now()
+        now = clock.now()
         self._begin_segment(now, None)
-        self._tokens = self._max_bytes / _BURST_DIVISOR
+        self._bucket.tokens = self._bucket.burst
+        self._bucket.pause(now)  # the bucket refills from now on
         self.alarm.set(now + _SNAPSHOT_INTERVAL)
 
     # -- called by the event queue, with the node's lock held --------------------------------------------------------
@@ -182,10 +182,10 @@ class FlightRecorder:
         elif now < self.paused_until:
             self.skipped += messages
         # ``_add_all``, inlined
-        elif nbytes <= _MAX_MESSAGE_BYTES and self._tokens > 0 and not self.skipped:
+        elif nbytes <= _MAX_MESSAGE_BYTES and self._bucket.tokens > 0 and not self.skipped:
             self._entries.append((now, items))
             nbytes += _ENTRY_OVERHEAD_BYTES
-            self._tokens -= nbytes
+            self._bucket.tokens -= nbytes
             self._weight += nbytes
             if self._weight * _SEGMENTS_PER_HISTORY > self._max_bytes:
                 self._begin_segment(now, None)
@@ -212,14 +212,14 @@ class FlightRecorder:
 
     def _add_all(self, items: list[Any], messages: int, nbytes: int, now: float) -> None:
         """Record these messages as one entry or, if the token bucket is empty, only count them."""
-        if self._tokens <= 0 and not self._refill_tokens(now):
+        if self._bucket.tokens <= 0 and not self._refill_tokens(now):
             self.skipped += messages
             return
         if self.skipped:
             self._note_skipped(now)
         self._entries.append((now, items))
         nbytes += _ENTRY_OVERHEAD_BYTES
-        self._tokens -= nbytes
+        self._bucket.tokens -= nbytes
         self._weight += nbytes
         if self._weight * _SEGMENTS_PER_HISTORY > self._max_bytes:
             self._begin_segment(now, None)
@@ -245,13 +245,13 @@ class FlightRecorder:
                 if is_bundle
                 else sum(map(len, item.content if type(item) is Whisper else frames_of(item)))
             )
-            if (self._tokens <= 0 and not self._refill_tokens(now)) or (is_bundle and size > _MAX_BUNDLE_BYTES):
+            if (self._bucket.tokens <= 0 and not self._refill_tokens(now)) or (is_bundle and size > _MAX_BUNDLE_BYTES):
                 self.skipped += item.messages if is_bundle else 1
                 continue
             if size > _MAX_MESSAGE_BYTES and not is_bundle:
                 item, size = _begin_of(item, size), _PREFIX_BYTES
             size += _ENTRY_OVERHEAD_BYTES
-            self._tokens -= size
+            self._bucket.tokens -= size
             self._weight += size
             kept.append(item)
         if kept:
@@ -270,14 +270,10 @@ class FlightRecorder:
         """
         if now < self.paused_until:
             return False
-        self._tokens = min(
-            self._tokens + (now - self._filled_at) * self._max_bytes / _MIN_HISTORY_SECONDS,
-            self._max_bytes / _BURST_DIVISOR,
-        )
-        self._filled_at = now
-        if self._tokens <= 0:
+        is_empty = self._bucket.pause(now) > 0
+        if is_empty:
             self.paused_until = now + _SKIP_SECONDS
-        return self._tokens > 0
+        return not is_empty
 
     def _note_skipped(self, now: float) -> None:
         self._entries.append((now, [Skipped(self.skipped)]))
@@ -295,6 +291,7 @@ class FlightRecorder:
         state = self.driver.roster, machine.own_groups, dict(machine.headers)
         segments.append(Segment(now, *state, counters, self._entries))
         self._max_bytes = _MAX_MEMORY_BYTES // max(1, len(_open))
+        self._bucket.rate, self._bucket.burst = self._max_bytes / _MIN_HISTORY_SECONDS, self._max_bytes / _BURST_DIVISOR
         weight = sum(segment.weight for segment in segments)
         while len(segments) > 1 and (weight > self._max_bytes or segments[1].started < now - _MAX_HISTORY_SECONDS):
             weight -= segments.popleft().weight
