@@ -32,6 +32,7 @@ from zyre.cli.common.waiting import let_others_answer
 from zyre.cli.data_and_work.job_results import ResultFiles
 from zyre.jobs import JobFailed, JobInfo, Jobs
 from zyre.jobs.values import STATES, parse_id
+from zyre.peer_versions import upgrade_advice
 from zyre.services.runtime import runtime_of
 from zyre.support.event_json import content_record, timestamp
 from zyre.support.folders.left_out import LeftOut, reason_of
@@ -427,7 +428,7 @@ def _find_members(node: zyre.Node, queue: Jobs, timeout: float, store: str | Non
         and store is None
     ):
         why = f"no program with jobs is in the group {queue.group!r}; waited {timeout:g} s"
-        raise NoResult(with_refusal(node, why))
+        raise NoResult(with_refusal(node, why + upgrade_advice(node.peers_in(queue.group))))
     known = len(node.peers_in(queue.group))
     let_others_answer(node, queue.group, timeout, settle=0)
     # More members have connected. Their job service announces itself a moment after their node, so wait for it.
