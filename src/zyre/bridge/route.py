@@ -19,9 +19,10 @@ from zyre.bridge.wire import FarPeer
 from zyre.core.admission.hello import is_group
 from zyre.core.peers.followers import PATTERNS_HEADER, format_patterns, read_patterns
 from zyre.identity import PeerId
+from zyre.peer_versions import speaks_other_protocol
 from zyre.roster import Peer
 from zyre.support.patterns import matches
-from zyre.wire.guests import BROKER, NO_NODE_HEADER, ROUTE_HEADER
+from zyre.wire.guests import BROKER, NO_NODE_HEADER, OTHER_PROTOCOL_HEADER, ROUTE_HEADER
 
 __all__ = [
     "MAX_HOPS",
@@ -220,6 +221,8 @@ def offered(
         headers = {name: value for name, value in shown.items() if name != ROUTE_HEADER}
         if peer.via is not None and not route:
             headers.setdefault(NO_NODE_HEADER, "1")
+        if speaks_other_protocol(peer):
+            headers[OTHER_PROTOCOL_HEADER] = f"{peer.protocol} {peer.version}"
         found[peer.uuid] = FarPeer(0, PeerId(peer.uuid[:]), peer.name, headers, groups, route)
     return found
 

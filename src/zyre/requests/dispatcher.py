@@ -415,7 +415,8 @@ class Calls:
     def _refusal_of_protocol(self, peer: PeerId, ask: Ask) -> Fault | None:
         """The error for a request, if its sender speaks another protocol. We report it as an exception of the service,
         because a caller shows the text of that at once, whereas it would retry a request that was refused as busy."""
-        record = self.host.machine.directory.by_id.get(peer)  # None for this node and for guests
+        machine = self.host.machine
+        record = machine.directory.by_id.get(peer) or machine.guests.table.by_id.get(peer)  # None for this node
         if record is None or not speaks_other_protocol(sender := record.to_public()):
             return None
         return Fault(ask.id, Reason.RAISED, _OTHER_PROTOCOL, f"nothing was executed{upgrade_advice([sender])}")

@@ -12,14 +12,15 @@ from typing import Annotated, Final, NamedTuple, TypeAlias
 
 from zyre.errors import DecodeError
 from zyre.wire.codec import Codec, Dictionary, Layout, Number1, Number4, Number8, ShortStr, raw
+from zyre.wire.extensions import VERSION_HEADER, told_version
 from zyre.wire.fields import Cursor
 from zyre.wire.services import MARK, RELAY
 
 __all__ = [
     "ALONE", "BROKER", "CHANGE", "CODEC", "DEVICE", "FIRST", "GUEST", "JSON_HEADER", "LAST", "LOST", "MESSAGE_MARK",
-    "MOVED", "NO_NODE_HEADER", "ROUTE_HEADER", "SENDER", "WANTS_ALL", "Gone", "GuestState", "Guests", "Message",
-    "Noted", "RelayedShout", "RelayedWhisper", "SiteNews", "decode", "decode_guest", "encode", "frames_before_content",
-    "is_far",
+    "MOVED", "NO_NODE_HEADER", "OTHER_PROTOCOL_HEADER", "ROUTE_HEADER", "SENDER", "WANTS_ALL", "Gone", "GuestState",
+    "Guests", "Message", "Noted", "RelayedShout", "RelayedWhisper", "SiteNews", "decode", "decode_guest", "encode",
+    "frames_before_content", "is_far", "other_protocol",
 ]  # fmt: skip
 
 MESSAGE_MARK: Final = MARK + bytes((RELAY,))
@@ -35,6 +36,11 @@ ROUTE_HEADER: Final = "X-BRIDGES"
 NO_NODE_HEADER: Final = "X-GUEST"
 #: Value of this header for a message broker, and for the peers that are reached through one.
 BROKER: Final = "broker"
+
+#: Header that marks a node whose protocol differs from that of its bridge, so that the nodes in other networks give it
+#: no service either. The value is the number of its protocol, a space, and its version of zyre.
+OTHER_PROTOCOL_HEADER: Final = "X-OTHER-PROTOCOL"
+_MAX_PROTOCOL_DIGITS: Final = 4
 
 #: Header that marks a page or a device, which cannot read the format for arrays. Programs do not see it.
 JSON_HEADER: Final = "X-ZYRE-JSON"
@@ -218,3 +224,12 @@ def decode_guest(frame: bytes, longest: int) -> GuestState:
     if len(frame) > longest:
         raise DecodeError(f"the description of a guest takes {len(frame)} bytes; the limit is {longest}")
     return GUEST.decode(frame)
+
+
+def other_protocol(headers: Mapping[str, str]) -> tuple[int, str]:
+    """Return the protocol number and the version in a guest's ``OTHER_PROTOCOL_HEADER``, or ``(0, "")`` if the header
+    is missing or malformed."""
+    number, _, version = headers.get(OTHER_PROTOCOL_HEADER, "").partition(" ")
+    if not (number.isdecimal() and len(number) <= _MAX_PROTOCOL_DIGITS):
+        return 0, ""
+    return int(number), told_version({VERSION_HEADER: version})

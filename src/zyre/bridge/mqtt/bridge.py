@@ -1,6 +1,6 @@
 """Connects groups of a cluster with an MQTT broker.
 
-The bridge needs MQTT 5, because older versions have no user properties for the sender and number of a message. A group
+The bridge needs MQTT 5, because MQTT 3 has no user properties for the sender and number of a message. A group
 gets a message once, even if several of its topics match. Retained messages are passed on when the bridge starts, but
 not again after a restart of the broker.
 

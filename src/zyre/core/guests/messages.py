@@ -21,11 +21,13 @@ from zyre.core.guests.retransmission import RetransmissionBuffer, SentMessage, S
 from zyre.core.guests.table import GuestRecord, GuestTable, shout_of, whisper_of
 from zyre.core.messaging.outcome import Outcome
 from zyre.core.part import Component, Shared
+from zyre.core.peers.followers import is_for_followers
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.peers.reach import Reach
 from zyre.errors import DecodeError
 from zyre.events import Event, new_shout, new_whisper
 from zyre.identity import PeerId
+from zyre.version import PROTOCOL
 from zyre.wire import zre
 from zyre.wire.bundle import Content
 from zyre.wire.guests import SENDER, RelayedShout, RelayedWhisper, encode
@@ -282,6 +284,8 @@ class GuestMessages(Component):
         for record in members.values():
             if record.extensions:
                 outcome = self._relay(record, message, content)
+            elif record.protocol not in (0, PROTOCOL) and not is_for_followers((content,)):
+                continue  # this shout is a request, which a node with another protocol would execute
             elif is_new:
                 outcome = self._delivery.offer(record, zre.SHOUT, zre.encode_shout(group), content)
             else:

@@ -21,7 +21,7 @@ from zyre.identity import GuestId, PeerId
 from zyre.roster import Peer
 from zyre.support.frozen_dict import FrozenDict
 from zyre.wire.bundle import Content
-from zyre.wire.guests import BROKER, JSON_HEADER, NO_NODE_HEADER, ROUTE_HEADER, GuestState, is_far
+from zyre.wire.guests import BROKER, JSON_HEADER, NO_NODE_HEADER, ROUTE_HEADER, GuestState, is_far, other_protocol
 from zyre.wire.services import is_service_message
 
 __all__ = ["GuestRecord", "GuestTable", "shout_of", "whisper_of"]
@@ -79,7 +79,10 @@ class GuestRecord:
 
     def to_public(self) -> Peer:
         """The guest as programs see it in ``node.peers``: like any other peer."""
-        return Peer(self.peer, self.name, self.address, self.headers, self.groups, "gateway")
+        protocol, version = other_protocol(self.headers)
+        return Peer(
+            self.peer, self.name, self.address, self.headers, self.groups, "gateway", version=version, protocol=protocol
+        )
 
 
 class GuestTable(Component):
