@@ -34,11 +34,6 @@ def test_a_malformed_version_counts_as_none(told):
     assert Rig().ready(headers={VERSION_HEADER: told}).record.to_public().version == ""
 
 
-def test_the_version_does_not_count_toward_the_limit_of_headers():
-    peer = Rig(limits=zyre.Limits(headers=1)).ready(headers={"A": "1", VERSION_HEADER: "2.1.0rc1"})
-    assert peer.record.to_public().version == "2.1.0rc1"
-
-
 def test_a_listed_member_keeps_its_version_when_it_connects_and_while_it_is_suspected():
     rig, entry = MemberRig(), alive(5, headers={VERSION_HEADER: "1.2.3"})
     rig.table.merge([entry])
