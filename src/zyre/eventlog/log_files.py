@@ -57,7 +57,7 @@ class LogFiles(RecordFile):
         self._lived = LivedTime(folder / "lived", clock)
         self._files: list[LogFile] = []
         self._number = 0
-        self._earlier = 0
+        self._last_restored = 0
         """The number of the last file of earlier runs."""
         self._is_new = False
         """Whether a file was created after the last sync, so that the folder must be synced, too."""
@@ -70,7 +70,7 @@ class LogFiles(RecordFile):
         # A pause between two runs ages the records by at most half of their age limit.
         self._lived.load(age / 2)
         paths = sorted(path for path in self.folder.glob(f"*.{self._ending}") if path.stem.isdecimal())
-        self._earlier = self._number = max((int(path.stem) for path in paths), default=0)
+        self._last_restored = self._number = max((int(path.stem) for path in paths), default=0)
         return paths
 
     def _has_title(self, path: Path, data: bytes, readable: int) -> bool:
@@ -95,7 +95,7 @@ class LogFiles(RecordFile):
     def _sizes(self, is_closing: bool) -> dict[str, int]:
         sizes = {}
         for path in (file.path for file in self._files):
-            if int(path.stem) <= self._earlier:
+            if int(path.stem) <= self._last_restored:
                 sizes[path.name] = self._closed_sizes.get(path.name, 0)
             elif is_closing:
                 sizes[path.name] = path.stat().st_size

@@ -28,12 +28,12 @@ class KeptReceipts:
 
     def __init__(self) -> None:
         self.token = _Token()
-        self._earlier: WeakSet[_Token] = WeakSet()
+        self._old_tokens: WeakSet[_Token] = WeakSet()
 
     def exist(self) -> bool:
-        self._earlier.add(self.token)
+        self._old_tokens.add(self.token)
         self.token = _Token()
-        return bool(self._earlier)
+        return bool(self._old_tokens)
 
 
 class Receipt:

@@ -188,7 +188,7 @@ class Inbox:
         origin: str = "",
         modes: Sequence[int] = (),
     ) -> Path:
-        """Rename the received file from its hidden name to ``name``. An earlier version from the server is replaced.
+        """Rename the received file from its hidden name to ``name``. An older copy from the server is replaced.
         Any other file with this name is kept, and renamed with a number. Returns the path. Raises OSError,
         DecodeError."""
         if self._part is None:  # an empty file has no parts

@@ -92,7 +92,7 @@ def take_name(part: str, path: str, entry: Entry | None = None, former: str = ""
     If ``path`` is taken by a file with the same content (``entry`` describes the original), only that file stays. If it
     is taken by a different file, a number is added to the name. If the disk rejects the name, a similar one is used.
 
-    If this transfer has already written an earlier version of the file to ``path``, ``former`` is the hidden name that
+    If this transfer has already written an older copy of the file to ``path``, ``former`` is the hidden name that
     this version had. It is replaced and goes into the trash of ``inbox``, unless a user has edited it. Raises OSError.
     """
     if former and entry is not None and _is_version(path, former, entry):

@@ -62,7 +62,7 @@ class PartialFile:
         self.part = path.with_name(hidden_name(entry))
         self._journal = self.part.with_suffix(".json")
         self.former = ""
-        """The hidden name of an earlier version that this transfer has written to ``path``; see ``take_name``."""
+        """The hidden name of an older copy that this transfer has written to ``path``; see ``take_name``."""
         self.inbox: Path | None = None
         self._guard = threading.Lock()
         self._syncing = threading.Lock()

@@ -215,7 +215,7 @@ class Trash:
         latest = {file.path: file for file, is_here in history if is_here}
         for file, is_here in {pair[0].path: pair for pair in history}.values():
             # If the disk was full, the latest version may have been removed from the trash. Report that, because the
-            # file then stays missing or is restored in an older version.
+            # file then stays missing or is restored with older content.
             is_lost = not is_here and file.kind == "deleted" and not notes.was_restored(file)
             if is_lost and not os.path.lexists(self._place(file)):
                 problems[file.path] = "only an earlier version is left" if file.path in latest else _GONE
