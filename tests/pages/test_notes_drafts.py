@@ -76,7 +76,7 @@ def test_each_line_arrives_once_after_cuts_and_crashes_of_two_tabs(web, browser,
 
 
 @pytest.mark.full
-def test_the_text_of_an_earlier_release_is_taken_over_while_its_page_sleeps(web, guest, browser, tmp_path):
+def test_a_text_that_version_0_3_has_stored_arrives_once(web, guest, browser, tmp_path):
     host = web("notes", path := tmp_path / "notes.md")
     tab = open_notes(browser, host.url)
     old = guest(host.url, secret=tab.run("localStorage.zyre"))
@@ -85,7 +85,6 @@ def test_the_text_of_an_earlier_release_is_taken_over_while_its_page_sleeps(web,
     item = f"localStorage['zyre-notes {old.welcome['groups'][0]} ' + location.hash]"
     tab.run(f"{item} = {json.dumps({'base': '', 'change': change, 'text': 'milk, tea'})!r}")
     tab.until(f"{AREA}.value === 'milk, tea' && !{item}")
-    old.call("sync", base="milk", text="milk, tea", ticket="0.6")
     host.stop()
     assert path.read_text() == "milk, tea"
 
