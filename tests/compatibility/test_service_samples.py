@@ -135,7 +135,6 @@ def test_half_a_film_is_continued(stored, tmp_path, port):
 
 def test_shared_folders_remember_what_was_deleted_and_changed(stored, port):
     """The hall was switched off while the desk deleted one file and changed another one."""
-    pytest.importorskip("pathspec", reason="the extra share is not installed")
     folder = stored / "share"
     with (
         zyre.Node("desk", port=port, interface="lo") as desk,
