@@ -24,7 +24,7 @@ from click.testing import CliRunner
 from PIL import Image
 from tests.cli.command import Command
 from tests.compatibility import answers, interface
-from tests.compatibility.test_samples import run
+from tests.compatibility.test_samples import SAMPLES, run
 from tests.devices.boards import Process, compile_module, start_board
 from tests.docs import programs
 from tests.docs import test_docs as manual
@@ -313,7 +313,7 @@ def scripts_in(page):
 
 
 #: The elements and names that the blocks take for granted.
-SURROUNDINGS = """<!doctype html><button></button><ul></ul><img>
+SURROUNDINGS = """<!doctype html><button></button><ul></ul><img><input id="topic">
 <script type="importmap">{"imports": {"zyre": "./zyre.js"}}</script>
 <script type="module">
   import { join } from "zyre";
@@ -321,7 +321,8 @@ SURROUNDINGS = """<!doctype html><button></button><ul></ul><img>
   window.onerror = window.alert = (text) => problems.push(text);
   window.onunhandledrejection = ({ reason }) => problems.push(`${reason}`);
   window.room = await join("GAME");
-  window.game = await room.state();
+  window.find = (selector) => document.querySelector(selector);
+  window.presses = window.game = await room.state();
 </script>"""
 
 
@@ -333,8 +334,9 @@ def test_the_scripts_of_a_page_run(name, page, browser, tmp_path):
     with (
         judged(name),
         meeting("desk", groups=["GAME"]) as node,
-        zyre.web.serve(node, tmp_path, groups=["GAME"]) as site,
+        zyre.web.serve(node, tmp_path, groups=["GAME", "CLASS", "climate/garden"]) as site,
     ):
+        node.function(name="add")(lambda a, b: a + b)
         for service in ("state", "drive"):
             node.service(service, codec="json")(lambda request: {})
         phone = browser.open(site.url)
@@ -470,7 +472,7 @@ FILES = """film.mkv *.blend game.html quiz.html buzzer.html slides.md photos/a r
 #: Lines that need other hosts, hardware, folders of the system, a person, or the result of an earlier line.
 NEEDS_MORE = re.compile(
     r"://[^*]| /|example\.org|cloud:|--(hotspot|internet|retry)|web camera|localsend"
-    r"|private join|keys (show|revoke|device)| (enroll|invite|dask|doctor|replay|cancel)\b"
+    r"|private (join|remove)|keys (show|revoke|device)| (enroll|invite|dask|doctor|replay|cancel)\b"
 )
 
 
@@ -524,6 +526,8 @@ def test_each_command_is_understood(name, files, monkeypatch):
 def test_a_command_ends_well_or_begins_its_work(name, files, home, monkeypatch):
     monkeypatch.setenv("PATH", str(home), prepend=os.pathsep)
     words = arguments(name)
+    if words[0] == "play":
+        shutil.copy(SAMPLES / LAST / "services/recording/crash.jsonl", home / "night.jsonl")
     with judged(name):
         with zyre.Node("ben") as ben, Command(*words) as command:
             if words[0] in ("web", "gossip", "filemq"):
