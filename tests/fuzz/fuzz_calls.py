@@ -28,7 +28,12 @@ SEEDS = [
 class _Host:
     """The parts of a host that calls need. It never runs a job."""
 
-    machine = SimpleNamespace(identity=PeerId("6" * 32), name="alice", directory=SimpleNamespace(by_id={}))
+    machine = SimpleNamespace(
+        identity=PeerId("6" * 32),
+        name="alice",
+        directory=SimpleNamespace(by_id={}),
+        guests=SimpleNamespace(table=SimpleNamespace(by_id={})),
+    )
 
     driver = SimpleNamespace(report_refusals=lambda report: None)
 
