@@ -145,8 +145,8 @@ async def _start(order: dict[str, Any], control: Control) -> _Scheduler:
             )
             scheduler.machine, scheduler.tell = order["name"], control.report
             return scheduler
-        except OSError as error:
-            if not is_in_use(error):
+        except RuntimeError as error:  # Dask wraps each error of the start
+            if not (isinstance(error.__cause__, OSError) and is_in_use(error.__cause__)):
                 raise
     raise AssertionError("the system has no free port")
 
