@@ -43,8 +43,9 @@ from zyre.errors import CallError, NetworkError, NodeStopped
 from zyre.events import Exit, NetworkChanged, Refused
 from zyre.identity import PeerId
 from zyre.node import Node
-from zyre.peer_versions import upgrade_notice
+from zyre.peer_versions import speaks_other_protocol, upgrade_notice
 from zyre.requests.values import Request
+from zyre.roster import Roster
 from zyre.services.runtime import runtime_of
 from zyre.support.deadline import take_from
 from zyre.support.plain_text import counted
@@ -328,7 +329,7 @@ class Machine:
         announced = schedulers(peers)
         if not self._stands and self._settings.may_schedule:
             self._stand(announced)
-        self._schedule(self._node.group(GROUP).leader_now == self._node.uuid)
+        self._schedule(self._leads(peers, announced))
         self._keep_spare(sum(VERSIONS_HEADER in peer.headers and peer.uuid < self._node.uuid for peer in peers))
         chosen = choose([*announced, *([self._own] if self._own else [])], self._chosen)
         if chosen != self._chosen and self._follow(chosen):
@@ -383,6 +384,17 @@ class Machine:
         if is_fit and (announced or self._wake_at is None):
             self._node.group(GROUP).contest()
             self._stands = True
+
+    def _leads(self, peers: Roster, announced: list[Scheduler]) -> bool:
+        """Whether this machine should run the scheduler.
+
+        Machines with another protocol take part in the election, but we cannot use their scheduler. If one of them has
+        won, each of our candidates schedules until it sees the scheduler of an older node.
+        """
+        leader = self._node.group(GROUP).leader_now
+        if any(peer.uuid == leader and speaks_other_protocol(peer) for peer in peers):
+            return self._stands and all(self._node.uuid < one.node for one in announced)
+        return leader == self._node.uuid
 
     def _schedule(self, leads: bool) -> None:
         if leads and self._scheduler is None and self._spare is not None and self._spare.is_warm:
@@ -515,7 +527,7 @@ class Machine:
     def _judge_versions(self, peers: Any) -> None:
         """Notify the user if this machine cannot work because its Python or Dask version differs from the scheduler's.
         If the scheduler runs here, also report the other machines that are left out for this reason. Every
-        machine reports the members with another protocol, because these form a cluster of their own.
+        machine reports the members with another protocol, because these get no tasks from us.
         """
         reasons: dict[object, tuple[str, str]] = {
             peer.uuid: (peer.name, notice) for peer in peers if (notice := upgrade_notice([peer]))
