@@ -106,7 +106,7 @@ def test_a_recording_is_read(stored):
     assert reader.unreadable == 0
 
 
-@pytest.mark.slow
+@pytest.mark.full  # without the partial file, a transfer would only start over
 def test_half_a_film_is_continued(stored, tmp_path, port):
     """Both ends are of today. The receiver has the first half from a program that was killed."""
     expected, inbox = written(stored)["partial"], stored / "partial" / "inbox"
@@ -135,7 +135,6 @@ def test_half_a_film_is_continued(stored, tmp_path, port):
 
 def test_shared_folders_remember_what_was_deleted_and_changed(stored, port):
     """The hall was switched off while the desk deleted one file and changed another one."""
-    pytest.importorskip("pathspec", reason="the extra share is not installed")
     folder = stored / "share"
     with (
         zyre.Node("desk", port=port, interface="lo") as desk,

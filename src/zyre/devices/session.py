@@ -20,8 +20,9 @@ from zyre.errors import DecodeError, UsageError
 from zyre.events import Event, Exit, Gap, Shout, Whisper
 from zyre.guests import Guest
 from zyre.guests.fields import is_internal, number_field, plain_content, text_field
-from zyre.guests.peer_calls import PeerCalls
+from zyre.guests.peer_calls import PeerCalls, require_same_protocol
 from zyre.identity import PeerId
+from zyre.peer_versions import upgrade_advice
 from zyre.roster import Peer, Roster
 from zyre.state.guest_writes import GuestBatch
 from zyre.support.event_json import Record
@@ -211,7 +212,11 @@ class Session:
     def _ask(self, head: Record, content: tuple[bytes, ...], now: float) -> None:
         number = number_field(head, "id")
         try:
-            peer = self._next_provider(text_field(head, "service")) if head.get("peer") is None else self._find(head)
+            if head.get("peer") is None:
+                peer = self._next_provider(text_field(head, "service"))
+            else:
+                peer = self._find(head)
+                require_same_protocol(self.guest.peers.get(peer))
             self.calls.ask(head, peer, content, now)
         except (UsageError, DecodeError) as error:
             self.calls.fail(number, str(error))
@@ -222,7 +227,8 @@ class Session:
         found = sorted(peer.uuid for peer in offering if groups is None or groups & peer.groups)
         if not found:
             where = "" if groups is None else " in the permitted groups"
-            raise UsageError(f"no node{where} offers the function {function!r}")
+            advice = upgrade_advice(peer for peer in self.guest.peers if groups is None or groups & peer.groups)
+            raise UsageError(f"no node{where} offers the function {function!r}{advice}")
         self._turn += 1
         return found[self._turn % len(found)]
 

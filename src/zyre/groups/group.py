@@ -7,7 +7,7 @@ from collections.abc import Callable
 from numbers import Real
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
-from zyre.core.elections.lease_voting import FEATURE, LEADER
+from zyre.core.elections.lease_voting import LEADER
 from zyre.core.host import require_own_process
 from zyre.errors import GroupTimeout, InvalidConfig, InvalidType, LockTimeout, RecvTimeout
 from zyre.groups.admission import advice_for, is_admitted, open_if_asked
@@ -88,7 +88,7 @@ class BaseGroup:
         VoteLimit(self._node, "group.contest").require(self.name, size)
         open_if_asked(runtime_of(self._node).host, open, self.name, LEADER)
         self._node.join(self.name)
-        if FEATURE not in runtime_of(self._node).host.machine.extensions:
+        if not runtime_of(self._node).host.machine.extensions:
             _log.warning("%s cannot become the leader of %r: %s", self._node.name, self.name, NO_VOTE)
         runtime_of(self._node).host.claim(self.name, LEADER, lease, size)
 

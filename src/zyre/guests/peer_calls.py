@@ -13,6 +13,7 @@ from zyre.errors import DecodeError, UsageError
 from zyre.events import Shout, Whisper
 from zyre.guests.fields import text_field
 from zyre.identity import PeerId
+from zyre.peer_versions import upgrade_advice
 from zyre.requests.wire import (
     MAGIC,
     Answer,
@@ -25,10 +26,11 @@ from zyre.requests.wire import (
     encode_ask,
     encode_fault,
 )
+from zyre.roster import Peer
 from zyre.support.event_json import Record
 from zyre.valid_names import check_service
 
-__all__ = ["PeerCalls", "is_request"]
+__all__ = ["PeerCalls", "require_same_protocol", "is_request"]
 
 #: Default timeout of a request, and the largest possible one, in seconds.
 _DEFAULT_TIMEOUT: Final = 10.0
@@ -92,6 +94,13 @@ def _mask_of(epoch: str) -> int:
     keeps the two apart. It is a hash of ``epoch``, so it is the same on every gateway.
     """
     return int.from_bytes(blake2b(epoch.encode("utf-8", "replace"), digest_size=8).digest())
+
+
+def require_same_protocol(peer: Peer | None) -> None:
+    """Raise UsageError for a peer with another protocol. It would ignore a request, and the guest would wait for its
+    timeout."""
+    if peer is not None and (advice := upgrade_advice([peer])):
+        raise UsageError(f"the peer takes no requests{advice}")
 
 
 class PeerCalls:

@@ -27,7 +27,7 @@ from zyre.large_content import frames_of
 from zyre.roster import Peer, Roster
 from zyre.services.machine import REPLY_TIMEOUT, Frames, ServiceMachine, changed_groups
 from zyre.services.meeting.other_versions import OtherVersions
-from zyre.services.sending import EXTENSION, send_to, send_to_all
+from zyre.services.sending import send_to, send_to_all
 from zyre.support.signals import ShieldedLock
 from zyre.wire.services import MARK, is_service_message
 
@@ -403,7 +403,7 @@ class Runner(Generic[M]):
 
     def _enter(self, peer: Peer, now: float) -> None:
         trust = self._node.trust
-        if EXTENSION not in peer.extensions:
+        if not peer.extensions:
             self.other_versions.on_enter(peer)
         elif trust.admits_to_any(peer) if self._machine.has_items else trust.admits(peer):
             self._members[peer.uuid] = peer.groups

@@ -11,7 +11,7 @@ they are in the group.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
-from typing import Any, Final
+from typing import Any
 
 from zyre.core.dispatch import Dispatch, ForGuests
 from zyre.core.effects import DeliverEvents
@@ -21,20 +21,19 @@ from zyre.core.guests.retransmission import RetransmissionBuffer, SentMessage, S
 from zyre.core.guests.table import GuestRecord, GuestTable, shout_of, whisper_of
 from zyre.core.messaging.outcome import Outcome
 from zyre.core.part import Component, Shared
+from zyre.core.peers.followers import is_for_followers
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.peers.reach import Reach
 from zyre.errors import DecodeError
 from zyre.events import Event, new_shout, new_whisper
 from zyre.identity import PeerId
+from zyre.version import PROTOCOL
 from zyre.wire import zre
 from zyre.wire.bundle import Content
 from zyre.wire.guests import SENDER, RelayedShout, RelayedWhisper, encode
 from zyre.wire.services import is_service_message, stays_in_network
 
-__all__ = ["FEATURE", "GuestMessages"]
-
-#: The protocol extension of peers that understand messages about guests.
-FEATURE: Final = "services"
+__all__ = ["GuestMessages"]
 
 
 class GuestMessages(Component):
@@ -285,6 +284,8 @@ class GuestMessages(Component):
         for record in members.values():
             if record.extensions:
                 outcome = self._relay(record, message, content)
+            elif record.protocol not in (0, PROTOCOL) and not is_for_followers((content,)):
+                continue  # this shout is a request, which a node with another protocol would execute
             elif is_new:
                 outcome = self._delivery.offer(record, zre.SHOUT, zre.encode_shout(group), content)
             else:

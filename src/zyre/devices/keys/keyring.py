@@ -20,6 +20,7 @@ from zyre.devices.keys.ticket import SERIAL_SIZE, Grant, KeyRefused, Ticket, rea
 from zyre.engine.security.member_certificates import MemberProtection
 from zyre.errors import InvalidConfig, StoreError
 from zyre.identity import PeerId
+from zyre.peer_versions import speaks_other_protocol
 from zyre.security.access_rules import groups_of
 from zyre.services.running import start
 from zyre.services.runtime import runtime_of
@@ -172,6 +173,10 @@ class Keyring:
         with self._running.use() as exchange:
             return self._hosts(exchange)
 
+    def unreachable_hosts(self) -> list[Peer]:
+        """Return the hosts that get no revocations from this node, because they speak another protocol."""
+        return [peer for peer in self._node.peers.in_group(GROUP) if speaks_other_protocol(peer)]
+
     def close(self) -> None:
         """Stop following revocations. From then on, no key is accepted."""
         self._is_closed = True
@@ -188,7 +193,7 @@ class Keyring:
         """Return the members of the hosts' group that haven't sent their marks yet. We must assume that each is a host
         that is just busy."""
         members = self._node.peers.in_group(GROUP)
-        return [peer for peer in members if peer.uuid not in exchange.heard and "services" in peer.extensions]
+        return [peer for peer in members if peer.uuid not in exchange.heard and peer.extensions]
 
     def _sync(self) -> None:
         """Synchronise the issued and revoked keys with the disk and the other hosts now. Raises StoreError."""

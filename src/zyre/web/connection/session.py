@@ -22,10 +22,11 @@ from typing import Any, Final, NamedTuple
 from zyre.errors import DecodeError, UsageError
 from zyre.events import Enter, Event, Exit, Join, Leave, Shout, Updated, Whisper
 from zyre.guests.fields import is_internal, plain_content, text_field
-from zyre.guests.peer_calls import PeerCalls
-from zyre.guests.token_bucket import TokenBucket
+from zyre.guests.peer_calls import PeerCalls, require_same_protocol
 from zyre.identity import GuestId, PeerId
+from zyre.peer_versions import upgrade_advice
 from zyre.roster import Peer, Roster
+from zyre.support.token_bucket import TokenBucket
 from zyre.valid_names import RESERVED_PREFIX
 from zyre.web.access.invitation import Invitation
 from zyre.web.connection.event_encoder import Encoder
@@ -67,7 +68,8 @@ class Session:
 
     With ``is_in_crowd``, the page sees neither other guests nor their shouts. ``is_excluded(group, peer)`` hides one
     peer in one group. ``is_personal(group)`` says whether a group belongs to a private or personal page. ``providers``
-    maps the name of each function to the peers that offer it.
+    maps the name of each function to the peers that offer it. ``look_up`` returns one peer, without the cost of
+    ``guest.peers``.
     """
 
     def __init__(
@@ -85,6 +87,7 @@ class Session:
         is_excluded: Callable[[str, PeerId], bool] = lambda group, peer: False,
         is_personal: Callable[[str], bool] = lambda group: False,
         providers: Callable[[Roster], Mapping[str, list[Peer]]] = lambda peers: {},
+        look_up: Callable[[PeerId], Peer | None] = lambda uuid: None,
     ) -> None:
         self.is_in_crowd = is_in_crowd
         self._is_excluded = is_excluded
@@ -101,6 +104,7 @@ class Session:
         self._calls = PeerCalls(guest.whisper, self._outbox, limits.requests)
         self._subscriptions = Subscriptions(guest, invitation, limits.groups, is_personal)
         self._providers = providers
+        self._look_up = look_up
         self._turn = 0
         """Counts the page's function calls, to choose among the providers by round robin."""
         self._page = ""
@@ -288,6 +292,7 @@ class Session:
     def _on_request(self, record: Record, content: tuple[bytes, ...], now: float) -> None:
         if "peer" in record:
             peer = self._find(text_field(record, "peer"))
+            require_same_protocol(self._look_up(peer))
         else:
             peer = self._next_provider(text_field(record, "service"))
         self._calls.ask(record, peer, content, now)
@@ -317,7 +322,8 @@ class Session:
         offering = self._providers(self.guest.peers).get(function, ())
         found = sorted(peer.uuid for peer in offering if peer.uuid in self._visible)
         if not found:
-            raise UsageError(f"no node in the groups of this link offers the function {function!r}")
+            advice = upgrade_advice(peer for peer in self.guest.peers if peer.uuid in self._visible)
+            raise UsageError(f"no node in the groups of this link offers the function {function!r}{advice}")
         self._turn += 1
         return found[self._turn % len(found)]
 
