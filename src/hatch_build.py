@@ -1,4 +1,4 @@
-"""Corrects the markers of the extras if pip would misjudge the Python that builds and installs zyre.
+"""Corrects the markers of the requirements if pip would misjudge the Python that builds and installs zyre.
 
 No marker can recognize a free-threaded Python, or one with 32 bits on a system with 64. There, pip would try to compile
 a package without a wheel, and install nothing. On all other Pythons, this hook changes nothing.
@@ -51,7 +51,7 @@ def is_wanted(requirement: Requirement, environment: dict[str, str], is_free_thr
 class CorrectMarkers(MetadataHookInterface):
     def update(self, metadata: dict[str, Any]) -> None:
         environment, is_free_threaded = true_environment(), bool(sysconfig.get_config_var("Py_GIL_DISABLED"))
-        for lines in metadata["optional-dependencies"].values():
+        for lines in (metadata["dependencies"], *metadata["optional-dependencies"].values()):
             for index, line in enumerate(lines):
                 requirement = Requirement(line)
                 wanted = is_wanted(requirement, environment, is_free_threaded)

@@ -9,6 +9,7 @@ from click.testing import CliRunner
 
 import zyre
 from tests.damage.frame import Format, touched
+from tests.support.pairing import pair, pairings_in
 from zyre.bridge.keys import BridgeKeys
 from zyre.cli.security_and_network.keys import keys
 from zyre.engine.discovery.known_peers import read_places, write_places
@@ -77,6 +78,20 @@ def read_membership(folder):
     return {"own": own, **issued}
 
 
+def write_pairings(folder):
+    desk, laptop, friend = (pairings_in(folder / name) for name in ("desk", "laptop", "friend"))
+    pair(desk, laptop)
+    pair(desk, friend, only=["photos"])
+
+
+def read_key(folder):
+    return {"key": pairings_in(folder / "desk").keys.secret}
+
+
+def read_pairings(folder):
+    return dict(pairings_in(folder / "desk").grants)
+
+
 def write_gossip(folder):
     with zyre.Gossip() as hub:
         hub.set("server/timeout", 5000)
@@ -141,6 +156,8 @@ FORMATS = [
     Refusing("secrets", write_secret, read_secret, ("cluster",)),
     Membership(("*_secret", "revoked"), is_edit=lambda damage: False),
     Membership(("authority", "node.cert", "issued/*"), most_lost=lambda damage: 1, is_secret=False, part="public"),
+    Format("pairings", read_key, read_key, ("desk/key",), is_renewed=True, part="key"),
+    Format("pairings", write_pairings, read_pairings, ("desk/list",), lambda damage: 2, needs="spake2"),
     Settings(
         "gossip settings",
         write_gossip,

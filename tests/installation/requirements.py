@@ -44,8 +44,8 @@ class Interpreter(NamedTuple):
 
 def requirements_of(extras, interpreter):
     """The direct requirements that an installation from the source has for this Python, without their markers."""
-    found = [*map(Requirement, PROJECT["dependencies"])]
-    for line in (line for extra in extras for line in PROJECT["optional-dependencies"][extra]):
+    found, optional = [], (line for extra in extras for line in PROJECT["optional-dependencies"][extra])
+    for line in (*PROJECT["dependencies"], *optional):
         requirement = Requirement(line)
         if requirement.name == "zyre":
             found += requirements_of(requirement.extras, interpreter)

@@ -33,9 +33,15 @@ def test_the_build_leaves_out_what_pip_would_try_to_compile(monkeypatch, bits, i
     monkeypatch.setattr(platform, "machine", lambda: "aarch64")
     monkeypatch.setattr(sys, "maxsize", 2 ** (bits - 1) - 1)
     monkeypatch.setattr(sysconfig, "get_config_var", {"Py_GIL_DISABLED": is_free_threaded}.get)
-    written = PROJECT["optional-dependencies"]["web"]
-    BUILD_HOOK.CorrectMarkers().update({"optional-dependencies": {"web": (built := list(written))}})
-    assert installed(written) - installed(built) == left_out
+    required, web = [*PROJECT["dependencies"]], [*PROJECT["optional-dependencies"]["web"]]
+    written = required + web
+    BUILD_HOOK.CorrectMarkers().update({"dependencies": required, "optional-dependencies": {"web": web}})
+    assert installed(written) - installed(required + web) == left_out
+
+
+def test_usual_computers_can_pair_without_an_extra():
+    for computer in USUAL:
+        assert names([], computer.interpreter) >= {"cryptography", "spake2"}, computer
 
 
 def test_usual_computers_get_every_feature_of_the_guides_for_hosts():

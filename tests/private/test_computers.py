@@ -1,4 +1,4 @@
-"""One command on each computer makes them private."""
+"""Computers that are private by a membership. Those that are private by pairing: tests/strangers/test_private.py."""
 
 import errno
 import json
@@ -9,9 +9,9 @@ import pytest
 import zyre
 from tests.cli.command import Command, run
 from tests.support.nodes import expect, until
-from zyre.engine.security.authority import Authority, load_member
+from zyre.engine.security.authority import Authority, join_cluster, load_member, new_request
 from zyre.engine.security.member_certificates import MemberProtection
-from zyre.engine.security.private_computer import PrivateComputer
+from zyre.engine.security.private_computer import LIFETIME_DAYS, PrivateComputer
 from zyre.services.runtime import runtime_of
 
 pytestmark = pytest.mark.slow
@@ -36,9 +36,14 @@ def pair(at, place):
 
 
 def private_alone(at, name):
+    """Give a computer a membership, and the key of its authority."""
     at(name)
-    with (computer := PrivateComputer()).authority(name) as authority:
-        computer.switch_on(authority.directory)
+    computer, keys = PrivateComputer(), new_request(name)
+    authority = Authority.found(computer.directory, name)
+    signed = authority.issue(keys, days=LIFETIME_DAYS)
+    join_cluster(
+        computer.directory, name, authority.public, zyre.Certificate(keys.public_key, keys.secret_key, signed.metadata)
+    )
     return computer
 
 
@@ -46,7 +51,8 @@ def listed(place):
     return {one["name"]: one["online"] for one in map(json.loads, run("private", "list", "--json", *place)[1])}
 
 
-def test_two_commands_make_computers_private_and_a_third_one_gets_nothing(at, pair, port):
+def test_the_first_computer_invites_a_member_and_a_third_one_gets_nothing(at, pair, port):
+    private_alone(at, "desk")
     assert pair("laptop") == (0, 0)
     nodes = []
     for name in ("desk", "laptop", "stranger"):
@@ -62,6 +68,7 @@ def test_two_commands_make_computers_private_and_a_third_one_gets_nothing(at, pa
 
 @pytest.mark.full
 def test_a_later_computer_joins_and_a_lost_one_is_removed(at, pair, port, place):
+    private_alone(at, "desk")
     assert pair("laptop") == pair("laptop2") == (0, 0)
     assert "only the first computer, desk" in run("private", "remove", "laptop")[2]
     with zyre.Node("kept", port=port, interface="lo") as kept:
@@ -90,13 +97,13 @@ FULL = f"""if True:
     [
         {"change": lambda code: code.rpartition("-")[0] + ("-acorn", "-actor")[code.endswith("acorn")]},
         {"joining": FULL.format("enrolling", "load_member")},
-        {"inviting": FULL.format("private_computer", "rename_file")},
     ],
-    ids=["wrong code", "full here", "full there"],
+    ids=["wrong code", "full here"],
 )
-def test_a_failure_leaves_both_computers_as_they_were(at, pair, trouble):
+def test_a_failure_leaves_the_new_computer_as_it_was(at, pair, trouble):
+    private_alone(at, "desk")
     assert 0 not in pair("laptop", **trouble)
-    assert [*at("desk").iterdir(), *at("laptop").iterdir()] == []
+    assert [*at("laptop").iterdir()] == []
 
 
 @pytest.mark.full
@@ -149,3 +156,20 @@ def test_a_removed_computer_is_told_so_in_the_words_of_its_guide(at, caplog):
     MemberProtection(load_member(computer.directory), b"a" * 16, zyre.NodeConfig())._poll()
     assert "was removed with 'zyre private remove'" in caplog.text
     assert "certificate" not in caplog.messages[-1]
+
+
+@pytest.mark.parametrize(("words", "advice"), [((), "zyre private invite"), (("list",), "zyre private list")])
+def test_zyre_pair_says_what_to_run_instead(at, place, words, advice):
+    private_alone(at, "desk")
+    code, _, error = run("pair", *words, *place)
+    assert (code, advice in " ".join(error.split())) == (2, True)
+
+
+def test_the_membership_holds_under_sudo(at, monkeypatch):
+    private_alone(at, "desk")
+    key = zyre.Node(port=0).public_key
+    monkeypatch.setenv("SUDO_HOME", str(at("desk")))
+    monkeypatch.setenv("SUDO_USER", "ann")
+    monkeypatch.setattr("zyre.support.system.users._is_root", lambda: True)
+    at("root")
+    assert zyre.Node(port=0).public_key == key

@@ -7,9 +7,9 @@ from unittest.mock import patch
 
 import zyre
 from tests.support.nodes import until
+from tests.support.pairing import pair
 from zyre.core.host import Lifecycle
 from zyre.engine.pairing.pairings import shared_pairings
-from zyre.security.grants import Grant
 
 
 class Computer:
@@ -35,10 +35,8 @@ class Computer:
         return node
 
     def pair(self, other, only=()):
-        """Pair two computers, for everything or ``only`` for some names. Child processes do not learn of it."""
-        for one, another in ((self, other), (other, self)):
-            grant = Grant(not only, frozenset(only))
-            one.pairings.grants = {**one.pairings.grants, another.pairings.keys.public: grant}
+        """Pair two computers, for everything or ``only`` for some names, as ``zyre pair`` does."""
+        pair(self.pairings, other.pairings, only)
         self._await_pairings()
         other._await_pairings()
 

@@ -108,8 +108,11 @@ HEADINGS: Final = {
         ),
     },
     "Security and network": {
+        "pair": Subcommand(
+            "zyre.cli.security_and_network.pair", "pair", "Let two computers use each other's data and functions."
+        ),
         "private": Subcommand(
-            "zyre.cli.security_and_network.private", "private", "Keep everything between your own computers."
+            "zyre.cli.security_and_network.private", "private", "Keep messages, too, between paired computers."
         ),
         "keys": Subcommand(
             "zyre.cli.security_and_network.keys", "keys", "Create and show secrets and certificates, for encryption."

@@ -7,6 +7,7 @@ inviting node, and three wrong guesses cancel the invitation.
 from __future__ import annotations
 
 import re
+from collections.abc import Collection
 from typing import Final
 
 from zyre.errors import InvalidConfig
@@ -44,12 +45,14 @@ _TEXT: Final = """
 WORDS: Final = tuple(_TEXT.split())
 
 
-def make_code(chance: int) -> tuple[int, str]:
+def make_code(chance: int, in_use: Collection[int] = ()) -> tuple[int, str]:
     """Create an invitation code. Returns its number, and the whole code. ``chance`` is an unpredictable number of at
-    least 32 bits."""
+    least 32 bits. The numbers in ``in_use`` are avoided if possible."""
     chance, first = divmod(chance, len(WORDS))
     chance, second = divmod(chance, len(WORDS))
-    number = chance % MAX_INVITATION_NUMBER + 1
+    numbers = range(1, MAX_INVITATION_NUMBER + 1)
+    free = [number for number in numbers if number not in in_use] or numbers
+    number = free[chance % len(free)]
     return number, f"{number}-{WORDS[first]}-{WORDS[second]}"
 
 
@@ -65,5 +68,5 @@ def read_code(text: str) -> tuple[int, str]:
         raise InvalidConfig("an invitation code is a number and two words, such as 7-walnut-copper")
     unknown = next((word for word in words if word not in WORDS), None)
     if unknown is not None:
-        raise InvalidConfig("one of the two words is not in the word list of 'zyre invite'; check its spelling")
+        raise InvalidConfig("one of the two words is not in the word list of the codes; check its spelling")
     return int(number), f"{int(number)}-{'-'.join(words)}"

@@ -25,7 +25,8 @@ from zyre.engine.security.enrolment import (
     encode_announcement,
     read_announcement,
 )
-from zyre.engine.security.inviting import TRIES, Invitation
+from zyre.engine.security.inviting import Invitation
+from zyre.engine.security.open_invitation import TRIES
 from zyre.errors import DecodeError
 from zyre.security.keys import encode_key
 
@@ -294,4 +295,4 @@ def test_a_certificate_with_changed_rights_is_not_stored(lab, tmp_path):
     metadata = {**lab.authority.issue(request).metadata, "groups": "*"}
     answer = {"cluster": "lab", "authority": encode_key(lab.authority.public.octets), "metadata": metadata}
     with pytest.raises(zyre.InvalidKey, match="not the one that was asked for"):
-        enrolling._store_membership(request, answer, tmp_path / "new")
+        enrolling.store_membership(request, answer, tmp_path / "new")

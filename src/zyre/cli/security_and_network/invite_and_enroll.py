@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import sys
 from pathlib import Path
+from typing import TypeVar
 
 import click
 
@@ -26,7 +27,7 @@ from zyre.engine.security.authority import Authority, check_member_name
 from zyre.engine.security.enrolling import enroll as become_member
 from zyre.engine.security.enrolling import find_invitation
 from zyre.engine.security.inviting import Invitation
-from zyre.security.certificate import Certificate
+from zyre.engine.security.open_invitation import OpenInvitation
 from zyre.security.credential import NAME
 from zyre.security.invitation_codes import read_code
 from zyre.support.disk.textfiles import user_path
@@ -34,6 +35,8 @@ from zyre.support.plain_text import safe_join
 from zyre.support.system.server_loop import run_server
 
 __all__ = ["enroll", "invite", "place_of", "port_option", "show_and_wait", "typed_code"]
+
+T = TypeVar("T")
 
 port_option = click.option(
     "--port",
@@ -79,17 +82,17 @@ def invite(
 
 
 async def show_and_wait(
-    invitation: Invitation,
+    invitation: OpenInvitation[T],
     interface: str | None,
     port: int,
     timeout: float,
     output: Output,
     command: str = "zyre enroll",
-) -> Certificate:
-    """Print the invitation code, wait until another machine has enrolled with it, and return that machine's
-    certificate.
+    hint: str = "",
+) -> T:
+    """Print the invitation code, wait until another machine has used it, and return the outcome.
 
-    ``command`` is what the user is told to run on the other machine.
+    ``command`` is what the user is told to run on the other machine, and ``hint`` follows the code.
     """
     tcp = await invitation.listen(port)
     shown = ""
@@ -99,20 +102,22 @@ async def show_and_wait(
         interfaces = connected_interfaces(interface)
         if shown != (address := interfaces[0].address if interfaces else "HOST"):
             shown = address
-            _show(invitation, address, tcp, output, command)
+            _show(invitation.code, address, tcp, output, command)
+            if hint:
+                output.hint(hint)
         return interfaces
 
     look()
     return await invitation.wait(look, port, timeout)
 
 
-def _show(invitation: Invitation, address: str, tcp: int, output: Output, command: str) -> None:
+def _show(code: str, address: str, tcp: int, output: Output, command: str) -> None:
     lines = (
-        f"code: {invitation.code}",
+        f"code: {code}",
         f"on the other machine, run '{command}' and enter the code; if it does not "
         f"find this machine, run '{command} --host {address}:{tcp}'",
     )
-    output.result("invitation", safe_join(lines), code=invitation.code, host=f"{address}:{tcp}")
+    output.result("invitation", safe_join(lines), code=code, host=f"{address}:{tcp}")
 
 
 @click.command(context_settings={"allow_extra_args": True})

@@ -18,6 +18,7 @@ from zyre.errors import InvalidConfig, InvalidEndpoint, InvalidKey, InvalidType
 from zyre.security.keys import decode_key
 from zyre.support.disk.textfiles import decode_text, not_utf8, read_bytes, user_path
 from zyre.support.environment import from_environment, misspelt_variables
+from zyre.support.system.users import user_home
 
 if TYPE_CHECKING:
     from zyre.core.profile import NodeProfile
@@ -28,9 +29,12 @@ __all__ = [
     "PRIVATE_DIRECTORY",
     "SECRET_FILE_VARIABLE",
     "SECRET_VARIABLE",
+    "SECURITY_VARIABLES",
     "SecretFile",
     "check_key",
+    "is_private_ignored",
     "is_secured_by_default",
+    "private_directory",
     "private_membership",
     "protect_if_asked",
     "secret_of_environment",
@@ -48,7 +52,7 @@ MEMBERSHIP_VARIABLE = "ZYRE_MEMBERSHIP"
 #: The directory in which ``zyre private`` keeps this computer's membership. Nodes use it if they have neither security
 #: arguments nor security variables.
 PRIVATE_DIRECTORY = "~/.zyre-private"
-_SECURITY_VARIABLES = {
+SECURITY_VARIABLES = {
     SECRET_VARIABLE: "the secret",
     SECRET_FILE_VARIABLE: "the path of a file with the secret",
     MEMBERSHIP_VARIABLE: "the directory of the membership",
@@ -64,14 +68,24 @@ def chosen_secret(secret: T, is_open: object, *, is_secured: bool) -> T | Litera
     """Return the argument ``secret`` of ``Node``, or False if the whole node is to be open. ``is_secured`` tells
     whether another argument secures the node. Raises InvalidType and InvalidConfig.
 
-    ZYRE_OPEN opens only a node that nothing else secures, so a forgotten variable cannot turn a secret off.
+    ZYRE_OPEN opens only a node that nothing else secures, so a forgotten variable cannot turn off a secret or ``zyre
+    private``.
     """
     if not isinstance(is_open, bool):
         raise InvalidType(f"open is {is_open!r}; it must be True or False")
     if is_open and (secret or is_secured):
         raise InvalidConfig("open=True admits every computer, so it cannot go with a secret, certificate or membership")
     is_asked = from_environment("ZYRE_OPEN").lower() in ("1", "yes", "on", "true")
-    return False if is_open or (is_asked and not (secret or is_secured or is_secured_by_default())) else secret
+    if is_asked and not (secret or is_secured or is_secured_by_default() or _is_private_by_pairing()):
+        return False
+    return False if is_open else secret
+
+
+def _is_private_by_pairing() -> bool:
+    from zyre.engine.pairing.folder import PRIVATE, folder_of_user
+
+    folder = folder_of_user()
+    return not is_private_ignored() and folder is not None and os.path.lexists(folder.path_of(PRIVATE))
 
 
 def protect_if_asked(
@@ -94,21 +108,31 @@ def protect_if_asked(
 
 
 def private_membership() -> str | None:
-    """Return the directory of ``zyre private``, or None if it is missing or ``ZYRE_PRIVATE`` is off.
+    """Return the membership of ``zyre private``, or None if it is missing or ``ZYRE_PRIVATE`` is off.
 
     Its content is deliberately not checked here. If the content is damaged, the node must fail to start, and not run
     without security.
     """
-    directory = os.path.normpath(os.path.expanduser(PRIVATE_DIRECTORY))
-    is_off = from_environment("ZYRE_PRIVATE").lower() in ("0", "no", "off", "false")
-    return None if is_off or not os.path.lexists(directory) else directory
+    return None if is_private_ignored() or not os.path.lexists(directory := private_directory()) else directory
+
+
+def private_directory() -> str:
+    """The place for the membership of ``zyre private``. Under ``sudo``, it is the calling user's, unless root has a
+    membership of its own."""
+    own, home = os.path.normpath(os.path.expanduser(PRIVATE_DIRECTORY)), user_home()
+    return own if home is None or os.path.lexists(own) else os.path.join(home, os.path.basename(own))
+
+
+def is_private_ignored() -> bool:
+    """Whether the variable ``ZYRE_PRIVATE`` tells nodes to ignore ``zyre private``."""
+    return from_environment("ZYRE_PRIVATE").lower() in ("0", "no", "off", "false")
 
 
 def is_secured_by_default() -> bool:
-    """Whether the environment or ``zyre private`` asks for security. If so, a node without security arguments either is
-    secured or fails to start.
+    """Whether the environment or a membership of ``zyre private`` asks for security. If so, a node without security
+    arguments either is secured or fails to start.
     """
-    return any(name in os.environ for name in _SECURITY_VARIABLES) or private_membership() is not None
+    return any(name in os.environ for name in SECURITY_VARIABLES) or private_membership() is not None
 
 
 class SecretFile:
@@ -261,13 +285,13 @@ def _refuse_mistakes() -> None:
     """Raise InvalidConfig if a security variable is empty or misspelt. Otherwise, the node would run without security,
     and without a warning.
     """
-    for name, content in _SECURITY_VARIABLES.items():
+    for name, content in SECURITY_VARIABLES.items():
         if name in os.environ:
             raise InvalidConfig(
                 f"{name} is set, but empty. Set it to {content}, or remove the variable for a node without security"
             )
     for name, right in misspelt_variables().items():
-        if right in _SECURITY_VARIABLES:
+        if right in SECURITY_VARIABLES:
             raise InvalidConfig(
                 f"the environment variable {name} has no effect; did you mean {right}? Remove it for a node without "
                 "security"

@@ -16,13 +16,11 @@ The authority is a small certificate authority (CA), and ``revoked`` is its cert
 from __future__ import annotations
 
 import os
-import re
 import secrets
 import time
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass
-from itertools import chain, count
 from pathlib import Path
 from typing import Final
 
@@ -45,11 +43,13 @@ from zyre.security.credential import (
     format_certificate,
 )
 from zyre.security.keys import decode_key, encode_key
+from zyre.security.member_names import check_member_name, free_name
 from zyre.security.revocation import MAX_REVOKED_KEYS, NONE_REVOKED, Revocations, read_revocations
 from zyre.support.disk.damage import DamagedSettings, give_up, report_damage
 from zyre.support.disk.filelock import lock
 from zyre.support.disk.textfiles import user_path
 from zyre.support.folders.walk import files_in
+from zyre.support.system.users import give_to_owner_of
 from zyre.wire.zpl import Setting
 
 __all__ = [
@@ -82,8 +82,6 @@ _LOCK_POLL_INTERVAL: Final = 0.02
 #: Default lifetime of a certificate in days.
 DAYS: Final = 365
 _DAY: Final = 86400
-#: The form of a member's name. It is restricted because it is also used as a file name.
-_NAME: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,62}")
 _RESERVED: Final = frozenset((NAME, SIGNING_KEY, ISSUED, EXPIRES, SALT, SIGNATURE))
 _FROM_A_MEMBER: Final = "Replace it by this file of another member"
 _FROM_ITS_OWNER: Final = f"Replace it by the file {NODE} of its member"
@@ -100,15 +98,6 @@ class Member:
     authority: VerifyingKey
     certificate: Certificate
     revocations: Revocations
-
-
-def check_member_name(name: str) -> str:
-    """Return ``name`` if it is a valid name for a member. Raises InvalidConfig otherwise."""
-    if not _NAME.fullmatch(name):
-        raise InvalidConfig(
-            f"{name!r} cannot name a member: up to 63 letters, digits, '.', '_' and '-', and a letter or digit first"
-        )
-    return name
 
 
 def load_member(directory: Pathname) -> Member:
@@ -177,6 +166,7 @@ def read_revoked(folder: Path, authority: VerifyingKey) -> Revocations:
 
 def save_revoked(folder: Path, revocations: Revocations) -> None:
     save_zpl(revocations.settings(), folder / REVOKED, private=True)
+    give_to_owner_of(folder, folder / REVOKED)
 
 
 def new_request(name: str) -> Certificate:
@@ -330,9 +320,7 @@ class Authority:
         "pi-2".
         """
         revoked = self.revoked.keys
-        taken = {member.metadata[NAME].lower() for member in self.issued() if member.public_key not in revoked}
-        names = chain([name], (f"{name[:55]}-{number}" for number in count(2)))
-        return next(free for free in names if free.lower() not in taken)
+        return free_name(name, (one.metadata[NAME] for one in self.issued() if one.public_key not in revoked))
 
     def _replaceable(self, path: Path, key: str, renew: bool) -> Certificate | None:
         """The previous certificate of a member, or None if there is none. Raises InvalidConfig if a certificate for

@@ -13,6 +13,8 @@ both exchange these messages:
                                   <- encrypted: done
     encrypted: done (a receipt)   ->
 
+Pairing uses the same key exchange with other messages; see ``engine.pairing.ceremony``.
+
 The key exchange SPAKE2 (library ``spake2``) derives a key from the code. An eavesdropper learns nothing that would help
 to try codes offline, and an impostor can try only one code in each exchange. The enrolling side must prove first that
 it knows the code. So the inviting side can count wrong codes. HKDF (RFC 5869) derives one key for each direction, and
@@ -24,7 +26,7 @@ from __future__ import annotations
 import asyncio
 import json
 import struct
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from zyre.errors import DecodeError, InvalidConfig, PeerError
 from zyre.support.event_json import json_object
@@ -34,6 +36,7 @@ __all__ = [
     "ANNOUNCEMENT_SIZE",
     "ELEMENT_SIZE",
     "MESSAGE_TIMEOUT",
+    "Channel",
     "EnrolmentFailed",
     "Exchange",
     "encode_announcement",
@@ -85,7 +88,7 @@ class Exchange:
             from spake2 import SPAKE2_A, SPAKE2_B
         except ImportError:
             raise InvalidConfig(
-                f"inviting and enrolling need cryptography and spake2; {how_to_install('security')}"
+                f"a code needs the packages cryptography and spake2; {how_to_install('security')}"
             ) from None
         side = SPAKE2_B if inviting else SPAKE2_A
         self._pake = side(code.encode(), idA=_ENROLLING, idB=_INVITING)
@@ -135,6 +138,25 @@ class Exchange:
         count = self._counts[of_inviting]
         self._counts[of_inviting] += 1
         return self._ciphers[of_inviting], count.to_bytes(12, "big")
+
+
+class Channel(NamedTuple):
+    """A connection after the key exchange."""
+
+    exchange: Exchange
+    reader: asyncio.StreamReader
+    writer: asyncio.StreamWriter
+
+    async def send(self, message: dict[str, Any]) -> None:
+        """Raises EnrolmentFailed."""
+        try:
+            await send(self.writer, self.exchange.seal(message))
+        except OSError:
+            raise EnrolmentFailed("the other machine has ended the exchange") from None
+
+    async def receive(self) -> dict[str, Any]:
+        """Raises EnrolmentFailed, DecodeError."""
+        return self.exchange.open(await receive(self.reader))
 
 
 async def send(writer: asyncio.StreamWriter, message: bytes) -> None:

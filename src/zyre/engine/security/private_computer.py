@@ -1,7 +1,8 @@
-"""Implements ``zyre private``, which secures all nodes of this user by default, and switches that off again.
+"""The membership of a private computer: one that ``zyre private`` has made a member of a cluster with an authority.
 
-A *private* computer is a member of a cluster with an authority, and has its membership in ``PRIVATE_DIRECTORY``. That
-directory is put in place and taken away by one atomic rename, so a failure leaves the computer as it was.
+Only a computer that has such a membership hands out new ones. All others become private by pairing; see
+``engine.pairing.pairings``. The directory of a membership is put in place and taken away by one atomic rename, so a
+failure leaves the computer as it was.
 """
 
 from __future__ import annotations
@@ -15,11 +16,12 @@ from itertools import count
 from pathlib import Path
 from typing import Final
 
-from zyre.engine.security.arguments_and_environment import PRIVATE_DIRECTORY
-from zyre.engine.security.authority import AUTHORITY, Authority, join_cluster, load_member, new_request
-from zyre.security.certificate import SECRET_SUFFIX, Certificate
+from zyre.engine.security.arguments_and_environment import private_directory
+from zyre.engine.security.authority import AUTHORITY
+from zyre.security.certificate import SECRET_SUFFIX
 from zyre.support.disk.busy_files import rename_file
 from zyre.support.disk.syncing import sync_folder
+from zyre.support.system.users import give_to_owner_of
 
 __all__ = ["LIFETIME_DAYS", "PrivateComputer"]
 
@@ -29,18 +31,18 @@ LIFETIME_DAYS: Final = 36500
 
 
 class PrivateComputer:
-    """The directories in which ``zyre private`` keeps this user's keys. All methods may raise OSError."""
+    """The directories in which ``zyre private`` keeps this user's membership. All methods may raise OSError."""
 
     def __init__(self) -> None:
-        self.directory = Path(os.path.expanduser(PRIVATE_DIRECTORY))
+        self.directory = Path(private_directory())
         self.off = self.directory.with_name(f"{self.directory.name}-off")
         """The directory that holds the keys while ``zyre private`` is off. They aren't deleted, because the authority's
         key is the only means to remove a computer from the cluster.
         """
 
     @property
-    def is_private(self) -> bool:
-        """Whether the nodes of this user are secured by default."""
+    def has_membership(self) -> bool:
+        """Whether the nodes of this user are secured by the membership."""
         return os.path.lexists(self.directory)
 
     @staticmethod
@@ -61,30 +63,14 @@ class PrivateComputer:
         finally:
             shutil.rmtree(draft, ignore_errors=True)
 
-    @contextmanager
-    def authority(self, name: str) -> Iterator[Authority]:
-        """Yield the authority of this computer. If there is none, found a new cluster ``name`` in a temporary
-        directory, which the caller keeps by passing it to ``switch_on``. Raises InvalidConfig, InvalidKey.
-        """
-        if self.is_private or self.is_first(self.off):
-            load_member(directory := self.directory if self.is_private else self.off)
-            yield Authority(directory)
-            return
-        with self.draft() as draft:
-            request = new_request(name)
-            authority = Authority.found(draft, name)
-            signed = authority.issue(request, days=LIFETIME_DAYS)
-            own = Certificate(request.public_key, request.secret_key, signed.metadata)
-            join_cluster(draft, name, authority.public, own)
-            yield authority
-
     def switch_on(self, membership: Path) -> None:
         """Let all later nodes of this user use a membership."""
-        if membership != self.directory:
-            self._rename(membership, self.directory)
+        for path in (*membership.iterdir(), membership):
+            give_to_owner_of(self.directory.parent, path)
+        self._rename(membership, self.directory)
 
     def switch_off(self) -> None:
-        """Let nodes that start from now on run without security. No key is deleted."""
+        """Let nodes that start from now on ignore the membership. No key is deleted."""
         if os.path.lexists(self.off):
             names = (f"{self.off}-{number}" for number in count(2))
             rename_file(self.off, next(name for name in names if not os.path.lexists(name)))

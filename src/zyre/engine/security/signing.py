@@ -1,7 +1,6 @@
-"""Signs and verifies data with Ed25519 (RFC 8032). Only clusters with an authority need this.
+"""Signs and verifies data with Ed25519 (RFC 8032). Pairing and clusters with an authority need this.
 
-This module uses the library ``cryptography`` from the extra ``security``. The library is imported when the first key is
-created.
+The library ``cryptography`` is imported when the first key is created.
 """
 
 from __future__ import annotations
@@ -24,7 +23,7 @@ _MAX_CACHED_BYTES: Final = 2048
 
 
 def _missing_extra() -> InvalidConfig:
-    return InvalidConfig(f"a cluster with an authority needs cryptography; {how_to_install('security')}")
+    return InvalidConfig(f"pairing and memberships need cryptography; {how_to_install('security')}")
 
 
 class SigningKey:

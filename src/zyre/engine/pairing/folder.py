@@ -1,0 +1,153 @@
+"""The folder with a user's key and pairings. All processes of the user share it, also those under ``sudo``.
+
+Its files have the format of ``support.disk.checked_text``. That module is not used for intact files, because every node
+reads this folder at its start, and would have to import ``pathlib``.
+"""
+
+from __future__ import annotations
+
+import errno
+import os
+import time
+import zlib
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from typing import Final
+
+from zyre.support.disk.busy_files import replace_file
+from zyre.support.disk.filelock import lock, unlock
+from zyre.support.disk.textfiles import user_path
+from zyre.support.environment import from_environment
+from zyre.support.system.users import give_to_owner_of, user_home
+
+__all__ = ["KEY", "LIST", "PAIRINGS_VARIABLE", "PRIVATE", "PairingFolder", "folder_of_user"]
+
+PAIRINGS_VARIABLE: Final = "ZYRE_PAIRINGS"
+_NAME: Final = ".zyre-pairings"
+
+#: The files of the folder. Only the existence of ``PRIVATE`` counts, so no damage can open a private computer.
+KEY, LIST, PRIVATE = "key", "list", "private"
+_LOCK: Final = "lock"
+#: Seconds to wait for another process that changes the folder. It may have to sync a file to a slow card.
+_LOCK_TIMEOUT: Final = 3.0
+_LOCK_POLL_INTERVAL: Final = 0.005
+
+
+def folder_of_user() -> PairingFolder | None:
+    """The folder in ZYRE_PAIRINGS, or else the one in the user's home. None if the user has no home."""
+    if chosen := from_environment(PAIRINGS_VARIABLE):
+        return PairingFolder(os.path.abspath(user_path(chosen)))
+    home = user_home()
+    return None if home is None else PairingFolder(os.path.join(home, _NAME))
+
+
+def _checked(name: str, text: bytes) -> bytes:
+    return b"zyre pairing %s 1\n%s\n%08x\n" % (name.encode(), text, zlib.crc32(text))
+
+
+def _sync(descriptor: int) -> None:
+    try:
+        os.fsync(descriptor)
+    except OSError as error:
+        if error.errno in (errno.EIO, errno.ENOSPC):  # other errors come from drives that cannot sync
+            raise
+
+
+class PairingFolder:
+    """Reads and writes the files of one folder. The methods that change it need ``locked``, and raise OSError."""
+
+    def __init__(self, path: str) -> None:
+        self.path = path
+
+    def path_of(self, name: str) -> str:
+        return os.path.join(self.path, name)
+
+    def state_of(self, name: str) -> tuple[int, ...]:
+        """Values that change with each change of a file. Empty if it is missing. Raises OSError if that is unknown."""
+        try:
+            about = os.lstat(self.path_of(name))
+        except (FileNotFoundError, NotADirectoryError):
+            return ()
+        return about.st_ino, about.st_size, about.st_mtime_ns, about.st_ctime_ns
+
+    def read(self, name: str) -> str | None:
+        """The text of a file, or None if it is missing. Raises OSError, and ValueError if the file is damaged."""
+        try:
+            with open(self.path_of(name), "rb") as file:
+                data = file.read()
+        except FileNotFoundError:
+            return None
+        text = data.partition(b"\n")[2].partition(b"\n")[0]
+        if data != _checked(name, text):
+            raise ValueError("its checksum is wrong" if data else "it is empty")
+        return text.decode()
+
+    def write(self, name: str, text: str, *, is_trial: bool = False) -> None:
+        """Replace a file atomically. With ``is_trial``, only find out whether that would work."""
+        path = self.path_of(name)
+        draft = f"{path}.new"
+        try:
+            with suppress(FileNotFoundError):
+                os.unlink(draft)
+            with open(self._create(draft), "wb") as file:
+                file.write(_checked(name, text.encode()))
+                file.flush()
+                _sync(file.fileno())
+            if not is_trial:
+                replace_file(draft, path)
+        except OSError as error:
+            raise OSError(error.errno, error.strerror or str(error), path) from None
+        finally:
+            with suppress(OSError):
+                os.unlink(draft)
+        with suppress(OSError):  # Windows and some network drives cannot sync folders
+            descriptor = os.open(self.path, os.O_RDONLY)
+            try:
+                os.fsync(descriptor)
+            finally:
+                os.close(descriptor)
+
+    def give_up(self, name: str, why: object, *, loss: str, remedy: str) -> None:
+        """Set a damaged file aside, and report it."""
+        from pathlib import Path
+
+        from zyre.support.disk.damage import give_up
+
+        give_up(Path(self.path_of(name)), why, loss=loss, remedy=remedy)
+
+    @contextmanager
+    def locked(self) -> Iterator[None]:
+        """Create the folder if it is missing, and keep other processes and threads from changing it."""
+        with suppress(FileExistsError):
+            os.makedirs(self.path, 0o700)
+            with suppress(OSError):
+                os.chmod(self.path, 0o700)  # a umask can take the owner's rights, too
+            give_to_owner_of(os.path.dirname(self.path), self.path)
+        try:
+            descriptor = self._create(self.path_of(_LOCK))
+        except FileExistsError:
+            descriptor = os.open(self.path_of(_LOCK), os.O_WRONLY)
+        try:
+            self._lock(descriptor)
+            yield
+        finally:
+            with suppress(OSError):
+                unlock(descriptor)  # a forked child may have the descriptor, too
+            os.close(descriptor)
+
+    def _lock(self, descriptor: int) -> None:
+        for _ in range(round(_LOCK_TIMEOUT / _LOCK_POLL_INTERVAL)):
+            try:
+                return lock(descriptor)
+            except BlockingIOError:
+                time.sleep(_LOCK_POLL_INTERVAL)
+            except OSError:  # some network drives have no locks
+                return None
+        raise OSError(errno.EBUSY, "another program keeps it locked", self.path)
+
+    def _create(self, path: str) -> int:
+        descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL | getattr(os, "O_BINARY", 0), 0o600)
+        with suppress(OSError, AttributeError):  # a drive or a system without modes
+            os.fchmod(descriptor, 0o600)
+        give_to_owner_of(self.path, descriptor)
+        return descriptor

@@ -1,0 +1,110 @@
+"""``zyre pair`` on two computers, and the programs that run meanwhile."""
+
+import json
+import os
+import subprocess
+
+import pytest
+
+import zyre
+from tests.cli.command import Command, run
+from tests.support.nodes import until
+
+pytestmark = pytest.mark.slow
+
+
+class Typing(Command):
+    """A command whose standard input stays open."""
+
+    def _start(self, command, **options):
+        return super()._start(command, **options | {"stdin": subprocess.PIPE})
+
+    def type(self, line):
+        self.process.stdin.write(f"{line}\n".encode())
+        self.process.stdin.flush()
+
+
+@pytest.fixture
+def start(port):
+    """``start(computer, *words)`` starts a command there."""
+
+    def start(computer, *words, kind=Command):
+        with computer.logged_in():
+            return kind(*words, "--json", "--interface", "lo", "--port", port)
+
+    return start
+
+
+def record(command, kind):
+    return json.loads(command.wait_for(f'"{kind}"'))
+
+
+def is_paired(node, other):
+    return (peer := node.peers.get(other.uuid)) is not None and peer.paired
+
+
+def test_the_command_alone_on_both_pairs_running_programs_and_remove_parts_them(computer, start):
+    desk, laptop = computer(), computer()
+    here, there = desk.node("here"), laptop.node("there")
+    with start(desk, "pair", "--name", "desk") as one, start(laptop, "pair", "--name", "laptop", kind=Typing) as other:
+        other.type(record(one, "invitation")["code"])
+        assert (record(one, "paired")["name"], record(other, "paired")["name"]) == ("laptop", "desk")
+        assert one.end() == other.end() == (0, "")
+    until(lambda: is_paired(here, there) and is_paired(there, here))
+    with start(desk, "pair", "remove", "laptop") as command:
+        assert command.end() == (0, "")
+    until(lambda: there.uuid in here.peers and not is_paired(here, there))
+
+
+@pytest.mark.full
+def test_both_users_may_type_the_other_code_at_once(computer, start):
+    with start(computer(), "pair", kind=Typing) as one, start(computer(), "pair", kind=Typing) as other:
+        codes = [record(command, "invitation")["code"] for command in (one, other)]
+        one.type(codes[1])
+        other.type(codes[0])
+        assert one.end() == other.end() == (0, "")
+
+
+@pytest.mark.full
+def test_a_wrong_code_changes_nothing_and_a_friend_joins_by_address(computer, start):
+    desk, friend = computer(), computer()
+    with start(desk, "pair", "--name", "desk", "--only", "photos", "--only", "music") as inviting:
+        code, host = map(record(inviting, "invitation").get, ("code", "host"))
+        wrong = code.rpartition("-")[0] + ("-acorn", "-actor")[code.endswith("acorn")]
+        for words, expected in (((wrong,), 1), ((code, "--only", "films"), 2), (code.split("-"), 0)):
+            assert not any(os.path.exists(one.pairings.folder.path_of("list")) for one in (desk, friend))
+            with start(friend, "pair", *words, "--host", host, "--name", "bob") as calling:
+                assert calling.end()[0] == expected
+        assert inviting.end() == (0, "")
+    desk.node("running")
+    with start(friend, "pair", "list") as listing:
+        assert listing.end() == (0, "")
+    listed = [(one["name"], one["online"], one["only"]) for one in map(json.loads, listing.lines)]
+    assert listed == [("bob", True, []), ("desk", True, ["music", "photos"])]
+
+
+@pytest.mark.full
+@pytest.mark.parametrize(
+    ("words", "expected", "text"),
+    [
+        (("--timeout", 0.1), 1, "in time"),
+        (("7-walnut-copper", "--timeout", 0.1), 1, "no invitation"),
+        (("lsit",), 2, "a number and two words"),
+        (("remove", "nobody"), 2, "there are: none"),
+        (("--only", ""), 2, "empty"),
+    ],
+)
+def test_exit_codes(computer, start, words, expected, text):
+    with start(computer(), "pair", *words) as command:
+        code, error = command.end()
+    assert (code, text in " ".join(error.split())) == (expected, True)
+
+
+@pytest.mark.full
+def test_without_a_writable_home_the_command_names_the_remedy(tmp_path, monkeypatch, port):
+    (tmp_path / "file").touch()
+    monkeypatch.setenv("ZYRE_PAIRINGS", str(tmp_path / "file/folder"))
+    code, _, error = run("pair", "--interface", "lo", "--port", port)
+    assert (code, "ZYRE_PAIRINGS" in error) == (3, True)
+    with zyre.Node(interface="lo", port=port):
+        pass
