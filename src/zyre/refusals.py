@@ -45,10 +45,10 @@ EXPLANATIONS: Final[Mapping[RefusalCode, str]] = {
     "with a wrong one: the earlier refusals tell the reason. Known peers at that address are still admitted.",
     "other domain": "Its certificate is known, but the metadata 'domains' does not contain the domain of this node.",
     "denied address": "Its address is denied, or is not among the allowed ones: see Access(allow=..., deny=...).",
-    "open peer": "It does not use encryption, which this node requires. Give it the same secret, or a certificate, "
-    "or add its computer with 'zyre private invite'; or use another port for this node.",
-    "secured peer": "It requires encryption, which this node does not use. Give this node the same secret, or a "
-    "certificate, or add this computer with 'zyre private join'; or use another port for this node.",
+    "open peer": "This node is private or secured, and meets no strangers. If it is private, run 'zyre pair' on both "
+    "computers. Otherwise give the peer the same secret, or a certificate; or use another port for this node.",
+    "secured peer": "It is private or secured, and meets no strangers. If it is private, run 'zyre pair' on both "
+    "computers. Otherwise give this node the same secret, or a certificate; or use another port for this node.",
     "wrong key": "It uses a key that differs from the one in its beacon, or that it does not own. Either it was "
     "restarted a moment ago, or another node is impersonating it.",
     "wrong secret": "It uses another secret than this node, or its beacons are forged. To admit it, give it exactly "

@@ -501,6 +501,7 @@ class PairingsChanged(NamedTuple):
 
     grants: tuple[tuple[str, Grant], ...]
     introduction: str = ""
+    is_private: bool = False
 
 
 class ItemOpened(NamedTuple):
@@ -511,7 +512,8 @@ class ItemOpened(NamedTuple):
 
 
 class Redirected(NamedTuple):
-    """The peer of a plain link wants this node to connect to its encrypted port. ``key`` is that of ``Endpoint``."""
+    """The peer of a plain link wants this node to connect to its encrypted port. ``key`` is that of ``Endpoint``. It
+    is empty if the peer refuses this node, because one of the two is private."""
 
     link: int
     key: str

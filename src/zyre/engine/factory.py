@@ -16,7 +16,7 @@ from zyre.engine.direct.watchers import POSSIBLE
 from zyre.engine.network.interfaces import Selection
 from zyre.engine.node_host import NodeHost
 from zyre.engine.pairing.pairings import shared_pairings
-from zyre.engine.security.arguments_and_environment import check_key
+from zyre.engine.security.arguments_and_environment import check_key, is_private_by_pairing
 from zyre.errors import InvalidConfig
 from zyre.support.disk.textfiles import make_folder_of, user_path
 from zyre.support.environment import from_environment, warn_of_misspelt_variables
@@ -70,7 +70,9 @@ def open_host(
     pairings = None
     if protection is None and not (profile.config.endpoint or "").startswith("inproc://"):
         profile = profile._replace(presumes_paired=False)
-        pairings = shared_pairings() if profile.extensions else None
+        pairings = (
+            shared_pairings() if profile.extensions or (is_private_by_pairing() and not profile.is_open) else None
+        )
     record = None
     if journal.path is not None:
         # imported only here, because most nodes have no journal

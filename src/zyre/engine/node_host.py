@@ -72,6 +72,7 @@ from zyre.process.signals import delay_handlers_for
 from zyre.process.users import remove_user
 from zyre.roster import Peer, Roster
 from zyre.statistics import Statistics
+from zyre.wire.services import PAIRINGS
 
 if TYPE_CHECKING:
     from zyre.core.own_addresses import Locality
@@ -157,7 +158,7 @@ class NodeHost(Host):
         self.paired_port = None
         """The node's second port, for paired computers. A secured node has only one port."""
         if pairings is not None:
-            self.paired_port = PairedPort(pairings, profile.identity.octets, self._follow_pairings)
+            self.paired_port = PairedPort(self, pairings, profile, self._follow_pairings)
         self.machine = NodeMachine(profile, None if protection is None else protection.signatures)
         self.seed_addresses = join
         """The addresses at which this node was told to find others (``join=``)."""
@@ -176,6 +177,8 @@ class NodeHost(Host):
         self._build_event_queue(profile)
         self._build_connections(profile, interface)
         self._build_driver(profile, record, store)
+        if self.paired_port is not None:
+            self._driver.pass_service(PAIRINGS, self.paired_port.spreading.receive)
         self._build_send_path()
         self._build_receive_path()
         self._build_discovery(profile, known_peers)

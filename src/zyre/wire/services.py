@@ -25,6 +25,7 @@ __all__ = [
     "KNOCK",
     "LOGS",
     "MARK",
+    "PAIRINGS",
     "RECORDING",
     "RELAY",
     "RETAINED",
@@ -58,6 +59,7 @@ CUSTOM: Final = 15  # services that programs define; see zyre.services
 SHARE: Final = 16
 FIRSTS: Final = 17
 RETAINED: Final = 18
+PAIRINGS: Final = 19
 #: The services that only carry published messages. Strangers may use them, although nothing is open.
 FOR_STRANGERS: Final = frozenset({RETAINED})
 

@@ -21,6 +21,7 @@ from zyre.wire import zre
 from zyre.wire.discovery.envelope import CLUSTER_HEADER
 from zyre.wire.extensions import application_headers, offered_extensions, told_protocol, told_version
 from zyre.wire.incarnations import read_dialled, read_incarnation
+from zyre.wire.security.bare_hello import BARE_HEADER
 from zyre.wire.security.pairing import read_claim
 
 __all__ = [
@@ -76,6 +77,8 @@ class HelloFields:
     protocol: int = 0
     claimed_key: str = ""
     """The key and the encrypted port that the sender claims to have, as in ``Endpoint.key``; or empty."""
+    is_bare: bool = False
+    """Whether the sender is private, and has only asked for a redirect. See ``wire.security.bare_hello``."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -172,6 +175,7 @@ def decode_fields(frame: bytes) -> HelloFields | Violation:
         version=told_version(hello.headers),
         protocol=told_protocol(hello.headers),
         claimed_key="" if (claim := read_claim(hello.headers)) is None else claim.key,
+        is_bare=BARE_HEADER in hello.headers,
     )
 
 

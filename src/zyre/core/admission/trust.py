@@ -35,11 +35,13 @@ class Trust:
     """The pairings of one node, and the items that its program has opened to strangers. Any thread may read them,
     because their collections are replaced and never changed."""
 
-    __slots__ = ("_presumed", "grants", "is_open", "opened")
+    __slots__ = ("_presumed", "grants", "is_open", "is_private", "opened")
 
     def __init__(self, profile: NodeProfile) -> None:
         self.is_open = profile.is_open
         """Whether the whole node is open, so that it admits every peer to everything."""
+        self.is_private = False
+        """Whether ``zyre private on`` is in force, so that strangers do not even become peers."""
         self.opened = _NOTHING
         """The open items."""
         self.grants: Mapping[str, Grant] = {}

@@ -273,7 +273,7 @@ def _pack_report(report: Report) -> bytes:
         return _json(["PeerRefused", list(report)])
     if isinstance(report, PairingsChanged):
         grants = [[key, grant.everything, sorted(grant.names)] for key, grant in report.grants]
-        return _json(["PairingsChanged", [grants, report.introduction]])
+        return _json(["PairingsChanged", [grants, report.introduction, report.is_private]])
     if isinstance(report, (Pressure, Dropped, Intercepted, WayTried, Redirected, ItemOpened)):
         return _json([type(report).__name__, list(report)])
     if isinstance(report, Restored):
@@ -332,8 +332,9 @@ def _unpack_judged(peer: str, refused: Any, groups: Any) -> PeerJudged:
     return PeerJudged(PeerId.parse(peer), refused, None if groups is None else tuple(groups))
 
 
-def _unpack_pairings(grants: Any, introduction: str) -> PairingsChanged:
-    return PairingsChanged(tuple((key, Grant(whole, frozenset(names))) for key, whole, names in grants), introduction)
+def _unpack_pairings(grants: Any, introduction: str, is_private: bool) -> PairingsChanged:
+    rights = tuple((key, Grant(whole, frozenset(names))) for key, whole, names in grants)
+    return PairingsChanged(rights, introduction, is_private)
 
 
 _REPORTS: Final[Mapping[str, Callable[[Any], Report]]] = {

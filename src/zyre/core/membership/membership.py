@@ -18,6 +18,7 @@ from zyre.core.membership.detours import Detours
 from zyre.core.membership.dialling import Dial, Dialling
 from zyre.core.membership.firewalled import FirewalledPeers
 from zyre.core.membership.received_groups_and_headers import PeerUpdates
+from zyre.core.membership.turned_away import TurnedAway
 from zyre.core.own_addresses import Locality, is_link_local
 from zyre.core.part import Part, ReportHandler, Shared
 from zyre.core.peers.peer import QUICK_RECONNECT_INTERVAL, PeerRecord, common_extensions
@@ -143,7 +144,7 @@ class Membership(Part):
     __slots__ = (
         "_entry_listeners", "_envelope", "_exit_listeners", "_extensions", "_limits", "_parts", "_retransmits_at",
         "_timing", "access_control", "dialling", "failure_detector", "large", "peer_updates",
-        "_firewalled", "_leaving", "_unlisting_listeners", "watch", "detours", "_indirect_probe",
+        "_firewalled", "_leaving", "_unlisting_listeners", "watch", "detours", "_indirect_probe", "turned_away",
     )  # fmt: skip
 
     def __init__(self, shared: Shared, *, access_control: AccessControl) -> None:
@@ -151,6 +152,7 @@ class Membership(Part):
         profile = shared.profile
         self.access_control = access_control
         self.dialling = Dialling()
+        self.turned_away = TurnedAway(profile.config.limits.peers)
         self._firewalled = FirewalledPeers(shared)
         self.large = LargeCluster()
         self.detours = Detours()
@@ -268,7 +270,8 @@ class Membership(Part):
             return
         for action in ON_FOUND[self._directory.state_of(peer)]:
             if action is GREET:
-                if self.large.may_send_hello(found, found_by, now):
+                is_refused = self.turned_away.holds_back(found, found_by, now)
+                if not is_refused and self.large.may_send_hello(found, found_by, now):
                     self._start_handshake(peer, endpoint, found_by, now)
             elif action is Action.REFRESH:
                 self._refresh(self._directory.by_id[peer], endpoint, now)

@@ -6,6 +6,8 @@ encrypted port, and sends its HELLO again. Once one direction is encrypted, the 
 
 A peer's rights never change while it is present. If they must, the peer exits and enters again, so no service has to
 handle a change.
+
+A private node has only paired peers. Toward all others, its I/O layer sends only a bare HELLO, to get a redirect.
 """
 
 from __future__ import annotations
@@ -25,7 +27,8 @@ from zyre.core.states import ABSENT, READY
 from zyre.core.timers import NEVER
 from zyre.endpoint import Endpoint, public_key_in
 from zyre.identity import PeerId
-from zyre.wire.security.pairing import encode_redirect
+from zyre.wire import zre
+from zyre.wire.security.pairing import REFUSAL, encode_redirect
 
 __all__ = ["Pairing", "with_key"]
 
@@ -74,6 +77,11 @@ class Pairing(Part):
         if not proven and self._belongs_on_paired_port(fields.claimed_key, previous):
             self._redirect(frame)
             return None
+        if fields.is_bare or (self._trust.is_private and proven not in self._trust.grants):
+            if fields.claimed_key:
+                self._delivery.effects.append(Reply(frame, REFUSAL))
+            self._turn_away(hello.peer, source or fields.endpoint.host, fields.name, now)
+            return None
         if proven not in ("", public_key_in(fields.claimed_key)) or self._owner_of(hello.peer, now) not in ("", proven):
             self._access_control.refuse("wrong key", source, hello.peer, fields.name)
             return None
@@ -88,7 +96,17 @@ class Pairing(Part):
         """Whether the sender of a plain HELLO must be redirected. That also applies to a stranger which has itself
         redirected this node. Otherwise the two would go back and forth between their ports."""
         is_encrypted = known is not None and known.endpoint.key == claimed_key
-        return bool(claimed_key) and (is_encrypted or public_key_in(claimed_key) in self._trust.grants)
+        is_paired = public_key_in(claimed_key) in self._trust.grants
+        return bool(claimed_key) and (is_paired or (is_encrypted and not self._trust.is_private))
+
+    def _turn_away(self, peer: PeerId, source: str, name: str, now: float) -> None:
+        """Stop greeting a node, because it is not paired and one of the two is private."""
+        self._access_control.refuse("open peer" if self._trust.is_private else "secured peer", source, peer, name)
+        record = self._directory.by_id.get(peer)
+        if record is None or record.state is not READY:
+            self._membership.turned_away.add(peer, now)
+        if record is not None and record.state is not READY:
+            self._membership.discard(record, "left")
 
     def _redirect(self, identity: bytes) -> None:
         assert self._own_hello.locality is not None
@@ -124,6 +142,9 @@ class Pairing(Part):
         record = self._directory.at_link(report.link) or self._membership.dialling.at_link(report.link)
         if record is None or record.endpoint.key:
             return
+        if not report.key or (self._trust.is_private and public_key_in(report.key) not in self._trust.grants):
+            self._turn_away(record.peer, record.endpoint.host, "", now)
+            return
         endpoint = record.endpoint.with_key(report.key)
         self._warn_if_blocked(endpoint, now)
         if record.identity is None:
@@ -148,6 +169,7 @@ class Pairing(Part):
 
     def _on_changed(self, report: PairingsChanged, now: float) -> None:
         self._trust.grants = grants = dict(report.grants)
+        was_private, self._trust.is_private = self._trust.is_private, report.is_private
         self._own_hello.set_introduction(report.introduction)
         for record in list(self._directory):
             if record.state is ABSENT:  # it has given way to an earlier peer of this loop
@@ -155,6 +177,17 @@ class Pairing(Part):
             is_plain_but_paired = not record.endpoint.key and public_key_in(record.claimed_key) in grants
             if is_plain_but_paired:
                 self._membership.begin_again(record, record.endpoint.with_key(record.claimed_key), now)
-            elif self._trust.grant_of(record) != (record.paired, record.paired_for):
+            elif report.is_private and record.state is READY and record.endpoint.public_key not in grants:
+                if record.extensions:
+                    self._delivery.send(record, zre.GOODBYE)
+                self._membership.discard(record, "revoked")
+            elif self._trust.grant_of(record) != (record.paired, record.paired_for) or (
+                was_private != report.is_private and record.state is not READY
+            ):
                 self._membership.begin_again(record, record.endpoint, now)
+        if was_private or report.is_private:  # the I/O layer decides about a bare HELLO when it opens a link
+            for record in list(self._membership.dialling.anonymous()):
+                self._membership.restart_handshake(record)
+        for found, found_by in self._membership.turned_away.release(now):
+            self._membership.on_found(found, found_by, now)
         self._membership.large.on_pairings_changed()

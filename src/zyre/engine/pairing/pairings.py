@@ -125,8 +125,9 @@ class Pairings:
     def _use(self, stored: PairingList | None) -> None:
         if stored == self.stored:
             return
-        self.shared_list, self.introduction = b"", ""
-        if stored is not None and (stored.own.vouchers or stored.own.removals):
+        if stored is None or not stored.own.vouchers:
+            self.shared_list, self.introduction = b"", ""
+        else:
             self.shared_list = stored.own.encode()
             chains = (voucher.encode() for voucher in stored.own.chains())
             self.introduction = " ".join((self._digest_for(self.keys.public), *chains))

@@ -32,6 +32,7 @@ __all__ = [
     "SECURITY_VARIABLES",
     "SecretFile",
     "check_key",
+    "is_private_by_pairing",
     "is_private_ignored",
     "is_secured_by_default",
     "private_directory",
@@ -76,13 +77,14 @@ def chosen_secret(secret: T, is_open: object, *, is_secured: bool) -> T | Litera
     if is_open and (secret or is_secured):
         raise InvalidConfig("open=True admits every computer, so it cannot go with a secret, certificate or membership")
     is_asked = from_environment("ZYRE_OPEN").lower() in ("1", "yes", "on", "true")
-    if is_asked and not (secret or is_secured or is_secured_by_default() or _is_private_by_pairing()):
+    if is_asked and not (secret or is_secured or is_secured_by_default() or is_private_by_pairing()):
         return False
     return False if is_open else secret
 
 
-def _is_private_by_pairing() -> bool:
-    from zyre.engine.pairing.folder import PRIVATE, folder_of_user
+def is_private_by_pairing() -> bool:
+    """Whether ``zyre private on`` keeps the nodes of this process away from strangers."""
+    from zyre.engine.pairing.folder import PRIVATE, folder_of_user  # ``import zyre`` does not need it
 
     folder = folder_of_user()
     return not is_private_ignored() and folder is not None and os.path.lexists(folder.path_of(PRIVATE))

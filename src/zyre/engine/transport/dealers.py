@@ -25,6 +25,8 @@ from zyre.engine.transport.descriptor_budget import INPROC_LINK, LINK, budget
 from zyre.engine.transport.large_messages import COUNTED_FROM, LAST, MORE, LargeSends
 from zyre.errors import InvalidEndpoint
 from zyre.refusals import RefusalCode
+from zyre.wire import zre
+from zyre.wire.security.bare_hello import wrap_bare
 
 if TYPE_CHECKING:
     from zyre.engine.security.curve_protection import Protection
@@ -115,7 +117,8 @@ class Dealers:
         self._reserved: dict[int, int] = {}
         """Number of file descriptors that are reserved for each connection."""
         self._senders: dict[int, Callable[..., object]] = {}
-        """The ``send`` method of each socket. To look it up for each message would take measurable time."""
+        """The ``send`` method of each socket. To look it up for each message would take measurable time. The links
+        of a private node to possible strangers are missing."""
         self.direct: dict[int, Callable[[Sequence[bytes]], bool]] = {}
         """For each link that also has a direct connection, the function that sends by this connection."""
         self.on_close: Callable[..., None] | None = None
@@ -149,6 +152,7 @@ class Dealers:
         guarded = self._protection is None or self._protection.guard_link(dealer, target)
         self._set_options(dealer)
         is_plain = not target.key
+        is_hidden = self._paired_port is not None and self._paired_port.hides_from(target)
         if self._paired_port is not None and not is_plain:
             self._paired_port.guard_link(dealer, target)
             target = target if target.is_circuit else place_of(target)
@@ -165,7 +169,8 @@ class Dealers:
             return False
         self._links[link] = dealer
         self._reserved[link] = descriptors
-        self._senders[link] = dealer.send
+        if not is_hidden:
+            self._senders[link] = dealer.send
         if self._paired_port is not None and is_plain:
             self.on_plain_link(link)
         if is_named or is_absent:
@@ -228,7 +233,7 @@ class Dealers:
         """
         send = self._senders.get(link)
         if send is None:
-            return True
+            return link not in self._links or self._send_bare(link, frames)
         # Libzmq signals only once that a full queue has capacity again, and any call on the socket can consume that
         # signal. A sender that waits for it would then never wake up, so ask for the queue to be checked again.
         if link in self._full:
@@ -242,6 +247,15 @@ class Dealers:
             send(last, LAST)
         except zmq.Again:
             return self._refuse(link)
+        return True
+
+    def _send_bare(self, link: int, frames: Sequence[bytes]) -> bool:
+        """Send a message of a private node to a peer that may be a stranger. Only a bare HELLO leaves the node."""
+        if frames[0][:4] == zre.pack_beginning(zre.HELLO):
+            try:
+                self._links[link].send(wrap_bare(frames[0]), LAST)
+            except zmq.Again:
+                return self._refuse(link)
         return True
 
     def _send_large(self, link: int, send: Callable[..., object], frames: Sequence[bytes]) -> bool:

@@ -48,7 +48,8 @@ from zyre.large_content import LARGE_FROM
 from zyre.refusals import RefusalCode
 from zyre.wire.bundle import BUNDLE
 from zyre.wire.discovery.knock import QUESTION, QUESTION_ID
-from zyre.wire.zre import HELLO, identity_frame
+from zyre.wire.security.bare_hello import unwrap_bare
+from zyre.wire.zre import HELLO, PING, identity_frame
 
 if TYPE_CHECKING:
     from zyre.engine.security.curve_protection import Protection
@@ -74,7 +75,8 @@ _MESSAGE_ID = slice(2, 3)
 _HELLO = bytes((HELLO,))
 _PLAIN_IDENTITY = 1
 _BUNDLE = bytes((BUNDLE,))
-_NEEDS_ACTION = FIRST_MESSAGE_IDS | {_BUNDLE, QUESTION_ID}
+_PING = bytes((PING,))
+_NEEDS_ACTION = FIRST_MESSAGE_IDS | {_BUNDLE, QUESTION_ID, _PING}
 
 _log = logging.getLogger("zyre")
 
@@ -511,7 +513,10 @@ class ZmqTransport:
                         if content == QUESTION:
                             self._answer(messages.pop())
                         continue
-                    self._note_sender(frames, frame)
+                    if message_id == _PING and paired_port is not None:
+                        frames[1] = unwrap_bare(content)
+                    if frames[1][_MESSAGE_ID] in FIRST_MESSAGE_IDS:
+                        self._note_sender(frames, frame)
                 if bytes_left <= 0:
                     break
         except zmq.Again:
@@ -535,7 +540,7 @@ class ZmqTransport:
     def _note_sender(self, frames: list[bytes], frame: zmq.Frame) -> None:
         self._noted = True
         if self._paired_port is not None and frames[1][_MESSAGE_ID] == _HELLO:
-            self._paired_port.on_hello(frames[1])
+            self._paired_port.on_hello(frames[0], frames[1])
         sender = note(frames, frame, self._protection, self.connections)
         if sender is not None:
             self.senders.append(sender)

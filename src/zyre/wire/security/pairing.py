@@ -11,12 +11,23 @@ from typing import Final, NamedTuple
 
 from zyre.endpoint import KEY_AND_PORT
 
-__all__ = ["ENCRYPTED_IDENTITY", "PAIRING_HEADER", "Claim", "decode_redirect", "encode_redirect", "read_claim"]
+__all__ = [
+    "ENCRYPTED_IDENTITY",
+    "PAIRING_HEADER",
+    "REFUSAL",
+    "Claim",
+    "decode_redirect",
+    "encode_redirect",
+    "read_claim",
+]
 
 PAIRING_HEADER: Final = "X-ZYRE-PAIRING"
 #: The first byte of a DEALER's identity on the encrypted port; on the plain port it is 01. With different identities,
 #: a plain connection cannot displace an encrypted one.
 ENCRYPTED_IDENTITY: Final = 2
+
+#: The reply to a HELLO if one of the two nodes is private, and they are not paired.
+REFUSAL: Final = b"ZYP\x02"
 
 _CLAIM: Final = re.compile(f"({KEY_AND_PORT})(?: (.+))?")
 _REDIRECT: Final = b"ZYP\x01"

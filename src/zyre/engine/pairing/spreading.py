@@ -1,0 +1,82 @@
+"""Keeps the list of own computers the same on all of them.
+
+A node sends its whole list when it has changed, and when another computer's HELLO has the digest of a different list.
+Otherwise it sends nothing. Specified in docs/reference/protocol/wire-pairing-lists.md.
+"""
+
+from __future__ import annotations
+
+import random
+import threading
+from collections.abc import Callable, Iterable, Sequence
+from contextlib import suppress
+from typing import TYPE_CHECKING, Final
+
+from zyre.core.states import READY
+from zyre.errors import NodeNotStarted, NodeStopped
+from zyre.wire.services import MARK, PAIRINGS
+
+if TYPE_CHECKING:
+    from zyre.core.host import Host
+    from zyre.core.node import NodeMachine
+    from zyre.engine.pairing.pairings import Pairings
+    from zyre.identity import PeerId
+
+__all__ = ["Spreading"]
+
+#: The number of nodes on each computer that get a list. One would be enough, unless it is frozen or about to end.
+_RECEIVERS: Final = 3
+
+
+class Spreading:
+    """Sends and receives the lists for one node. ``on_change`` is called without the node's lock after a merge."""
+
+    def __init__(self, host: Host, pairings: Pairings, on_change: Callable[[], object]) -> None:
+        self._host, self._pairings, self._on_change = host, pairings, on_change
+        self._lock = threading.Lock()
+        self._due: set[str] = set()
+        """The keys of the computers to which the list must be sent."""
+        self._arrived: dict[str, bytes] = {}
+        """The newest list of each computer that is not merged yet."""
+
+    def send_soon(self, keys: Iterable[str]) -> None:
+        """Send the list to those of these computers that are the user's. The caller holds the node's lock."""
+        if due := set(filter(self._pairings.is_other_own, keys)):
+            with self._lock:
+                was_idle = not self._due
+                self._due |= due
+            if was_idle:
+                self._host.call_soon(self._send)
+
+    def _send(self) -> None:
+        with suppress(NodeStopped, NodeNotStarted):
+            if receivers := self._host.ask(self._take_receivers):
+                self._host.sending.tell(receivers, (MARK + bytes((PAIRINGS,)), self._pairings.shared_list))
+
+    def _take_receivers(self, machine: NodeMachine) -> list[PeerId]:
+        with self._lock:
+            due, self._due = self._due, set()
+        nodes: dict[str, list[PeerId]] = {key: [] for key in due if self._pairings.is_other_own(key)}
+        for record in machine.directory:
+            if record.state is READY and "services" in record.extensions and record.endpoint.public_key in nodes:
+                nodes[record.endpoint.public_key].append(record.peer)
+        choose = random.SystemRandom().sample  # leaves the program's random numbers alone
+        return [peer for peers in nodes.values() for peer in choose(peers, min(len(peers), _RECEIVERS))]
+
+    def receive(self, peer: PeerId, frames: Sequence[bytes]) -> None:
+        """Take a peer's message. The caller holds the node's lock."""
+        record = self._host.machine.directory.by_id.get(peer)
+        key = "" if record is None else record.endpoint.public_key
+        if self._pairings.is_other_own(key):
+            with self._lock:
+                was_idle = not self._arrived
+                self._arrived[key] = bytes(frames[0])
+            if was_idle:
+                self._host.spawn(self._merge)
+
+    def _merge(self) -> None:
+        with self._lock:
+            arrived, self._arrived = self._arrived, {}
+        for key, shared_list in arrived.items():
+            self._pairings.take_list(key, shared_list)
+        self._on_change()
