@@ -34,7 +34,7 @@ def candidate(identity, port, timing=HASTY, *, votes_to_all=False, after=()):
         for peer in after:
             node.wait_for(zyre.Join, peer=peer.uuid)
             peer.wait_for("ENTER", peer=identity)
-        node.node.contest("G")
+        node.node.contest("G", open=True)
         yield node
 
 
@@ -110,8 +110,23 @@ def test_pyre_hears_every_message_of_a_leader(port):
 
 
 def test_our_member_votes_without_being_a_candidate(port):
-    with Ours(port=port, groups=["G"]) as node, ReferencePeer("libzyre", port=port, **STANDS) as peer:
-        agree(peer.uuid, node, peer)
+    with Ours(port=port, groups=["G"]) as node:
+        node.node.group("G", open=True)
+        with ReferencePeer("libzyre", port=port, **STANDS) as peer:
+            agree(peer.uuid, node, peer)
+
+
+def test_libzyre_survives_the_changes_of_hidden_groups(port):
+    """It would abort if a JOIN had a status that also counts them."""
+    with Ours(port=port) as node, ReferencePeer("libzyre", port=port) as peer:
+        peer.wait_for("ENTER", peer=node.node.uuid)
+        for group in ("score", "notes"):
+            node.node._host.join(group, "state", ("state", group))
+        node.node.join("CHAT")
+        node.node._host.release_group("score", "state")
+        node.node.join("notes")
+        peer.wait_for("JOIN", group="notes")
+        assert [event["group"] for event in peer.events if event["type"] in ("JOIN", "LEAVE")] == ["CHAT", "notes"]
 
 
 @pytest.mark.slow
@@ -180,7 +195,7 @@ def test_libzyre_is_not_left_without_a_leader_when_ours_dies(port, others):
         ExitStack() as stack,
     ):
         for _ in range(others):
-            stack.enter_context(Ours(port=port, groups=["G"], config=zyre.NodeConfig(votes_to_all=True)))
+            stack.enter_context(Ours(port=port, groups=["G"], open=True, config=zyre.NodeConfig(votes_to_all=True)))
         member.wait_for("LEADER", peer=leader)
         with candidate(HIGHEST, port, zyre.Timing(), votes_to_all=True) as node:
             agree(leader.uuid, node, member)

@@ -73,7 +73,7 @@ class ZyrePeer(Peer):
         self._node.start()
         self._running = True
         for group in self._contested:
-            self._node.contest(group)
+            self._node.contest(group, open=True)
 
     def do_stop(self):
         self._node.stop()
@@ -85,7 +85,7 @@ class ZyrePeer(Peer):
         self._node.leave(group)
 
     def do_contest(self, group):
-        self._node.contest(group)
+        self._node.contest(group, open=True)
 
     def do_require_peer(self, peer, endpoint, key=""):
         self._node.connect(endpoint, peer=peer)

@@ -3,7 +3,9 @@
 import pytest
 
 import zyre
-from tests.support.computers import overhear
+from tests.support.computers import meet, overhear
+from tests.support.nodes import until
+from tests.support.patience import PATIENCE
 
 
 def leaders(*nodes):
@@ -94,6 +96,18 @@ def test_waits_name_the_stranger_that_they_do_not_count(lan):
     lan.node("desk", groups=["G"])
     assert [peer.name for peer in group.wait_for_all()] == ["desk"]
     assert len(laptop.group("G", open=True).wait_for_all()) == 2
+
+
+@pytest.mark.parametrize("size", [None, 1])
+def test_a_member_that_is_left_out_is_named_once(own, stranger, caplog, size):
+    laptop = own("laptop")
+    meet(laptop, stranger("eve", groups=["G"]), stranger("listener", groups=["G"], extensions=()))
+    laptop.group("G").contest(size, lease=0.3)
+    until(lambda: "not paired" in caplog.text)
+    assert laptop.group("G").lock("door", lease=0.3).acquire(PATIENCE)
+    assert [line for line in caplog.messages if "not paired" in line] == [
+        "the election of the group 'G' leaves out 'eve', which is here but not paired; run `zyre pair` on both"
+    ]
 
 
 def test_open_must_be_a_bool(lan):

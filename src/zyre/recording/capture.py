@@ -85,7 +85,8 @@ class Capture:
         for group in filter(is_own_group, groups):
             if matches(group, self._patterns):
                 with suppress(InvalidConfig):  # the node has too many groups; ``follow`` already warns of that
-                    self._node.join(group)
+                    runtime = runtime_of(self._node)
+                    runtime.host.join_seen(runtime.joinable(group), "recording")
 
 
 def _message_record(event: Whisper | Shout, now: str) -> Record:

@@ -11,13 +11,13 @@ In a large group, this election is postponed, and ``polling.rankings`` finds the
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from zyre.core.elections.election import Ballot, Election
 from zyre.core.elections.polling.large_groups import LargeGroups, has_polling
 from zyre.core.elections.terms import Terms
-from zyre.core.elections.voters import is_voter, voters_among
+from zyre.core.elections.voters import is_voter, voters_among, warn_of_strangers
 from zyre.core.own_addresses import Locality
 from zyre.core.part import Handler, Part, ReportHandler, Shared
 from zyre.core.peers.groups import Arrival, Departure
@@ -170,6 +170,10 @@ class Elections(Part):
             if not is_voter(self._directory.trust, record, group)
         }
 
+    def _warn_of_strangers(self, group: str, members: Iterable[PeerRecord]) -> None:
+        if self.is_candidate(group):
+            warn_of_strangers(self._delivery, self._directory.trust, members, group)
+
     def _electorate(self, group: str, election: Election) -> Collection[PeerId]:
         """The members that get election messages and must answer them."""
         members = self._members(group)
@@ -244,8 +248,10 @@ class Elections(Part):
 
     def on_vote(self, record: PeerRecord, message_id: int, vote: zre.Vote, now: float) -> None:
         """Handle ELECT or LEADER. Raises DecodeError if the candidate's id is not a UUID."""
-        is_admitted = vote.group in record.groups and is_voter(self._directory.trust, record, vote.group)
-        if not is_admitted or self._is_postponed(vote.group, now):
+        if not is_voter(self._directory.trust, record, vote.group):
+            self._warn_of_strangers(vote.group, [record])
+            return
+        if vote.group not in record.groups or self._is_postponed(vote.group, now):
             return
         try:
             candidate = PeerId.parse(vote.candidate)
@@ -290,6 +296,8 @@ class Elections(Part):
         everyone, members = self._members(group), self._electorate(group, election)
         plain = election.candidate and any(not everyone[peer].extensions for peer in members)
         if isinstance(change, Arrival):
+            # A plain member may just want the group's shouts, so it is named only when it sends a vote.
+            self._warn_of_strangers(group, (one for one in self._groups.connected(group).values() if one.extensions))
             self._recently_departed.welcome(group, change.peer, now)
             if change.peer is not None and change.peer not in members:
                 return

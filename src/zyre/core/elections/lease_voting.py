@@ -25,7 +25,7 @@ from zyre.core.effects import Warn
 from zyre.core.elections.lease_state import LEADER, MAX_TERM, Claim, VoterState, token_of
 from zyre.core.elections.polling.large_groups import LargeGroups, has_polling
 from zyre.core.elections.terms import Terms
-from zyre.core.elections.voters import is_voter
+from zyre.core.elections.voters import is_voter, warn_of_strangers
 from zyre.core.own_addresses import Locality
 from zyre.core.part import Handler, Part, ReportHandler, Shared
 from zyre.core.peers.peer import PeerRecord
@@ -275,6 +275,8 @@ class Leases(Part):
         If this node has voted for another claimant, the request is postponed until that vote has expired. If the group
         is large and this node cannot use polls, the request is postponed until the group has shrunk.
         """
+        members = (record for record in self._groups.connected(claim.group).values() if record.extensions)
+        warn_of_strangers(self._delivery, self._directory.trust, members, claim.group, claim.name)
         if self._yields_to_other_version(claim):
             self._postpone(claim, now)
             return
