@@ -8,7 +8,6 @@ The folder must not exist. Only the public interface is used, on loopback.
 
 import json
 import os
-import select
 import shutil
 import signal
 import sqlite3
@@ -193,37 +192,19 @@ def make_share(folder):
 
 
 def make_known(folder):
-    """Ann has accepted Bob's computer at a terminal. He has then deleted one of her files, and replaced another."""
+    """Bob has deleted one of Ann's files, and replaced another."""
     ann, bob = folder / "ann", folder / "bob"
     trash = ("day 1/größe ✓.txt", "plan.txt")
     (ann / "day 1").mkdir(parents=True)
     bob.mkdir()
     for name in trash:
         (ann / name).write_text(f"{name}, first version\n")
-    terminal, inner = os.openpty()
-    command = [sys.executable, "-m", "zyre", "share", ann, "photos", "--name", "ann", "--interface", "lo"]
-    with (
-        subprocess.Popen(command, stdin=inner, stdout=inner, stderr=inner) as asking,
-        node("bob") as peer,
-        peer.files.share(bob, "photos"),
-    ):
-        try:
-            shown = bytearray()
-
-            def has_asked():
-                if select.select([terminal], [], [], 0)[0]:
-                    shown.extend(os.read(terminal, 4096))
-                return b"Accept it?" in shown
-
-            until(has_asked)
-            os.write(terminal, b"y\n")
-            until(lambda: all((bob / name).exists() for name in trash))
-            (bob / "day 1/größe ✓.txt").unlink()
-            (bob / "plan.txt").write_text("second version\n")
-            until(lambda: has_asked() and len(zyre.files.Trash(ann).files()) == len(trash))
-            time.sleep(2)
-        finally:
-            asking.terminate()
+    with node("ann") as owner, owner.files.share(ann, "photos"), node("bob") as peer, peer.files.share(bob, "photos"):
+        until(lambda: all((bob / name).exists() for name in trash))
+        (bob / "day 1/größe ✓.txt").unlink()
+        (bob / "plan.txt").write_text("second version\n")
+        until(lambda: len(zyre.files.Trash(ann).files()) == len(trash))
+        time.sleep(2)
     return {file.path: [file.kind, file.by, file.content.read_text()] for file in zyre.files.Trash(ann).files()}
 
 

@@ -9,13 +9,13 @@ import threading
 from contextlib import closing
 
 import pytest
-from tests.cli.command import Command
 from tests.compatibility.make_service_samples import CENTURY, film
 from tests.compatibility.test_samples import SAMPLES, samples_of, set_clock
 from tests.compatibility.test_samples import expected as written
 from tests.peers.harness import unused_port
 from tests.share.hall import content as files_of
-from tests.support.nodes import PATIENCE, until
+from tests.support.computers import Computer
+from tests.support.nodes import PATIENCE, maker, until
 
 import zyre
 import zyre.bridge
@@ -161,18 +161,16 @@ def test_a_trash_lists_and_restores_its_files(stored, tmp_path):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("stored", samples_of("services", since="480f5721"), indirect=True)
-def test_a_folder_admits_the_computer_that_it_knows_and_no_other(stored, port):
-    ann, bob, carl = (stored / "known" / name for name in ("ann", "bob", "carl"))
-    carl.mkdir()
+def test_a_folder_with_stored_approvals_is_shared_with_paired_computers_only(stored, port, tmp_path):
+    ann, bob = (stored / "known" / name for name in ("ann", "bob"))
     (ann / "new.txt").write_text("new")
-    place = ("--interface", "lo", "--port", port)
-    with Command("share", ann, "photos", *place, first="import os; os.dup2(1, 2)\n") as host:
-        # One after the other, because a program's own share asks nobody: carl would get the files from bob.
-        with zyre.Node("carl", port=port, interface="lo") as stranger, stranger.files.share(carl, "photos"):
-            host.wait_for("carl at .* is kept out")
-        with zyre.Node("bob", port=port, interface="lo") as known, known.files.share(bob, "photos"):
+    with maker(port=port, interface="lo") as make, make("ann").files.share(ann, "photos") as shared:
+        approved = Computer(tmp_path / "pairings of bob", make).node("bob", open=True)
+        with approved.files.share(bob, "photos"):
+            until(lambda: shared._members._node.peers.in_group(shared._members.group))
+            assert shared.status.peers == ()
+        with make("paired bob").files.share(bob, "photos"):
             until(lambda: files_of(bob) == {"new.txt": b"new", "plan.txt": b"second version\n"}, "the new file")
-    assert files_of(carl) == {}
 
 
 def modes_of(folder, *names):

@@ -171,7 +171,6 @@ OTHERS = {
     "reads only its own files": {
         "cli.watch_and_test.dir_files",
         "files.trash.nesting",
-        "share.access.secured_parts",
         "web.pages.music.program",
         "web.pages.review.originals",
     },

@@ -1,15 +1,12 @@
 """Shared data, locks and barriers in a group that has members with an older protocol."""
 
-import time
-
 import pytest
 
 import zyre
 from tests.groups.test_large_groups import warnings_of
-from tests.support.nodes import expect, until
+from tests.support.nodes import until
 from zyre.eventlog.agreed.log import NoMajority
 from zyre.services import Service, start
-from zyre.share.access.acquaintances import Acquaintances, Answers
 from zyre.share.own_node import GROUP
 from zyre.wire.extensions import told_protocol
 
@@ -91,21 +88,16 @@ def test_an_agreed_log_without_a_majority_names_the_older_member(lan, old):
 @pytest.mark.slow
 @pytest.mark.lan
 @pytest.mark.usefixtures("older_protocol")
-def test_a_folder_neither_asks_nor_lists_an_older_member(port, tmp_path, caplog):
-    asked = []
+def test_a_folder_does_not_list_an_older_member(port, tmp_path, caplog):
     settings = {"port": port, "interface": "lo"}
     with (
-        zyre.Node("old", groups=[GROUP + "photos"], extensions=(), headers={"old": "yes"}, **settings) as other,
-        zyre.Node("new", **settings) as node,
+        zyre.Node("old", groups=[GROUP + "photos"], extensions=(), headers={"old": "yes"}, **settings),
+        zyre.Node("new", open=True, **settings) as node,
     ):
         until(lambda: node.peers_in(GROUP + "photos"))
         with node.files.share(tmp_path, "photos") as shared:
             until(lambda: advised(caplog))
             assert shared.status.peers == ()
-            Acquaintances(node, "photos", Answers(tmp_path), lambda *question: asked.append(question))
-            time.sleep(0.3)  # a request would be on its way by then
-            node.whisper("old", "the end")
-            assert (expect(other, zyre.Whisper).text, asked) == ("the end", [])
     assert advised(caplog)[0].startswith("the folder 'photos' is not shared")
 
 

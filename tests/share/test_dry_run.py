@@ -6,8 +6,6 @@ import pytest
 
 from tests.cli.command import run
 from tests.share.hall import fill
-from zyre.engine.security.secured_marks import FOLDER_MARKER
-from zyre.support.folders.marks import CONTROL
 
 pytestmark = pytest.mark.slow
 
@@ -57,14 +55,3 @@ def test_an_ignore_file_that_would_pause_sharing_is_an_error(tmp_path):
     code, lines, error = run("share", fill(tmp_path / "a", {".zyreignore": b"{\\rtf1 a}"}), "photos", "--dry-run")
     assert (code != 0, lines) == (True, [])
     assert "rich text" in error
-
-
-@pytest.mark.lan
-@pytest.mark.parametrize("part", ["", "inner"])
-def test_a_folder_that_was_private_is_refused_before_it_is_called_open(tmp_path, place, part):
-    root = fill(tmp_path / "a", {f"{CONTROL}/{FOLDER_MARKER}": b"", "inner/1": b""})
-    tell_always = "import zyre.cli.common.privacy as module; module._is_read_by_people = lambda: True\n"
-    code, _, error = run("share", root / part, "photos", "--for", "1", *place, first=tell_always)
-    assert code != 0
-    assert "was used in a secured cluster" in error
-    assert "Open:" not in error

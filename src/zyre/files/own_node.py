@@ -20,11 +20,12 @@ from zyre.engine.node_host import NodeHost
 from zyre.errors import InvalidPeer, NodeNotStarted, ZyreError
 from zyre.files.thread_priority import ThreadPriority
 from zyre.files.wire import SERVICE, Message, encode
-from zyre.peer_versions import speaks_other_protocol, upgrade_advice
+from zyre.identity import PeerId
+from zyre.peer_versions import upgrade_advice
 from zyre.requests import outgoing_requests
-from zyre.services.circles import circles_of
 from zyre.services.meeting.absence import add_refusal
 from zyre.services.runtime import ServiceNode, runtime_of
+from zyre.services.trust import admits
 from zyre.wire.guests import NO_NODE_HEADER, ROUTE_HEADER
 from zyre.wire.services import FILES, MARK
 
@@ -32,7 +33,6 @@ if TYPE_CHECKING:
     from zyre.endpoint import Endpoint
     from zyre.engine.circuits.listener import CircuitListener
     from zyre.files.data_connection import DataConnections
-    from zyre.identity import PeerId
     from zyre.requests.values import Request
     from zyre.roster import Peer, Roster
 
@@ -151,13 +151,13 @@ class OwnNode:
         known = self.peers.get(peer)
         return known is not None and known.via is None
 
-    def is_member(self, peer: PeerId, group: str) -> bool:
-        known = self.peers.get(peer)
-        return known is not None and group in known.groups and self.admits(known, group)
-
-    def admits(self, peer: Peer, group: str) -> bool:
-        """Whether a member of a shared folder's group may exchange files with this node."""
-        return not speaks_other_protocol(peer) and circles_of(self._node).admits(group, peer.uuid)
+    def admits(self, peer: Peer | PeerId, kind: str = "", name: str = "") -> bool:
+        """Whether a peer is present, and admitted to an item. A node behind a bridge has the rights of the bridge."""
+        host = runtime_of(self._node).host
+        known = self.peers.get(peer) if isinstance(peer, PeerId) else peer
+        if known is None:
+            return False
+        return known.via == host.machine.identity or admits(host, known.via or known.uuid, kind, name)
 
     def upgrade_advice(self, peer: PeerId) -> str:
         """The end of an error if a peer has another protocol, and otherwise an empty text."""

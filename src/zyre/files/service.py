@@ -14,7 +14,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Final, Protocol, TypeAlias
+from typing import TYPE_CHECKING, Final, NamedTuple, Protocol, TypeAlias
 
 from zyre.config import require_positive
 from zyre.errors import CallError, InvalidConfig, NodeStopped, UsageError
@@ -36,7 +36,7 @@ from zyre.support.signals import ShieldedLock
 if TYPE_CHECKING:
     from zyre.requests.values import Request
 
-__all__ = ["Accept", "FileNode", "Files", "Inbox"]
+__all__ = ["Accept", "FileNode", "Files", "Inbox", "ServedFolder"]
 
 #: Decides which offers are accepted: ``"always"`` accepts all, and ``"members"`` accepts those of all peers if the node
 #: is secured. A function gets an Offer, and returns whether to accept it. With None, offers wait for ``accept_offer``.
@@ -57,6 +57,13 @@ _MAX_SEEDED_TRANSFERS: Final = 16
 _MAX_ENDED_TRANSFERS: Final = 16
 
 _log = logging.getLogger("zyre")
+
+
+class ServedFolder(NamedTuple):
+    """A shared folder, whose contents travel in the same requests as those of transfers."""
+
+    includes: Callable[[PeerId], bool]
+    serve: Callable[[PeerId, Message], tuple[bytes, ...]]
 
 
 class Inbox(Begun[Incoming]):
@@ -100,8 +107,8 @@ class Files:
         self._is_over = False
         self.own_node = OwnNode(node, self._end)
         """The interface of this service to its node. Shared folders use it, too."""
-        self.folders: dict[str, Callable[[PeerId, Message], tuple[bytes, ...]]] = {}
-        """Functions that answer requests for the contents of shared folders, by the names of the folders' groups."""
+        self.folders: dict[str, ServedFolder] = {}
+        """The shared folders, by the names of their groups."""
         self._undecided = UndecidedOffers(self.own_node)
         self._compressor = Compressor()
         self._data_server = DataServer(self.own_node, self._answer)
@@ -276,8 +283,8 @@ class Files:
             folder = self.folders.get(message.transfer)
         if outgoing is not None:
             return outgoing.serve(peer, message)
-        if folder is not None and self.own_node.is_member(peer, message.transfer):
-            return folder(peer, message)
+        if folder is not None and folder.includes(peer):
+            return folder.serve(peer, message)
         if message.do == "end":
             self._cancel(peer, message)
         return ENDED, b"there is no such transfer"

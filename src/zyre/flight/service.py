@@ -21,7 +21,6 @@ from zyre.engine import clock
 from zyre.engine.node_host import NodeHost
 from zyre.engine.receiving import recent_warnings
 from zyre.engine.receiving.flight_recorder import Segment
-from zyre.engine.security.secured_marks import Privacy
 from zyre.flight.collector import Collector
 from zyre.flight.excerpts import Shown, counters_record, records_of
 from zyre.flight.reporter import Reporter
@@ -53,7 +52,7 @@ class RecordingService:
     def __init__(self, node: ServiceNode) -> None:
         self._host = runtime_of(node).host
         self._is_private = runtime_of(node).hides_texts
-        self._has_members = runtime_of(node).privacy is Privacy.SECURED
+        self._has_members = runtime_of(node).protection is not None
         """Whether only members of a secured cluster can connect to this node."""
         self._machines: list[ServiceMachine] = [Reporter(self._begin)]
         self._thread = WorkThread(self._host, self._advance, clock.now)

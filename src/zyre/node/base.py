@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import logging
 import math
 import os
 import re
@@ -16,7 +15,6 @@ from zyre.core.host import Closed, Host, Lifecycle, identify, require_own_proces
 from zyre.core.profile import NodeProfile
 from zyre.endpoint import Endpoint
 from zyre.engine.security.arguments_and_environment import chosen_secret, protect_if_asked, target_of
-from zyre.engine.security.secured_marks import Privacy, privacy_of, using_store
 from zyre.engine.storage.identity import choose_identity
 from zyre.errors import InvalidType, NodeNotStarted, UsageError, WouldBlock
 from zyre.events import Event
@@ -50,18 +48,11 @@ __all__ = ["BaseNode"]
 
 T = TypeVar("T")
 
-_log = logging.getLogger("zyre")
 
 #: Matches a duration that was passed to ``diagnose`` as text by mistake. Text with more digits may be a uuid.
 _NUMBER: Final = re.compile(r"[0-9]{1,6}(\.[0-9]*)?")
 #: Wildcard endings of MQTT and NATS patterns. Joining a group with one of these endings logs a warning.
 _FOREIGN_ENDINGS: Final = ("/#", "/+", ".>", "/>")
-#: The warning for users who confuse ``private=True`` with the command ``zyre private``. Only the command keeps peers
-#: out.
-_PRIVATE_BUT_OPEN: Final = (
-    "%r is open to every computer in this network: private=True only hides its log lines and recordings. To keep "
-    "others out, run 'zyre private' or give secret=. If it shall be open, add secret=False"
-)
 
 
 def _duration(seconds: object) -> float:
@@ -95,6 +86,8 @@ class BaseNode(Offering, Registering, Sends, Services):
     """The methods that ``Node`` and ``AsyncNode`` share. Only ``diagnose`` waits."""
 
     _blueprint: Blueprint | None = None
+    _is_real = False
+    """False for the nodes of the simulator, which does not call the constructor."""
     #: True if ``stop`` is being called by the end of the node's ``with`` block, instead of explicitly by the program.
     _is_block_ending = False
     _unjoined: UnjoinedGroups | None = None
@@ -183,10 +176,11 @@ class BaseNode(Offering, Registering, Sends, Services):
                 if protection is not None:
                     profile = protection.introduce(profile)
                 journal_wanted = JournalOptions(journal, journal_contents, journal_limit)
-                with using_store(store, privacy := privacy_of(protection, secrets)):
-                    host = open_host(profile, interfaces, seeds, journal_wanted, protection, store, remember, life.kept)
+                host = open_host(profile, interfaces, seeds, journal_wanted, protection, store, remember, life.kept)
                 node._attach(host, profile.config, protection)
-                node._set_privacy(privacy, hides_texts=private)
+                node._is_real = True
+                if private:
+                    node._hide_texts()
 
             build(self, profile)
             if uuid is None and life.kept is None and journal is None:
@@ -211,14 +205,11 @@ class BaseNode(Offering, Registering, Sends, Services):
         self._finalizer = weakref.finalize(self, host.stop_soon)
         self._finalizer.atexit = False  # at exit, the engine's background thread says goodbye for all nodes together
 
-    def _set_privacy(self, privacy: Privacy, *, hides_texts: bool) -> None:
-        self._node_runtime.hides_texts, self._node_runtime.privacy = hides_texts, privacy
-        if hides_texts:
-            from zyre.engine.receiving.recent_warnings import private_hosts  # ``import zyre`` does not load the engine
+    def _hide_texts(self) -> None:
+        from zyre.engine.receiving.recent_warnings import private_hosts  # ``import zyre`` does not load the engine
 
-            private_hosts.add(self._host)
-            if privacy is Privacy.OPEN_BY_DEFAULT:
-                _log.warning(_PRIVATE_BUT_OPEN, self.name)
+        self._node_runtime.hides_texts = True
+        private_hosts.add(self._host)
 
     def _stand_in(self) -> BaseNode:
         """Return a minimal second object for this node, which has the members of ``ServiceNode``. A service can hold
@@ -245,7 +236,7 @@ class BaseNode(Offering, Registering, Sends, Services):
             from zyre.node.silent_groups import UnjoinedGroups  # only programs with handlers need it
 
             self._unjoined = UnjoinedGroups(self._host, self._handlers)
-        if self._node_runtime.privacy is not Privacy.SIMULATED:
+        if self._is_real:
             from zyre.node.stuck_handlers import StuckHandlers
 
             watchdog = self._node_runtime.watchdog

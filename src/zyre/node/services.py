@@ -8,7 +8,6 @@ from functools import partial
 from typing import TYPE_CHECKING, Literal, TypeVar, cast, overload
 
 from zyre.core.host import require_own_process
-from zyre.engine.security.secured_marks import using_store
 from zyre.errors import UsageError
 from zyre.identity import PeerId
 from zyre.services.runtime import Runtime, ServiceNode, service_of
@@ -124,8 +123,7 @@ class Services:
         from zyre.state.service import States
         from zyre.state.shared import State
 
-        with using_store(store, self._node_runtime.privacy):
-            return State(self._service("state", States).open(self._node_runtime.joinable(group), store))
+        return State(self._service("state", States).open(self._node_runtime.joinable(group), store))
 
     @property
     def clock(self) -> Clock:
@@ -230,8 +228,7 @@ class Services:
         from zyre.documents.service import Documents
 
         documents = self._service("documents", Documents)
-        with using_store(store, self._node_runtime.privacy):
-            document = documents.open(name, initial, store)
+        document = documents.open(name, initial, store)
         # Wait for the peers' edits now instead of at the first read: every edit reads the text inside a transaction,
         # where waiting is not possible.
         documents.wait_for(name, document)

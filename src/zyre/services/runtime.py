@@ -12,7 +12,6 @@ from typing import TYPE_CHECKING, Any, Protocol, TypeVar, cast
 
 from zyre.config import PRIVATE, NodeConfig, require_hello_fits
 from zyre.core.host import Host, require_own_process
-from zyre.engine.security.secured_marks import Privacy
 from zyre.errors import UsageError
 from zyre.services.last_messages import LastMessages
 from zyre.valid_names import check_group
@@ -45,8 +44,6 @@ class Runtime:
         self.limits = config.limits
         self.protection = protection
         """The node's keys and access rules; None without encryption."""
-        self.privacy = Privacy.SIMULATED
-        """Whether the node's traffic is secured and, if not, the reason."""
         self.hides_texts = PRIVATE in host.machine.extensions
         """Whether peers that inspect this node may see only its counters, as with ``Node(private=True)``."""
         self.is_async = is_async

@@ -13,14 +13,12 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final, TypeVar
 
 from zyre.core.peers.recent_peers import RecentPeers
-from zyre.engine.security.secured_marks import FOLDER_MARKER, using
 from zyre.errors import CallError, DecodeError, InvalidConfig, NodeStopped
+from zyre.files.admission import require_flag
 from zyre.files.names import forbids_characters
-from zyre.files.service import FileNode
+from zyre.files.service import FileNode, ServedFolder
 from zyre.files.wire import CHANGED, Message
-from zyre.services.runtime import runtime_of, service_of
-from zyre.share.access.credentials import Credentials
-from zyre.share.access.secured_parts import refuse_secured_parts
+from zyre.services.runtime import service_of
 from zyre.share.changed_files import QUIET_PERIOD
 from zyre.share.disk import Disk
 from zyre.share.fetching import Fetcher
@@ -68,6 +66,8 @@ _MAX_SCAN_DELAY: Final = 10.0
 #: Seconds between two polls of each peer for its changes (anti-entropy). Normally a peer announces its changes at once,
 #: so polling only matters if such a notice was lost.
 _POLL_INTERVAL: Final = 30.0
+#: Seconds that paired members get to connect, before the folder reports that only strangers are here.
+_STRANGER_HINT_DELAY: Final = 1.5
 #: Seconds between two attempts to replace a file that a program has open.
 _BUSY_RETRY_DELAY: Final = 3.0
 #: Seconds that a video player's read waits for a node that has the file, and seconds between two attempts.
@@ -90,6 +90,9 @@ class SharedFolder(Closing):
     this folder. With ``"receive"``, changes made in this folder are not sent, but undone. With ``keep_deleted``, files
     that are deleted on other nodes stay in this folder. Deleted and replaced files go into a ``zyre.files.Trash``.
 
+    Only paired computers take part, and friends that are paired for ``name``. ``open=True`` lets every computer in the
+    network read and change the folder of this name, until the node stops.
+
     Raises InvalidConfig, and UsageError if more than ``Limits.mesh`` other nodes share the folder. If that happens
     later, a warning is logged, and changes are not exchanged until there are fewer.
     """
@@ -102,11 +105,13 @@ class SharedFolder(Closing):
         *,
         direction: str = "both",
         keep_deleted: bool = False,
+        open: bool = False,
     ) -> None:
         if direction not in _DIRECTIONS:
             raise InvalidConfig(f"direction is 'both', 'send' or 'receive', not {direction!r}")
         if not isinstance(name, str) or not name.strip():
             raise InvalidConfig("a shared folder needs a name, the same on all nodes, such as 'photos'")
+        require_flag(open)
         check_group(GROUP + name)
         self.name = name
         self.path = _checked(folder)
@@ -114,12 +119,10 @@ class SharedFolder(Closing):
         self._shares = service_of(node, "share", Shares)
         if name in self._shares.folders:
             raise InvalidConfig(f"this node shares {self._shares.folders[name].path} as {name!r}: use another name")
-        refuse_secured_parts(self.path, runtime_of(node).privacy)
-        self._members = Members(node, name, self._on_join, self._on_end)
+        self._members = Members(node, name, self._on_join, self._on_stranger, self._on_end)
         self._claim = FolderLock(self.path)
         try:
-            with using(self.path, self.path / CONTROL / FOLDER_MARKER, runtime_of(node).privacy):
-                self._keeper = self._make_keeper(node.name, direction, keep_deleted)
+            self._keeper = self._make_keeper(node.name, direction, keep_deleted)
         except BaseException:
             self._claim.release()
             raise
@@ -131,7 +134,6 @@ class SharedFolder(Closing):
         self._fetcher = Fetcher(
             self._members, self._files.own_node, control, self._work.set, self._keeper.old, make_room
         )
-        self._credentials = Credentials(control, node.uuid)
         self._seen: RecentPeers[tuple[str, int, str]] = RecentPeers()
         """For each peer, the cursor up to which its changes were fetched: ``epoch`` and ``since`` of its last reply
         (see ``zyre.share.wire``). The third item is the digest that this node's own records had at that request.
@@ -151,16 +153,12 @@ class SharedFolder(Closing):
         self._is_released = False
         self._watcher = Watcher(self.path, self._scan_wanted.set)
         self._player: PlayServer | None = None
+        self.names_strangers = True
+        """Whether to log which computers are here, but must be paired before they can take part."""
         self._shares.folders[name] = self
-        self._files.folders[self._members.group] = self._serve_part
-        self._members.open()
+        self._files.folders[self._members.group] = ServedFolder(self._members.includes, self._serve_part)
+        self._members.join(is_open=open)
         self._shares.other_versions.watch(self._members.group, f"the folder {name!r}")
-        if self._members.is_open_to_network:
-            _log.warning(
-                "the folder %s is open: any computer in this network can read, change and delete its files. 'zyre "
-                "private' prevents that",
-                self.path,
-            )
         self._start_threads()
 
     def _start_threads(self) -> None:
@@ -315,6 +313,9 @@ class SharedFolder(Closing):
         self._notices.on_join(peer)
         self._ask(peer)
 
+    def _on_stranger(self) -> None:
+        self._work.set()
+
     def _ask(self, peer: PeerId) -> None:
         self._peers_with_updates.add(peer)
         self._work.set()
@@ -331,10 +332,6 @@ class SharedFolder(Closing):
             self._put(None)
 
     def _serve(self, peer: PeerId, request: ShareRequest, rest: Sequence[bytes]) -> tuple[bytes, ...]:
-        if request.do in ("key", "prove"):
-            return self._credentials.answer(peer, request)
-        if not self._members.includes(peer):
-            return ()
         if request.do == "news":
             self._ask(peer)
             return ()
@@ -397,6 +394,7 @@ class SharedFolder(Closing):
         """Fetch the changes of peers, and apply them to the folder, until sharing ends. Runs in its own thread."""
         # not 0, because the monotonic clock is near 0 after a boot, and the first poll must not wait
         polled = -math.inf
+        naming_at = time.monotonic() + _STRANGER_HINT_DELAY
         try:
             while not self._closed.is_set():
                 if time.monotonic() - polled > _POLL_INTERVAL:
@@ -405,6 +403,10 @@ class SharedFolder(Closing):
                 self._work.clear()
                 self._persist(self._turn)
                 due_at = min(polled + _POLL_INTERVAL, self._notices.forwarding.due_at)
+                if time.monotonic() < naming_at:
+                    due_at = min(due_at, naming_at)
+                elif self.names_strangers:
+                    self._members.name_strangers()
                 self._work.wait(
                     min(due_at - time.monotonic(), _BUSY_RETRY_DELAY if self._keeper.has_busy_files else _POLL_INTERVAL)
                 )
@@ -452,7 +454,7 @@ class SharedFolder(Closing):
 
     def _pull(self, peer: PeerId) -> None:
         """Get the changes of a peer: the records of all files that have changed there since the last call."""
-        while not self._closed.is_set():
+        while not self._closed.is_set() and self._members.includes(peer):
             epoch, since, before = self._seen.get(peer, ("", 0, ""))
             digest = self._keeper.replica.digest
             # Send the digest of our records with the first request, and whenever it has changed. If the peer has the

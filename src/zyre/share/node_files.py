@@ -24,9 +24,15 @@ class NodeFiles(Files):
         self._host = runtime_of(node).host
 
     def share(
-        self, folder: str | os.PathLike[str], name: str, *, direction: str = "both", keep_deleted: bool = False
+        self,
+        folder: str | os.PathLike[str],
+        name: str,
+        *,
+        direction: str = "both",
+        keep_deleted: bool = False,
+        open: bool = False,
     ) -> SharedFolder:
-        """Synchronise a folder with the folders that other nodes share under the same name, until ``close()`` or the
+        """Synchronise a folder with the folders that paired nodes share under the same name, until ``close()`` or the
         end of a ``with`` block.
 
             with node.files.share("~/Pictures", "photos") as photos:
@@ -36,7 +42,7 @@ class NodeFiles(Files):
         The arguments are those of SharedFolder. Raises InvalidConfig, UsageError.
         """
         node = cast("FileNode", self._host.owner())
-        return SharedFolder(node, folder, name, direction=direction, keep_deleted=keep_deleted)
+        return SharedFolder(node, folder, name, direction=direction, keep_deleted=keep_deleted, open=open)
 
 
 def _keep_until_end(node: object, transfer: Outgoing) -> None:

@@ -9,19 +9,20 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
-from zyre.core.own_addresses import is_loopback
 from zyre.core.peers.recent_peers import RecentPeers
-from zyre.engine.security.secured_marks import Privacy
 from zyre.errors import ZyreError
-from zyre.events import Join
+from zyre.events import Enter, Join
+from zyre.files.admission import Refusals
 from zyre.files.link.adaptive_timeout import AdaptiveTimeout
 from zyre.files.link.compression import Decompressor
 from zyre.files.service import FileNode
+from zyre.peer_versions import speaks_other_protocol
 from zyre.requests import outgoing_requests
 from zyre.services.circles import circles_of
 from zyre.services.group_limit import GroupLimit
 from zyre.services.runtime import runtime_of
 from zyre.services.sending import send_to
+from zyre.services.trust import open_item
 from zyre.share.wire import SERVICE, ShareRequest, encode_request
 from zyre.wire.services import MARK, SHARE
 
@@ -33,6 +34,8 @@ __all__ = ["GROUP", "Members"]
 
 #: First part of the name of the group that all nodes with the same shared folder join.
 GROUP: Final = "zyre.share/"
+#: The kind of item that a folder is; see ``zyre.services.trust``.
+_KIND: Final = "folder"
 
 #: Timeout in seconds for a request that only tells a member about changed files, and has an empty reply.
 _NOTICE_TIMEOUT = 5.0
@@ -43,13 +46,21 @@ _MAX_TIMEOUT_FACTOR: Final = 4
 
 class Members:
     """The interface to the other nodes that share a folder. All of them join one group. ``on_join`` is called with each
-    new member, and ``on_end`` when the node stops."""
+    new member, ``on_stranger`` when a peer appears that is not admitted, and ``on_end`` when the node stops."""
 
-    def __init__(self, node: FileNode, name: str, on_join: Callable[[PeerId], object], on_end: Callable[[], object]):
+    def __init__(
+        self,
+        node: FileNode,
+        name: str,
+        on_join: Callable[[PeerId], object],
+        on_stranger: Callable[[], object],
+        on_end: Callable[[], object],
+    ) -> None:
         self._node = node
         self.name = name
         self.group = GROUP + name
-        self._on_join, self._on_end = on_join, on_end
+        self._on_join, self._on_stranger, self._on_end = on_join, on_stranger, on_end
+        self._refusals = Refusals(f"the folder {name!r} is not shared")
         self._circles = circles_of(node)
         self._limit = GroupLimit(node, "node.files.share")
         self._limit.require_now(self.group)
@@ -67,22 +78,11 @@ class Members:
             self._limit.warn(self.group, count)
         return self._was_too_large
 
-    @property
-    def is_open_to_network(self) -> bool:
-        """Whether any computer in the network can join the folder without a key, and the program has not explicitly
-        chosen that.
-        """
-        locality = runtime_of(self._node).host.machine.locality
-        is_local = locality is not None and (locality.scope == "host" or is_loopback(locality.bound.host))
-        return (
-            runtime_of(self._node).privacy is Privacy.OPEN_BY_DEFAULT
-            and not is_local
-            and not self._circles.is_decided(self.group)
-        )
-
-    def open(self) -> None:
-        """Join the group of the folder. Raises InvalidName."""
-        self._node.join(self.group)
+    def join(self, *, is_open: bool) -> None:
+        """Join the group of the folder, which only admitted peers see. Raises InvalidName."""
+        if is_open:
+            open_item(runtime_of(self._node).host, _KIND, self.name)
+        runtime_of(self._node).host.join(self.group, _KIND, (_KIND, self.name))
         runtime_of(self._node).host.subscribe(self, lambda machine: None)
         self._circles.listeners.append(self._on_circle)
 
@@ -91,7 +91,7 @@ class Members:
         with suppress(ValueError):  # it was closed before
             self._circles.listeners.remove(self._on_circle)
         try:
-            self._node.leave(self.group)
+            runtime_of(self._node).host.release_group(self.group, _KIND)
         except ZyreError:  # the node has been stopped
             pass
 
@@ -100,16 +100,30 @@ class Members:
         """The other nodes that share the folder. ``first`` comes first, and the rest are shuffled to spread
         the load.
         """
-        admits = self._node.files.own_node.admits
-        peers = [peer for peer in self._node.peers.in_group(self.group) if admits(peer, self.group)]
+        peers = [peer for peer in self._node.peers.in_group(self.group) if self._admits(peer)]
         random.shuffle(peers)
         return sorted(peers, key=lambda peer: peer.uuid != self.first)
 
     def includes(self, peer: PeerId) -> bool:
-        """Whether a peer is in the folder's group, and is admitted to it. Its version, its certificate, or the list of
-        peers to which the group is limited may exclude it.
+        """Whether a peer is in the folder's group, and is admitted to it. Each exchange with a peer depends on this."""
+        known = self._node.peers.get(peer)
+        return known is not None and self.group in known.groups and self._admits(known)
+
+    def _admits(self, peer: Peer) -> bool:
+        is_trusted = self._node.files.own_node.admits(peer, _KIND, self.name)
+        return is_trusted and not speaks_other_protocol(peer) and self._circles.admits(self.group, peer.uuid)
+
+    def name_strangers(self) -> None:
+        """Log the computers that would have to be paired to take part.
+
+        A stranger hides its folders from this node, unless they are open. So while this folder has no other member, any
+        stranger may be the one for which the user waits.
         """
-        return self._node.files.own_node.is_member(peer, self.group)
+        own_node, is_alone = self._node.files.own_node, not self.peers
+        here = self._node.peers.nodes if is_alone else self._node.peers.in_group(self.group)
+        for peer in here:
+            if peer.extensions and not own_node.admits(peer, _KIND, self.name):
+                self._refusals.report(peer)
 
     def request(self, peer: PeerId, request: ShareRequest, timeout: float, reach: bytes = b"") -> tuple[bytes, ...]:
         """Send a request and return the frames of the reply. On a slow link, a request for data gets more time than
@@ -172,10 +186,16 @@ class Members:
         """Do nothing. This method exists only because the node calls ``begin`` on each new subscriber to its events."""
 
     def on_events(self, events: list[Any]) -> None:
-        """Pass new members of the group to ``on_join``."""
+        """Pass new members of the group to ``on_join``, and report strangers."""
+        machine = runtime_of(self._node).host.machine
         for event in events:
-            if isinstance(event, Join) and event.group == self.group and self._circles.admits(self.group, event.peer):
-                self._on_join(event.peer)
+            is_member = isinstance(event, Join) and event.group == self.group
+            if is_member or isinstance(event, Enter):
+                record = machine.directory.by_id.get(event.peer)
+                if record is not None and not machine.trust.admits(record, _KIND, self.name):
+                    self._on_stranger()
+                elif is_member and self._circles.admits(self.group, event.peer):
+                    self._on_join(event.peer)
 
     def ended(self, defect: BaseException | None) -> None:
         self._on_end()

@@ -26,6 +26,7 @@ class Shares(ServiceMachine):
     """The shared folders of one node, by name."""
 
     service = SHARE
+    has_items = True
 
     def __init__(self, node: ServiceNode) -> None:
         super().__init__()
@@ -70,7 +71,7 @@ class Shares(ServiceMachine):
         except DecodeError:
             return ()
         folder = self.folders.get(share_request.folder)
-        if folder is None:
+        if folder is None or not folder._members.includes(request.peer):
             return ()
         reach, wish, *_ = (*request.content[1:], b"", b"")
         answer = partial(folder._serve, request.peer, share_request, (reach,) if reach else ())

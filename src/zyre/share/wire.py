@@ -14,8 +14,6 @@ travels as *pieces* of 960 KiB, numbered from 0. They are requested as in ``zyre
              number of a piece                                  number
 ``chunks``   as for ``digests``                                 the chunks of the piece; see ``zyre.share.patching``
 ``locks``    ``epoch``: a JSON list of paths and contents       nothing; see ``zyre.share.programs.office_locks``
-``key``      ``epoch``: a ticket                                a key; see ``zyre.share.access.credentials``
-``prove``    ``epoch``: a nonce; ``digests``: those of tickets  a proof for each of them
 ===========  =================================================  ==================================================
 
 In a ``changes`` request, ``digests`` may have the digest of all the requester's records. If the replying node has the
@@ -61,7 +59,7 @@ __all__ = [
 ]
 
 #: Name of the service that answers these requests. It contains the protocol version, so that a node with another
-#: version finds no such service, and gets neither records nor keys.
+#: version finds no such service, and gets no records.
 SERVICE: Final = "zyre.share/2"
 #: Size of a piece in bytes. The message with a piece stays below 1 MiB, because a node splits larger messages, which
 #: costs a copy.

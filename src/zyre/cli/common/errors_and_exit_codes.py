@@ -44,7 +44,6 @@ EPILOG = (
 _DISK_FULL_ERRORS = (errno.ENOSPC, errno.EFBIG, getattr(errno, "EDQUOT", errno.ENOSPC))
 _OPTIONS = {
     "Node(interface='lo')": "--interface lo",
-    "Node(secret=False)": "--open",
     "encrypted=False": "--plain",
     "connect(endpoint, public_key=...)": "--connect 'ENDPOINT|KEY'",
 }

@@ -341,7 +341,10 @@ _NODE_OPTIONS = (
         help="Membership in a cluster with an authority: see 'zyre enroll'.  [default: ZYRE_MEMBERSHIP]",
     ),
     click.option(
-        "--open", "is_open", is_flag=True, help="Admit every node, even if this computer or the data was private."
+        "--open",
+        "is_open",
+        is_flag=True,
+        help="Work with every computer in this network, also with unpaired ones.  [default: ZYRE_OPEN]",
     ),
 )
 

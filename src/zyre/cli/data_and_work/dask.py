@@ -8,7 +8,6 @@ import click
 
 from zyre.cli.common.options import NodeSettings, Size, for_option, node_options
 from zyre.cli.common.output import make_output
-from zyre.cli.common.privacy import report_open, report_privacy
 from zyre.cli.common.waiting import deadline_after
 from zyre.compute.announcements import GROUP, Versions, new_identity
 from zyre.compute.authority import Authority, secrets_given
@@ -82,10 +81,8 @@ def dask(
         open_dashboard=open_dashboard,
     )
     output = make_output(as_json)
-    if node.public_key:
-        report_privacy(node, as_json)
-    else:
-        report_open("all users of this computer can run code", as_json)
+    if not node.public_key:
+        output.hint("all users of this computer can run code in this cluster")
     output.hint("starting; press Ctrl-C to stop")
     machine = Machine(node, wanted, Authority.of_secrets(secrets) if secrets else None)
     try:

@@ -24,7 +24,6 @@ from zyre.cli.common.options import (
     timeout_option,
 )
 from zyre.cli.common.output import Output, make_output
-from zyre.cli.common.privacy import report_privacy
 from zyre.cli.common.refused_nodes import refusals_reported, with_refusal
 from zyre.cli.common.sending import EVENT_DISCARD_INTERVAL, forget_events
 from zyre.cli.common.terminal import warn
@@ -120,8 +119,6 @@ def put(
         files.derive_from(texts)
     output = make_output(as_json)
     with settings.node("jobs", store=store) as node, refusals_reported(node):
-        if as_files:
-            report_privacy(node, as_json)
         queue = node.jobs(group)
         for info in queue.list("failed") if retry else ():
             ticket = queue.ticket(info.id)
@@ -467,7 +464,7 @@ def work(
     from zyre.cli.data_and_work.job_programs import JobPrograms
 
     output = make_output(as_json)
-    with report_privacy(settings.node("worker"), as_json) as node, refusals_reported(node):
+    with settings.node("worker") as node, refusals_reported(node):
         programs = JobPrograms(program, node.jobs(group), output, limit, count)
         output.hint(f"{node.name} works for {group}; press Ctrl-C to stop")
         programs.run(node, at_once)

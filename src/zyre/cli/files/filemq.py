@@ -10,7 +10,6 @@ import zyre.filemq
 from zyre.cli.common.errors_and_exit_codes import NoResult
 from zyre.cli.common.options import DrivePath, ending_options, for_option, json_option
 from zyre.cli.common.output import counted, make_output
-from zyre.cli.common.privacy import report_open
 from zyre.cli.common.waiting import deadline_after, sleep_until
 from zyre.cli.files.paths import reports_itself
 
@@ -38,7 +37,6 @@ def publish(folder: str, endpoint: str, path: str, seconds: float | None, as_jso
     """Publish FOLDER at ENDPOINT until Ctrl-C. The default endpoint is tcp://*:5670."""
     output = make_output(as_json)
     with zyre.filemq.publish(folder, endpoint, path) as publisher:
-        report_open("FILEMQ has no keys, so any computer here can read these files", as_json)
         output.result("published", f"{folder} is published at {publisher.endpoint}", endpoint=publisher.endpoint)
         sleep_until(deadline_after(seconds))
 
@@ -62,7 +60,6 @@ def subscribe(
     seen = 0
     damaged: dict[str, str] = {}
     with zyre.filemq.subscribe(endpoint, folder, path, keep_deleted=keep_deleted) as subscriber:
-        report_open("FILEMQ has no keys, so any computer here can pose as the server", as_json)
         output.hint(f"changes at {endpoint} go to {subscriber.folder}; Ctrl-C ends it")
         change = subscriber.next(_NO_SERVER_HINT_DELAY if seconds is None else min(_NO_SERVER_HINT_DELAY, seconds))
         if change is None and not subscriber.is_subscribed:

@@ -14,7 +14,6 @@ import click
 from zyre.cli.common.errors_and_exit_codes import NoResult
 from zyre.cli.common.options import DrivePath, combined, ending_options, for_option, json_option, seconds_option
 from zyre.cli.common.output import counted, make_output
-from zyre.cli.common.privacy import report_open
 from zyre.cli.common.progress import follow, readable
 from zyre.cli.common.waiting import deadline_after, sleep_until
 from zyre.cli.files.paths import existing
@@ -102,7 +101,6 @@ def send(
         raise click.UsageError(f"say what to send, and to which device: zyre localsend send {quote(target)} DEVICE")
     output = make_output(as_json)
     with _open(name, interface, plain) as device:
-        report_open("with LocalSend, any device here can take the receiver's name", as_json)
         try:
             receiver = device.find(target, timeout)
         except InvalidPeer as error:
@@ -152,7 +150,6 @@ def receive(
     deadline = deadline_after(seconds)
     received = 0
     with _open(name, interface, plain, pin) as device:
-        report_open(f"any device in this network can offer files{' with the PIN' * bool(pin)}", as_json)
         inbox = device.receive(folder, "always" if yes else _ask)
         output.hint(f"{device.name} receives files into {inbox.folder}; Ctrl-C ends it")
         while count is None or received < count:
@@ -189,7 +186,6 @@ def share(
 ) -> None:
     """Let browsers on the network download files, until Ctrl-C. Uses HTTP without encryption."""
     with _open(name, interface, True, pin) as device:
-        report_open(f"any device in this network can load these files{' with the PIN' * bool(pin)}", as_json)
         device.share(*paths)
         shown, deadline = "", deadline_after(seconds) or math.inf
         while not shown or time.monotonic() < deadline:

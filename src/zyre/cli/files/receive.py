@@ -7,9 +7,7 @@ import sys
 import threading
 import time
 from collections.abc import Iterable, Iterator
-from contextlib import nullcontext
 from functools import partial
-from pathlib import Path
 from typing import Final
 
 import click
@@ -17,19 +15,15 @@ import click
 from zyre.cli.common.errors_and_exit_codes import NoResult
 from zyre.cli.common.options import DrivePath, NodeSettings, ending_options, node_options
 from zyre.cli.common.output import Output, counted, make_output
-from zyre.cli.common.privacy import report_privacy
 from zyre.cli.common.progress import asking, follow, readable
 from zyre.cli.common.refused_nodes import refusals_reported
 from zyre.cli.common.sending import EVENT_DISCARD_INTERVAL, forget_events
 from zyre.cli.common.terminal import confirm, warn
 from zyre.cli.common.waiting import deadline_after
-from zyre.engine.security.secured_marks import FOLDER_MARKER, refuse_marked, using
 from zyre.files.incoming import Incoming
 from zyre.files.values import Offer, Progress
-from zyre.services.runtime import runtime_of
 from zyre.support.closing import Closing
 from zyre.support.deadline import wait_in_pieces
-from zyre.support.disk.textfiles import user_path
 
 __all__ = ["ask", "receive", "while_it_runs"]
 
@@ -76,15 +70,8 @@ def receive(
     output = make_output(as_json)
     deadline = deadline_after(seconds)
     reports = _Reports(output, deadline, as_json=as_json)
-    node, path = settings.node("receive", groups), Path(user_path(folder)).absolute()
-    privacy = runtime_of(node).privacy
-    # Refuse a folder that was used privately now, before the command prints that it is open.
-    if yes:
-        refuse_marked(path, path / FOLDER_MARKER, privacy)
-    with reports, report_privacy(node, as_json), refusals_reported(node):
-        # Without --yes, the user confirms each transfer, so even an open node may use a folder that was private.
-        with using(path, path / FOLDER_MARKER, privacy) if yes else nullcontext():
-            inbox = node.files.receive(folder, "always" if yes else _ask)
+    with reports, settings.node("receive", groups) as node, refusals_reported(node):
+        inbox = node.files.receive(folder, "always" if yes else _ask)
         output.hint(f"{node.name} receives files into {inbox.folder}; Ctrl-C ends it")
         while reports.received < (count or float("inf")):
             forget_events(node)

@@ -11,7 +11,6 @@ from zyre.cli.common.errors_and_exit_codes import NoResult
 from zyre.cli.common.find_peer import find_only_peer
 from zyre.cli.common.options import NodeSettings, node_options, timeout_option
 from zyre.cli.common.output import make_output
-from zyre.cli.common.privacy import report_privacy
 from zyre.cli.common.progress import follow
 from zyre.cli.common.refused_nodes import with_refusal
 from zyre.cli.common.terminal import warn
@@ -41,7 +40,7 @@ def send(
     if not paths:
         raise click.UsageError(f"name the files and then their receiver: zyre send {quote(target)} PEER|GROUP")
     output = make_output(as_json)
-    with report_privacy(settings.node("send"), as_json) as node:
+    with settings.node("send") as node:
         receiver = wait_for(node, lambda: _find(node, target), timeout)
         if receiver is None:
             here = ", ".join(sorted({peer.name for peer in node.peers})) or "no other nodes"

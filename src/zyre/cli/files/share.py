@@ -5,36 +5,27 @@ from __future__ import annotations
 import sys
 import time
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import ExitStack
-from functools import partial
-from pathlib import Path
 from typing import Any, Final
 
 import click
 
 import zyre
 from zyre.cli.common.errors_and_exit_codes import NoResult
-from zyre.cli.common.line_wrapping import fit
 from zyre.cli.common.options import NodeSettings, for_option, node_options, require_drive
 from zyre.cli.common.output import Output, counted, make_output
-from zyre.cli.common.privacy import is_private, report_privacy
-from zyre.cli.common.progress import asking, readable
+from zyre.cli.common.progress import readable
 from zyre.cli.common.refused_nodes import refusals_reported
-from zyre.cli.common.terminal import confirm, say
+from zyre.cli.common.terminal import say
 from zyre.cli.common.waiting import deadline_after
 from zyre.cli.files.paths import reports_itself
 from zyre.cli.files.share_preview import show_preview
-from zyre.engine.security.secured_marks import FOLDER_MARKER, refuse_marked
 from zyre.services.runtime import runtime_of
-from zyre.share.access.acquaintances import Acquaintances, Answers, Ask
-from zyre.share.access.secured_parts import refuse_secured_parts
 from zyre.share.folder import SharedFolder
 from zyre.share.own_node import GROUP
 from zyre.share.values import Change, Status
 from zyre.support.closing import Closing
 from zyre.support.disk.textfiles import user_path
 from zyre.support.folders.left_out import LeftOut
-from zyre.support.folders.marks import CONTROL
 from zyre.support.plain_text import safe_join
 
 __all__ = ["share"]
@@ -68,7 +59,6 @@ _SIGNS: Final = {"added": "+", "changed": "~", "deleted": "-", "conflict": "!"}
 @click.option(
     "--play", metavar="FILE", help="Print an address at which a video player can watch FILE while it arrives."
 )
-@click.option("--ask-again", is_flag=True, help="Forget which computers were accepted or refused, and ask about each.")
 @click.option("--dry-run", is_flag=True, help="Only show what would be sent, and what is left out and why.")
 @for_option
 @node_options
@@ -80,7 +70,6 @@ def share(
     keep_deleted: bool,
     confirm_deletions: bool,
     play: str | None,
-    ask_again: bool,
     dry_run: bool,
     seconds: float | None,
     as_json: bool,
@@ -90,85 +79,39 @@ def share(
     Run the same command on each machine. A file that two nodes change at the same time is kept in both versions. Files
     that match a pattern in DIR/.zyreignore are not shared. 'zyre trash' brings back what others delete.
 
-    Unless this computer is private ('zyre private'), a new folder asks at a terminal before it meets a computer.
+    Only paired computers take part: see 'zyre pair'. 'zyre pair --only NAME' admits a friend to this folder alone.
     """
     output = make_output(as_json)
-    can_ask = not as_json and sys.stdin.isatty() and sys.stdout.isatty()
-    if ask_again and not can_ask:
-        raise click.UsageError("--ask-again needs a terminal for the answers, and no --json")
     require_drive(user_path(folder))
     if dry_run:
         show_preview(folder, share_name, output, as_json=as_json, sends=direction != "receive")
         return
-    with ExitStack() as stack:
-        node = settings.node("share")
-        _refuse_secured(node, folder)
-        stack.enter_context(report_privacy(node, as_json))
-        stack.enter_context(refusals_reported(node))
-        bar = stack.enter_context(_Bar(as_json))
-        # Hold back the prompts about new computers until the introductory lines are printed.
-        with asking:
-            _keep_strangers_out(node, folder, share_name, partial(_ask, bar, direction) if can_ask else None, ask_again)
-            shared = stack.enter_context(
-                SharedFolder(node, folder, share_name, direction=direction, keep_deleted=keep_deleted)
-            )
-            if confirm_deletions:
-                shared.confirm()
-            output.result(
-                "sharing",
-                f"{node.name} shares {shared.path} as {share_name!r}",
-                name=node.name,
-                folder=str(shared.path),
-                share=share_name,
-                private=is_private(node),
-            )
+    with (
+        settings.node("share") as node,
+        refusals_reported(node),
+        _Bar(as_json) as bar,
+        SharedFolder(node, folder, share_name, direction=direction, keep_deleted=keep_deleted) as shared,
+    ):
+        if confirm_deletions:
+            shared.confirm()
+        trust = runtime_of(node).host.machine.trust
+        output.result(
+            "sharing",
+            f"{node.name} shares {shared.path} as {share_name!r}",
+            name=node.name,
+            folder=str(shared.path),
+            share=share_name,
+            private=not trust.is_open,
+        )
+        # The user's own key is one of the grants.
+        computers = sum(everything or share_name in names for everything, names in trust.grants.values())
+        if computers > 1 or trust.admits_all:
             output.hint("run the same command on other machines; Ctrl-C ends it")
+        elif not as_json:
+            say("Only this computer takes part. To add one, run `zyre pair` on both.")
         _follow(
             shared, output, deadline_after(seconds), play, as_json, (_Partners(node, shared, output).check, bar.show)
         )
-
-
-def _refuse_secured(node: zyre.Node, folder: str) -> None:
-    """Raise an error if the folder was shared privately before, and this node is open without ``--open``.
-
-    ``SharedFolder`` makes the same check, but only after the command has printed that it is open.
-    """
-    path, privacy = Path(user_path(folder)).absolute(), runtime_of(node).privacy
-    if folder and path.is_dir():
-        refuse_marked(path, path / CONTROL / FOLDER_MARKER, privacy)
-        refuse_secured_parts(path, privacy)
-
-
-def _keep_strangers_out(node: zyre.Node, folder: str, name: str, ask: Ask | None, ask_again: bool) -> None:
-    """Restrict the folder to the computers that the user has accepted.
-
-    This applies only in an open, unnamed cluster, where any stranger could join by using the same share name.
-    ``Answers.is_needed`` decides whether this folder requires acceptance.
-    """
-    path = Path(user_path(folder)).absolute()
-    if is_private(node) or runtime_of(node).host.machine.cluster or not (folder and path.is_dir()):
-        # If the folder is invalid, ``SharedFolder`` raises the proper error later.
-        return
-    answers = Answers(path)
-    if ask_again:
-        answers.save({})
-    if answers.is_needed(can_ask=ask is not None):
-        answers.load()
-        Acquaintances(node, name, answers, ask)
-
-
-def _ask(bar: _Bar, direction: str, peer: zyre.Peer, is_namesake: bool) -> bool | None:
-    rights = ", and could change and delete them" * (direction != "send")
-    with asking:
-        bar.hide()
-        say(fit(f"{peer.name} at {peer.address} is new here. It would get all files{rights}.", sys.stdout))
-        if is_namesake:
-            say(fit("You have accepted a computer of this name before, but this one lacks its key.", sys.stdout))
-        try:
-            return confirm("Accept it?")
-        except click.Abort:
-            # Standard input has ended.
-            return None
 
 
 class _Partners:
@@ -201,10 +144,6 @@ def _follow(
     """Print the changes of files, and important changes of the status."""
     said, left_out = _StatusPrinter(output), LeftOut("not shared")
     while deadline is None or time.monotonic() < deadline:
-        # Print nothing while a prompt is open, because the lines would hide it.
-        if asking.locked():
-            time.sleep(_PRINT_INTERVAL)
-            continue
         changes = list(_of_a_moment(shared))
         for number, change in enumerate(changes):
             if as_json or number < _MAX_CHANGE_LINES or change.kind == "conflict":
@@ -271,8 +210,7 @@ class _StatusPrinter:
 
 
 class _Bar(Closing):
-    """A progress bar for the files that are still to be downloaded. It appears only on a terminal, and not while a
-    prompt is open, because it would erase the prompt."""
+    """A progress bar for the files that are still to be downloaded. It appears only on a terminal."""
 
     def __init__(self, as_json: bool) -> None:
         self._bar = None
@@ -286,21 +224,15 @@ class _Bar(Closing):
             self._task = self._bar.add_task("", total=None)
 
     def show(self, status: Status) -> None:
-        if self._bar is None or not asking.acquire(blocking=False):
+        if self._bar is None:
             return
-        try:
-            self._bar.update(self._task, total=status.received + status.coming_size, completed=status.received)
-            self._bar.update(self._task, description=f"{counted(status.coming, 'file')} to come")
-            if status.coming:
-                self._bar.start()
-            else:
-                self.hide()
-        finally:
-            asking.release()
-
-    def hide(self) -> None:
-        if self._bar is not None and self._bar.live.is_started:
-            self._bar.stop()
+        self._bar.update(self._task, total=status.received + status.coming_size, completed=status.received)
+        self._bar.update(self._task, description=f"{counted(status.coming, 'file')} to come")
+        if status.coming:
+            self._bar.start()
+        else:
+            self.close()
 
     def close(self) -> None:
-        self.hide()
+        if self._bar is not None and self._bar.live.is_started:
+            self._bar.stop()

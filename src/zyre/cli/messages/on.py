@@ -12,7 +12,6 @@ from zyre.cli.common.errors_and_exit_codes import NoResult
 from zyre.cli.common.following import following_node
 from zyre.cli.common.options import NodeSettings, ProgramCommand, node_options, seconds_option, split_pairs
 from zyre.cli.common.output import Output, make_output
-from zyre.cli.common.privacy import report_privacy
 from zyre.cli.common.refused_nodes import refusals_reported
 from zyre.cli.common.waiting import events_until
 from zyre.support.system.command_lines import command_line
@@ -82,7 +81,7 @@ def on(
     # With --json, standard output is for objects only, so the output of the program goes to standard error.
     trigger = Trigger(command, rule, timeout=timeout, on_run=reporter.take, stdout=sys.stderr if as_json else None)
     node = following_node(settings, "on", rule.groups_to_join, as_member=bool(rule.kinds & _FOR_MEMBERS))
-    with trigger, report_privacy(node, as_json), refusals_reported(node):
+    with trigger, node, refusals_reported(node):
         reporter.node = node
         output.hint(f"{node.name} waits for {events}, to run {command_line(command)}; press Ctrl-C to stop")
         with suppress(zyre.NodeStopped):

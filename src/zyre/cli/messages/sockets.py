@@ -20,7 +20,6 @@ import click
 
 from zyre.cli.common.errors_and_exit_codes import EPILOG, NoResult, exit_codes
 from zyre.cli.common.input_lines import input_lines
-from zyre.cli.common.privacy import report_open
 from zyre.cli.common.terminal import say, warn, write_data
 from zyre.sockets import TYPES, Fault, InvalidOption, Kind, Message, OptionValue, Socket, SocketTimeout, proxy, version
 from zyre.sockets.option_types import find
@@ -232,8 +231,6 @@ def req(setup: Setup, messages: tuple[str, ...]) -> None:
 def rep(setup: Setup, reply: str | None, program: str | None) -> None:
     """Print requests, and reply to them."""
     with setup.open("rep") as socket:
-        if program is not None:
-            report_open("any computer that reaches this socket can start the program", setup.as_json)
         for message in setup.received(socket):
             setup.show(message)
             if program is not None:

@@ -17,7 +17,6 @@ import zyre.logs
 from zyre.cli.common.errors_and_exit_codes import NoResult
 from zyre.cli.common.options import NodeSettings, ending_options, node_options
 from zyre.cli.common.output import Output, make_output
-from zyre.cli.common.privacy import is_private
 from zyre.cli.common.refused_nodes import refusals_explained, refusals_reported
 from zyre.cli.common.sending import forget_events
 from zyre.cli.common.terminal import say, styled, warn, write_data
@@ -194,7 +193,7 @@ def _why_no_answer(node: zyre.Node, view: zyre.logs.View, wanted: Sequence[str])
         return f"no node shows log lines; {notice}"
     if not view.asked:
         return f"no node has this name; here: {', '.join(here[:_MAX_LISTED_NAMES])}"
-    limit = ". A member with a limit on groups needs the group LOGS" * is_private(node)
+    limit = ". A member with a limit on groups needs the group LOGS" * bool(node.public_key)
     return f"no node here shows log lines; {_HOW_TO_HAVE_LOGS}{limit}"
 
 

@@ -15,7 +15,6 @@ import click
 import zyre
 from zyre.cli.common.errors_and_exit_codes import SystemFailure
 from zyre.cli.common.options import Command, NodeSettings, UserPath, combined, node_options, seconds_option
-from zyre.cli.common.privacy import report_privacy
 from zyre.engine.security.arguments_and_environment import is_secured_by_default
 from zyre.process.garbage_collection import without_collections
 
@@ -131,7 +130,7 @@ class SiteSettings:
         return Listening(self.http, bound, hosts, self.tls, self.tls_key, self.encrypt, named, proxy)
 
     def node(self, name: str, groups: Iterable[str], store: str | None) -> zyre.Node:
-        """Create the site's node, and print whether it is open or private.
+        """Create the site's node.
 
         ``--encrypt`` alone would protect only the traffic of browsers: any node in the network could still read the
         messages and the link. So if the node is not secured in another way, it gets the secret of the household's
@@ -143,7 +142,7 @@ class SiteSettings:
             from zyre.web.site.household.authority import Authority
 
             secret = Authority().secret
-        return report_privacy(own.node(name, groups, store=store, secret=secret), self.as_json, "phones with the link")
+        return own.node(name, groups, store=store, secret=secret)
 
 
 def site_options(function: Command) -> Command:

@@ -20,7 +20,6 @@ from zyre.cli.start.web.data_folder import SiteStore, open_site_store
 from zyre.cli.start.web.obstacles import ObstacleReport
 from zyre.cli.start.web.options import SiteSettings
 from zyre.cli.start.web.screen import Code, Screen, side_by_side
-from zyre.engine.security.secured_marks import FOLDER_MARKER, using
 from zyre.services.runtime import runtime_of
 from zyre.support.disk.temporary import temporary_place
 from zyre.support.patterns import with_our_wildcards
@@ -293,8 +292,7 @@ def run_pages(
         history = stack.enter_context(_links(settings, kept, (key, host_key), is_lasting or name == "photos"))
         wifi = stack.enter_context(settings.network(*interfaces))
         node = settings.node(name, (), str(data / "node.db") if own else None)
-        with using(data, data / FOLDER_MARKER, runtime_of(node).privacy):
-            stack.enter_context(node)
+        stack.enter_context(node)
         is_encrypted = settings.encrypt or settings.tls is not None
         ties = ties_of(node, is_named, None if settings.key is None else new_invitation(key=key))
         ties.report = screen.notice

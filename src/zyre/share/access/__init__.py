@@ -1,1 +1,0 @@
-"""Decides which computers may use a shared folder in an open cluster."""
