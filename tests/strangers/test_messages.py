@@ -71,3 +71,12 @@ def test_an_idle_node_sends_a_stranger_no_more_than_a_paired_peer(lan):
         lan.run_for(60)
         sizes.append(len(heard))
     assert sizes[0] <= sizes[1]
+
+
+def test_a_new_address_in_one_network_does_not_affect_the_other(lan):
+    box = lan.world.box(segments=["lan", "vpn"])
+    lan.node("laptop", box=box).publish("sensors/oven", 180, retain=True)
+    lan.run_for(2)
+    lan.world.change_address(box, "eth1")
+    assert kept_values(lan, lan.node("neighbour", paired=False))[0] == [180]
+    assert kept_values(lan, lan.node("far", box=lan.world.box(segments=["vpn"]), paired=False))[0] == []

@@ -5,6 +5,7 @@ import random
 import pytest
 
 import zyre
+from tests.sim.test_replay import replayed
 from tests.support.computers import meet, overhear, unread
 from tests.support.nodes import drain, until
 from zyre.core.admission.trust import WHOLE_NODE
@@ -187,3 +188,31 @@ def test_real_nodes_hide_groups_and_headers(own, stranger, friend):
     assert view(eve, laptop) == ({"CHAT"}, {"room": "7"})
     open_item(laptop._host, "state", "secret-score")
     until(lambda: "secret-score" in view(eve, laptop)[0])
+
+
+def test_a_roll_call_does_not_tell_who_has_a_hidden_group(lan):
+    laptop, desk, eve = lan.node("laptop"), lan.node("desk"), lan.node("eve", paired=False)
+    desk._host.join("photos", "share", ("folder", "photos"))
+    lan.settle()
+    answers = []
+    for guess in ("photos", "films"):
+        eve._host.driver.call_roll(guess)
+        lan.run_for(1)
+        answers.append(eve._host.machine.roll_calls._replies[laptop.uuid, guess][1])
+    assert answers[0] == answers[1] != []
+
+
+@pytest.mark.parametrize("limit", [1 << 26, 1 << 16], ids=["whole", "from a checkpoint"])
+def test_a_journal_with_hidden_groups_replays(own, stranger, friend, tmp_path, limit):
+    eve, bob = stranger("eve"), friend("bob", ["photos"])
+    laptop = own("laptop", journal=tmp_path / "j", journal_limit=limit)
+    meet(laptop, eve, bob)
+    use_items(laptop)
+    for _ in range(200):
+        laptop.whisper(eve.uuid, bytes(500))
+    laptop._host.release_group("photos", "share")
+    open_item(laptop._host, "state", "secret-score")
+    until(lambda: "secret-score" in view(eve, laptop)[0])
+    laptop.stop()
+    _, events = replayed(tmp_path / "j")
+    assert (tmp_path / "j.1").exists() or {event.name for event in events} >= {"eve", "bob"}
