@@ -52,7 +52,7 @@ class Rig:
         self.guest = FakeGuest(
             peer(GATEWAY, "teacher"), peer(BEN, "Ben", "CLASS", "SECRET"), peer(EVE, "Eve", "SECRET")
         )
-        invitation = Invitation("key", frozenset({"CLASS"}), **rights)
+        invitation = Invitation("key", frozenset({"CLASS"}), functions=frozenset({"score"}), **rights)
         self.session = Session(
             guest=self.guest,
             invitation=invitation,

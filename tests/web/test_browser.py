@@ -205,7 +205,7 @@ def test_the_pages_in_the_manual_work(browser, node, tmp_path):
     (tmp_path / "index.html").write_text(vote)
     (tmp_path / "state.html").write_text(vote.replace("</script>", f"{state}</script>"))
     node.service("state", codec="json")(lambda request: {"ticket 1": "toaster"})
-    with serve(node, tmp_path, groups=["CLASS"]) as site:
+    with serve(node, tmp_path, groups=["CLASS"], functions=["state"]) as site:
         mia = browser.open(site.url)
         until(lambda: node.peers)  # all three are called Mia, and only the first gets no number
         other = browser.open(site.url)
@@ -306,7 +306,7 @@ def test_a_page_gets_answers_of_all_kinds_and_speaks_to_its_groups(browser, node
     node.service("nothing")(lambda request: None)
     node.join("ZOO")
     node.join("APES")
-    with serve(node, tmp_path, groups=["ZOO", "APES"], limits=WebLimits(frame=200_000)) as site:
+    with serve(node, tmp_path, groups=["ZOO", "APES"], limits=WebLimits(frame=200_000), functions=["*"]) as site:
         page = browser.open(site.url)
         page.until("window.show")
         services = ["null", "text", "photo", "nothing"]

@@ -58,7 +58,7 @@ def runtime(name, project):
 def test_a_program_uses_the_stores_and_ends(node, project, tmp_path, name):
     node.service("echo")(lambda request: request.content[0])
     node.state("CLASS")["scene"] = 1
-    with serve(node, groups=["CLASS"], files=tmp_path / "inbox") as site:
+    with serve(node, groups=["CLASS"], files=tmp_path / "inbox", functions=["echo"]) as site:
         done = run(*runtime(name, project), "program.js", site.url, cwd=project)
         assert done.returncode == 0, done.stderr
         assert json.loads(done.stdout) == [{"scene": 2}, "robot", "note.txt", [255], "value"]

@@ -39,7 +39,7 @@ def new_client(**options):
 def test_a_page_is_a_peer_for_the_whole_cluster(node, port):
     with (
         zyre.Node("office", interface="lo", port=port, groups=["CLASS"]) as office,
-        serve(node, groups=["CLASS"]) as site,
+        serve(node, groups=["CLASS"], functions=["score"]) as site,
         PageClient(site) as page,
     ):
         assert expect(office, zyre.Enter, name="Mia").via == node.uuid

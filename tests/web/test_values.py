@@ -53,7 +53,7 @@ def test_a_rounded_integer_in_the_result_of_a_call_is_named(browser, port, tmp_p
 def test_a_rounded_integer_is_named(browser, node, tmp_path, caplog):
     (tmp_path / "index.html").write_text(PAGE)
     node.service("count", codec="json")(lambda request: 2**53 + 1)
-    with serve(node, tmp_path, groups=["G"]) as site:
+    with serve(node, tmp_path, groups=["G"], functions=["count"]) as site:
         page = browser.open(site.url)
         page.until("window.room")
         mia = node.wait_for("Mia", timeout=PATIENCE)

@@ -125,23 +125,9 @@ def call(page, name):
     return answer.get("error") or answer["content"][0]
 
 
-def test_a_page_calls_only_the_providers_that_it_sees(node, sensor, running):
-    node.function(lambda: 1, name="who")
-    sensor.function(lambda: 2, name="who")
-    sensor.function(lambda: 3, name="hidden")
-    until(lambda: "hidden" in node.wait_for("sensor").headers.get("X-FUNCTIONS", ""))
-    site = running(serve(node, groups=["CLASS"], port=0))
-    page = running(PageClient(site))
-    assert [call(page, "who") for _ in range(2)] == ["1", "1"]
-    assert call(page, "hidden") == "no node in the groups of this link offers the function 'hidden'"
-    sensor.join("CLASS")
-    assert page.read("enter")["name"] == "sensor"
-    assert {call(page, "who") for _ in range(2)} == {"1", "2"}
-
-
 def test_a_read_only_page_calls_nothing(node, running):
     node.function(lambda: 1, name="who")
-    page = running(PageClient(running(serve(node, groups=["CLASS"], read_only=True, port=0))))
+    page = running(PageClient(running(serve(node, groups=["CLASS"], functions=["who"], read_only=True, port=0))))
     assert call(page, "who") == "this link is read-only"
 
 
@@ -157,7 +143,7 @@ def test_a_browser_subscribes_publishes_and_calls(browser, node, sensor, tmp_pat
 
     script = "import { join } from './zyre.js'; window.room = await join(['CLASS'], { name: 'Mia' })"
     (tmp_path / "index.html").write_text(f'<!doctype html><script type="module">{script}</script>')
-    with serve(node, tmp_path, groups=["*"], key="the-same-key-twice", port=0) as site:
+    with serve(node, tmp_path, groups=["*"], functions=["add", "count"], key="the-same-key-twice", port=0) as site:
         page = browser.open(site.url)
         page.until("window.room")
         page.run("window.got = [], window.shouts = [], room.on('shout', ({ group }) => shouts.push(group)), 1")

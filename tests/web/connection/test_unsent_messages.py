@@ -24,7 +24,9 @@ KEY = "w7hq3mzk"
 @pytest.fixture
 def start(node, tmp_path):
     (tmp_path / "class.html").write_text(PAGE.replace("window.game =", LISTEN))
-    return lambda **options: serve(node, tmp_path / "class.html", files=tmp_path / "inbox", key=KEY, **options)
+    return lambda **options: serve(
+        node, tmp_path / "class.html", files=tmp_path / "inbox", key=KEY, functions=["drive"], **options
+    )
 
 
 def heard(node, phone):

@@ -40,7 +40,7 @@ CLOCKS = """<script>
 @pytest.fixture
 def site(node, tmp_path):
     (tmp_path / "class.html").write_text(CLOCKS + PAGE)
-    with serve(node, tmp_path / "class.html") as site:
+    with serve(node, tmp_path / "class.html", functions=["help"]) as site:
         yield site
 
 

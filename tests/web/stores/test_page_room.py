@@ -24,7 +24,7 @@ def page(tmp_path):
 
 @pytest.fixture
 def site(node, page):
-    with serve(node, page) as site:
+    with serve(node, page, functions=["echo"]) as site:
         yield site
 
 

@@ -13,6 +13,7 @@ from typing import Any, Final, Literal, TypeAlias
 
 __all__ = [
     "EVERY_DOCUMENT",
+    "EVERY_FUNCTION",
     "EVERY_GROUP",
     "HIDDEN",
     "Invitation",
@@ -48,6 +49,8 @@ def steady_time() -> float:
 EVERY_GROUP: Final = "*"
 #: Stands for all documents of the cluster.
 EVERY_DOCUMENT: Final = "*"
+#: Stands for all functions and services of the cluster.
+EVERY_FUNCTION: Final = "*"
 
 #: Prefix of a hashed key. Other nodes get such hashes in place of the keys.
 HIDDEN: Final = "\0"
@@ -107,6 +110,8 @@ class Invitation:
     """Whether pages with this key show the controls of the host."""
     is_private: bool = False
     """Whether this link must not be passed on. Its pages invite others with the site's first link instead."""
+    functions: frozenset[str] = frozenset()
+    """Functions and services that pages with this key may call, unless ``read_only`` is set. ``*`` stands for all."""
 
     def rights_in(self, group: str) -> Rights:
         """Return the values of a group's shared state that pages with this key may write."""
@@ -120,6 +125,10 @@ class Invitation:
     def permits_document(self, name: str) -> bool:
         """Whether pages with this key may open a document."""
         return name in self.documents or EVERY_DOCUMENT in self.documents
+
+    def permits_function(self, name: str) -> bool:
+        """Whether pages with this key may call a function or service."""
+        return name in self.functions or EVERY_FUNCTION in self.functions
 
     def permits(self, group: str) -> bool:
         """Whether pages with this key may join a group."""
@@ -139,6 +148,7 @@ class Invitation:
             "left": left,  # relative, because clocks differ
             "guests": self.guests,
             "documents": sorted(self.documents),
+            "functions": sorted(self.functions),
             "only_own": self.only_own,
             "main": self.main,
             "open_groups": sorted(self.open_groups),
@@ -156,6 +166,7 @@ class Invitation:
             float("inf") if record["left"] is None else steady_time() + float(record["left"]),
             int(record["guests"]),
             frozenset(map(str, record["documents"])),
+            functions=frozenset(map(str, record.get("functions", ()))),
             only_own=bool(record["only_own"]),
             main=str(record["main"]),
             open_groups=frozenset(map(str, record["open_groups"])),

@@ -10,7 +10,7 @@ from typing import Final, get_args
 from zyre.errors import InvalidConfig
 from zyre.support.deadline import require_seconds
 from zyre.support.installation import how_to_install
-from zyre.valid_names import check_collection, check_group
+from zyre.valid_names import check_collection, check_group, check_service
 from zyre.web.access.invitation import EVERY_GROUP, Invitation, Rights, steady_time
 
 __all__ = ["new_invitation", "new_key"]
@@ -35,10 +35,11 @@ def new_invitation(
     documents: Iterable[str] = (),
     once: bool = False,
     rights: Rights = "all",
+    functions: Iterable[str] = (),
 ) -> Invitation:
     """Return an invitation with a new key. With a link that contains this key, up to ``guests`` web pages at a time may
-    join ``groups`` and edit ``documents``, for ``seconds`` or without end. With ``read_only`` they may not send, and
-    with ``once`` only the first page may join. Raises InvalidName, InvalidConfig."""
+    join ``groups``, edit ``documents`` and call ``functions``, for ``seconds`` or without end. With ``read_only`` they
+    may not send, and with ``once`` only the first page may join. Raises InvalidName, InvalidConfig."""
     require_seconds(seconds or 0, "seconds")
     if rights not in get_args(Rights):
         raise InvalidConfig(f"rights= is 'all', 'own' or 'nothing', not {rights!r}")
@@ -53,6 +54,6 @@ def new_invitation(
     editable = frozenset(map(check_group, check_collection("documents", documents)))  # the rules are those of groups
     if editable and find_spec("pycrdt") is None:
         raise InvalidConfig(f"documents= needs pycrdt; {how_to_install('documents')}")
-    return Invitation(
-        chosen, wanted, read_only or rights == "nothing", expires, guests, editable, once, rights == "own"
-    )
+    named = frozenset(map(check_service, check_collection("functions", functions)))
+    is_read_only = read_only or rights == "nothing"
+    return Invitation(chosen, wanted, is_read_only, expires, guests, editable, once, rights == "own", functions=named)

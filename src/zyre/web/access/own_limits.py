@@ -10,7 +10,7 @@ from collections.abc import Collection, Iterable
 from dataclasses import replace
 from typing import Final
 
-from zyre.web.access.invitation import EVERY_DOCUMENT, EVERY_GROUP, Invitation, Rights
+from zyre.web.access.invitation import EVERY_DOCUMENT, EVERY_FUNCTION, EVERY_GROUP, Invitation, Rights
 
 __all__ = ["within_own"]
 
@@ -18,7 +18,8 @@ _RANK: Final = ("nothing", "own", "all").index
 
 
 def within_own(link: Invitation, invitations: Collection[Invitation], now: float, keeps_names: bool) -> Invitation:
-    """Return ``link`` reduced to the groups, documents and rights that this computer's ``invitations`` have.
+    """Return ``link`` reduced to the groups, documents, functions and rights that this computer's ``invitations``
+    have.
 
     With ``keeps_names``, the link keeps all its groups and documents, and only its rights are reduced. Private
     invitations, such as the host's, count only if ``link`` is private, too.
@@ -29,6 +30,7 @@ def within_own(link: Invitation, invitations: Collection[Invitation], now: float
     own = [one for one in own if one.expires > now] or own
     groups = _common(link.groups, (one.groups for one in own), EVERY_GROUP)
     documents = _common(link.documents, (one.documents for one in own), EVERY_DOCUMENT)
+    link = replace(link, functions=_common(link.functions, (one.functions for one in own), EVERY_FUNCTION))
     if keeps_names:
         groups, documents = groups | link.groups, documents | link.documents
     rights = {group: min(link.rights_in(group), _most_in(group, own), key=_RANK) for group in groups}

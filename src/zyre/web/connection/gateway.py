@@ -12,7 +12,6 @@ from typing import Any, Final, Protocol
 
 from zyre.errors import ZyreError
 from zyre.events import Collision, Event
-from zyre.functions.directory import providers_in
 from zyre.identity import PeerId
 from zyre.node.base import BaseNode
 from zyre.services.circles import circles_of
@@ -22,6 +21,7 @@ from zyre.web.access.invitation import Invitation, steady_time
 from zyre.web.access.link_validity import Access, Grant, Holder, NotAdmitted
 from zyre.web.access.received_links import Right
 from zyre.web.connection.admission import Sessions
+from zyre.web.connection.callees import NodeCallees
 from zyre.web.connection.event_encoder import Encoder
 from zyre.web.connection.hello import Hello
 from zyre.web.connection.message_receipts import ReceiptsByGuest
@@ -204,7 +204,7 @@ class Gateway:
             is_in_crowd=crowd,
             is_excluded=circles_of(self.node).is_excluded,
             is_personal=self._is_personal,
-            providers=partial(providers_in, host=host),
+            callees=NodeCallees(self.node, page is not None, self._visitors.__contains__),
             look_up=lambda uuid: host.roster.get(uuid),
         )
 

@@ -25,10 +25,11 @@ from zyre.guests.fields import is_internal, plain_content, text_field
 from zyre.guests.peer_calls import PeerCalls, require_same_protocol
 from zyre.identity import GuestId, PeerId
 from zyre.peer_versions import upgrade_advice
-from zyre.roster import Peer, Roster
+from zyre.roster import Peer
 from zyre.support.token_bucket import TokenBucket
 from zyre.valid_names import RESERVED_PREFIX
 from zyre.web.access.invitation import Invitation
+from zyre.web.connection.callees import Callees
 from zyre.web.connection.event_encoder import Encoder
 from zyre.web.connection.message_receipts import MessageReceipts
 from zyre.web.connection.outbox import Outbox
@@ -67,8 +68,8 @@ class Session:
     ``welcome`` frame, such as the URLs of the shared folder.
 
     With ``is_in_crowd``, the page sees neither other guests nor their shouts. ``is_excluded(group, peer)`` hides one
-    peer in one group. ``is_personal(group)`` says whether a group belongs to a private or personal page. ``providers``
-    maps the name of each function to the peers that offer it. ``look_up`` returns one peer, without the cost of
+    peer in one group. ``is_personal(group)`` says whether a group belongs to a private or personal page. ``callees``
+    decides what the page may call. ``look_up`` returns one peer, without the cost of
     ``guest.peers``.
     """
 
@@ -86,7 +87,7 @@ class Session:
         is_in_crowd: bool = False,
         is_excluded: Callable[[str, PeerId], bool] = lambda group, peer: False,
         is_personal: Callable[[str], bool] = lambda group: False,
-        providers: Callable[[Roster], Mapping[str, list[Peer]]] = lambda peers: {},
+        callees: Callees | None = None,
         look_up: Callable[[PeerId], Peer | None] = lambda uuid: None,
     ) -> None:
         self.is_in_crowd = is_in_crowd
@@ -103,7 +104,7 @@ class Session:
         self._outbox = Outbox(limits)
         self._calls = PeerCalls(guest.whisper, self._outbox, limits.requests)
         self._subscriptions = Subscriptions(guest, invitation, limits.groups, is_personal)
-        self._providers = providers
+        self._callees = callees or Callees()
         self._look_up = look_up
         self._turn = 0
         """Counts the page's function calls, to choose among the providers by round robin."""
@@ -290,11 +291,17 @@ class Session:
             raise UsageError(f"{record['peer']!r} is not here, or reads too slowly")
 
     def _on_request(self, record: Record, content: tuple[bytes, ...], now: float) -> None:
-        if "peer" in record:
-            peer = self._find(text_field(record, "peer"))
-            require_same_protocol(self._look_up(peer))
+        function, wanted = text_field(record, "service"), text_field(record, "peer") if "peer" in record else None
+        if wanted is not None and wanted in self._visible:  # the usual case, which needs no list of all peers
+            found = [PeerId(wanted)]
         else:
-            peer = self._next_provider(text_field(record, "service"))
+            found = self._callees.find(function, wanted, self.guest.peers, self._visible)
+        found = self._callees.permitted(self.invitation, function, found)
+        if wanted is None:
+            peer = self._next_provider(found, function)
+        else:
+            peer = self._only(found, wanted)
+            require_same_protocol(self._look_up(peer))
         self._calls.ask(record, peer, content, now)
 
     def _on_answer(self, record: Record, content: tuple[bytes, ...], now: float) -> None:
@@ -309,7 +316,9 @@ class Session:
     def _find(self, wanted: str) -> PeerId:
         """Return the peer with the uuid or the name ``wanted``, if the page knows it. Raises UsageError if there is
         none, or if several peers have this name."""
-        found = [peer for peer, shown in self._visible.items() if wanted in (peer, shown.name)]
+        return self._only([peer for peer, shown in self._visible.items() if wanted in (peer, shown.name)], wanted)
+
+    def _only(self, found: list[PeerId], wanted: str) -> PeerId:
         hint = "; a page in a crowd reaches only nodes" * self.is_in_crowd
         if not found:
             raise UsageError(f"no peer called {wanted!r} in the groups of this link{hint}")
@@ -317,13 +326,11 @@ class Session:
             raise UsageError(f"{len(found)} peers called {wanted!r} in the groups of this link{hint}")
         return found[0]
 
-    def _next_provider(self, function: str) -> PeerId:
-        """Return a peer that offers a function, among those that the page knows. Raises UsageError if there is none."""
-        offering = self._providers(self.guest.peers).get(function, ())
-        found = sorted(peer.uuid for peer in offering if peer.uuid in self._visible)
+    def _next_provider(self, found: list[PeerId], function: str) -> PeerId:
+        """Return the provider whose turn it is. Raises UsageError if there is none."""
         if not found:
             advice = upgrade_advice(peer for peer in self.guest.peers if peer.uuid in self._visible)
-            raise UsageError(f"no node in the groups of this link offers the function {function!r}{advice}")
+            raise UsageError(f"no node of this computer, or of a paired one, offers the function {function!r}{advice}")
         self._turn += 1
         return found[self._turn % len(found)]
 

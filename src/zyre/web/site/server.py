@@ -252,6 +252,7 @@ class Site(Link, Closing):
         rights: Rights = "all",
         key: str | None = None,
         private: bool = False,
+        functions: Iterable[str] = (),
     ) -> Link:
         """Return another link to the site, with the rights that the arguments describe; see ``serve``. With ``once``,
         only the first page that opens the link may join, but this page may be reloaded. Pages that were opened with a
@@ -265,6 +266,7 @@ class Site(Link, Closing):
             once=once,
             rights=rights,
             key=key,
+            functions=functions,
         )
         access = self._app.gateway.access
         first = access.invitations.get(self._key)
@@ -363,12 +365,16 @@ def serve(
     name: str | None = None,
     proxies: Iterable[str] = (),
     public_url: str | None = None,
+    functions: Iterable[str] = (),
 ) -> Site:
     """Serve the pages in a folder, or one HTML file, and let them join the cluster as guests of a running node.
 
     The link in ``site.url`` and ``site.qr`` allows up to ``guests`` pages at a time to join ``groups``, for ``seconds``
     or without end, and to send unless ``read_only``. In the groups of ``latest``, a slow page gets only the newest
     message of each sender. Without ``groups``, one file gets those that it names, and one with its name in capitals.
+
+    Pages may call the functions and services that ``functions`` names, at this node or at any other that it would call.
+    They can call no others, not even those of this node.
 
     Pages share the state and the event log of their groups. With ``rights="own"``, they may not change the values of
     others. ``store`` is a folder in which these states are kept. With ``develop``, open pages are loaded again when
@@ -401,7 +407,14 @@ def serve(
     """
     _check_node(node)
     invitation = new_invitation(
-        groups, read_only=read_only, seconds=seconds, guests=guests, key=key, documents=documents, rights=rights
+        groups,
+        read_only=read_only,
+        seconds=seconds,
+        guests=guests,
+        key=key,
+        documents=documents,
+        rights=rights,
+        functions=functions,
     )
     naming, proxy = _naming(name, store), Proxy(proxies, public_url)
     listening = Listening(port, address, check_collection("hosts", hosts), tls, tls_key, household, naming, proxy)
@@ -506,13 +519,16 @@ def app(
     rights: Rights = "all",
     store: str | os.PathLike[str] | None = None,
     public_url: str | None = None,
+    functions: Iterable[str] = (),
 ) -> WebApp:
     """Return an ASGI application for a program with a web server of its own: ``fastapi.mount("/room", app(node))``.
 
     Without a ``key``, every page that reaches the application may join, so the program itself must decide which pages
     reach it. ``public_url`` is its address at a reverse proxy. The server of the program reads the forwarded headers.
     """
-    invitation = new_invitation(groups, read_only=read_only, guests=guests, key=key, documents=documents, rights=rights)
+    invitation = new_invitation(
+        groups, read_only=read_only, guests=guests, key=key, documents=documents, rights=rights, functions=functions
+    )
     invitations, proxy = [_for_page(invitation, folder, files)], Proxy((), public_url, is_mounted=True)
     return WebApp(
         node, folder, invitations, hosts=hosts, limits=limits, latest=latest, files=files, store=store, proxy=proxy

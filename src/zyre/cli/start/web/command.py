@@ -11,7 +11,7 @@ import click
 
 from zyre.cli.common.options import DrivePath, UserPath
 from zyre.cli.common.output import make_output
-from zyre.cli.start.web.options import SiteSettings, site_options
+from zyre.cli.start.web.options import SiteSettings, function_option, site_options
 from zyre.cli.start.web.ready_pages import COMMANDS
 from zyre.support.plain_text import safe
 from zyre.support.system.command_lines import quote
@@ -23,7 +23,16 @@ _FOLDER: Final = "folder"
 _FIRST_PAGES: Final = ("chat", "vote", "photos", "map")
 #: Options that apply when a user's folder is served. They show that an ambiguous name means the folder, not a built-in
 #: page.
-_FOLDER_OPTIONS: Final = ("--group", "--files", "--document", "--read-only", "--rights", "--store", "--fresh")
+_FOLDER_OPTIONS: Final = (
+    "--group",
+    "--files",
+    "--document",
+    "--function",
+    "--read-only",
+    "--rights",
+    "--store",
+    "--fresh",
+)
 
 
 class _PagesOrFolder(click.Group):
@@ -98,6 +107,7 @@ def web() -> None:
 @click.option(
     "--document", "documents", multiple=True, metavar="NAME", help="Document that guests may edit; repeatable."
 )
+@function_option
 @click.option("--read-only", is_flag=True, help="Guests only listen.")
 @click.option(
     "--rights",

@@ -24,9 +24,13 @@ if TYPE_CHECKING:
     from zyre.web.site.server import Listening
     from zyre.web.site.wifi import Wifi
 
-__all__ = ["SiteSettings", "site_options"]
+__all__ = ["SiteSettings", "function_option", "site_options"]
 
 _FILE: Final = UserPath(exists=True, dir_okay=False)
+
+function_option: Final = click.option(
+    "--function", "functions", multiple=True, metavar="NAME", help="Function that guests may call; repeatable."
+)
 
 _OPTIONS: Final = (
     click.option("--hotspot", is_flag=True, help="Let this computer be the Wi-Fi (needs NetworkManager)."),

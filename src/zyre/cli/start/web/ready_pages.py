@@ -13,7 +13,7 @@ from zyre.cli.command_list import READY_PAGES
 from zyre.cli.common.options import UserPath
 from zyre.cli.common.output import make_output
 from zyre.cli.start.web.door_options import internet_options, site_of_door
-from zyre.cli.start.web.options import SiteSettings, site_options
+from zyre.cli.start.web.options import SiteSettings, function_option, site_options
 
 __all__ = ["COMMANDS"]
 
@@ -34,14 +34,18 @@ class _Place(UserPath):
 
 
 def _run(
-    site: SiteSettings, ready: Mapping[str, Mapping[str, Any]], own: Sequence[Path] = (), is_named: bool = False
+    site: SiteSettings,
+    ready: Mapping[str, Mapping[str, Any]],
+    own: Sequence[Path] = (),
+    is_named: bool = False,
+    functions: Sequence[str] = (),
 ) -> None:
     # Import this late, so that help and completion work without the optional web packages.
     from zyre.cli.start.web.run import run_pages
 
     # A site with the user's own pages, or with several pages behind a home page, keeps its link, too.
     is_lasting = bool(own) or len(ready) != 1 or next(iter(ready)) in _LASTING
-    run_pages(site, ready, own, is_named, is_lasting)
+    run_pages(site, ready, own, is_named, is_lasting, functions)
 
 
 def _inbox_options(folder: Path | None, to: str | None, cable: bool, interface: str) -> dict[str, Any]:
@@ -75,6 +79,7 @@ _silent_option = click.option("--silent", is_flag=True, help="Never play music o
 @click.option(
     "--add", "own", multiple=True, type=_Place(exists=True), metavar="FOLDER|FILE", help="A page of your own."
 )
+@function_option
 @click.option("--only", multiple=True, metavar="PAGE", help="Show only these ready pages; 'none' for only your own.")
 @click.option("--without", multiple=True, metavar="PAGE", help="Leave out these ready pages.")
 @click.option("--photos", type=_NEW_FOLDER, metavar="DIR", help="Folder of the photos.")
@@ -123,7 +128,7 @@ def home(
         raise click.UsageError("--to copies the inbox, but that page is left out")
     if not ready and not own:
         raise click.UsageError("no page is left; add one of your own with --add")
-    _run(site, ready, own)
+    _run(site, ready, own, functions=given["functions"])
 
 
 @click.command()

@@ -243,7 +243,12 @@ def run_folder(
         host = None
         if options["rights"] != "all":
             link = site.invite(
-                groups, seconds=settings.seconds, documents=options["documents"], key=host_key, private=True
+                groups,
+                seconds=settings.seconds,
+                documents=options["documents"],
+                functions=options["functions"],
+                key=host_key,
+                private=True,
             )
             host = HostLink("Only for you, with all rights", link)
         if develop:
@@ -262,12 +267,13 @@ def run_pages(
     own: Sequence[Path],
     is_named: bool,
     is_lasting: bool,
+    functions: Sequence[str] = (),
 ) -> None:
     """Serve built-in pages and the user's own pages, with a home page in front if there are several.
 
     ``ready`` maps the name of each built-in page to the arguments for its server-side program. ``own`` has the paths of
     the user's pages. ``is_named`` says that the user has chosen the group's name. If ``is_lasting`` is true, the link
-    survives a restart by default.
+    survives a restart by default. Guests may call ``functions`` besides those of the pages' programs.
     """
     is_direct = len(ready) + len(own) == 1
     name = next(iter(ready), "page") if is_direct else "home"
@@ -300,7 +306,7 @@ def run_pages(
         rounds = kept.rounds if key in (settings.key, kept.guest_key) else None
         surroundings = Surroundings(node, data, key, screen.result, is_direct, is_encrypted, ties, former_key, rounds)
         pages = _start_programs(stack, surroundings, ready, own)
-        invitation = new_invitation(seconds=settings.seconds, guests=settings.guests, key=key)
+        invitation = new_invitation(seconds=settings.seconds, guests=settings.guests, key=key, functions=functions)
         naming = Naming(pages[0].name, "\0".join([*places, pages[0].group if is_named else ""]))
         listening = settings.listening(wifi, naming, pages[0].address)
         site, link = serve_pages(pages, invitation, host_key, listening, history)
