@@ -40,10 +40,10 @@ def laptop(node):
 
 @pytest.fixture
 def new_host(running, node, laptop):
-    """Starts a host that knows the laptop."""
+    """Starts a host that knows the laptop. It is open, so that its devices need no key."""
 
     def start(name="hall", groups=None):
-        hall = node(name)
+        hall = node(name, open=True)
         hall.wait_for("laptop", timeout=PATIENCE)
         laptop.wait_for(name, timeout=PATIENCE)
         return running(zyre.devices.serve(hall, groups))

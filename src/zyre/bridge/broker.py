@@ -14,6 +14,9 @@ Bridges publish heartbeats on the broker. Two bridges know that they share a bro
 heartbeats; the address doesn't matter. So two brokers that are both called ``localhost`` each get an active bridge, and
 one broker with two addresses, or two connected brokers, get only one. On NATS, each account of a server counts as a
 separate broker.
+
+Any client of a broker can claim any identity. So the broker's guest and the peers behind it are strangers, unless the
+bridge's node admits everybody: because it is open, or in a secured cluster.
 """
 
 from __future__ import annotations
@@ -39,9 +42,11 @@ from zyre.bridge.route import WEAKEST, Crossing, Selection, claim_of, offered, r
 from zyre.bridge.wire import FarPeer, Shout, Whisper
 from zyre.config import SAME_UUID
 from zyre.core.guests.limits import MAX_GROUPS, MAX_GROUPS_BYTES
+from zyre.core.guests.visibility import public_headers
 from zyre.core.host import Lifecycle
 from zyre.core.peers.followers import PATTERNS_HEADER, format_patterns, read_patterns
 from zyre.errors import NodeStopped, ZyreError
+from zyre.guests.fields import is_internal
 from zyre.identity import PeerId
 from zyre.node import Node
 from zyre.peer_versions import other_version
@@ -50,7 +55,7 @@ from zyre.roster import Peer
 from zyre.services.runtime import runtime_of
 from zyre.valid_names import check_collection, check_group
 from zyre.version import PROTOCOL
-from zyre.wire.guests import BROKER, NO_NODE_HEADER, ROUTE_HEADER, is_far
+from zyre.wire.guests import BROKER, NO_NODE_HEADER, ROUTE_HEADER, STRANGER_HEADER, is_far
 
 __all__ = [
     "CONNECTING",
@@ -128,6 +133,7 @@ class BrokerBridge(ABC):
         self.problem = CONNECTING
         """The reason why there is no connection to the broker; empty if there is one."""
         self._name = name
+        self._trust = runtime_of(node).host.machine.trust
         self._uuid = _new_identity()
         """The UUID of the guest that stands for the broker. It changes if another bridge proposes a smaller one; see
         ``_meet``."""
@@ -355,7 +361,7 @@ class BrokerBridge(ABC):
     def _represent(self, now: float) -> None:
         """Make the node represent the broker, and the peers of other clusters, as guests in this cluster."""
         own = FarPeer(0, self._uuid, self._name, self._headers, self._joined_groups(), ())
-        ways = [Way(self, {self._uuid: own}, (), self._claim)]
+        ways = [Way(self, {self._uuid: self._judged(own)}, (), self._claim)]
         self._elsewhere = {uuid: until for uuid, until in self._elsewhere.items() if now < until}
         by_claim: dict[int | None, dict[PeerId, FarPeer]] = {None: {}}
         for uuid, record in self._peers.far.items():
@@ -363,7 +369,7 @@ class BrokerBridge(ABC):
                 self._elsewhere[uuid] = now + _MAX_PATH_DELAY_DIFFERENCE
             # Skip a peer that has just left by another path.
             if self._own_node.guest(uuid) or uuid not in self._elsewhere:
-                by_claim.setdefault(self._claim_to(record), {})[uuid] = record.far_peer()
+                by_claim.setdefault(self._claim_to(record), {})[uuid] = self._judged(record.far_peer())
         # Listing the broker twice in the route gives this path the high cost of a broken connection. So any working
         # route over trunks is preferred to the broker.
         ends = str(self.node.uuid), str(self._uuid), str(self._uuid)
@@ -371,6 +377,10 @@ class BrokerBridge(ABC):
         for claim, peers in by_claim.items():
             ways.append(Way(self._peers, peers, ends, claim, admits=self._admits, lost=lost))
         self._own_node.represent(ways, now, self._former)
+
+    def _judged(self, far: FarPeer) -> FarPeer:
+        """Mark a peer behind the broker as a stranger, unless this node admits everybody."""
+        return far if self._trust.admits_all else far._replace(headers={**far.headers, STRANGER_HEADER: ""})
 
     def _claim_to(self, record: PeerRecord) -> int | None:
         """Return our priority for representing a peer behind the broker; see ``Way.claim``.
@@ -451,6 +461,8 @@ class BrokerBridge(ABC):
             unreached=self._own_node.with_claim(WEAKEST),
         ).items():
             headers = {**far.headers, ROUTE_HEADER: " ".join(far.route)} if far.route else far.headers
+            if not self._trust.admits_all:
+                headers = public_headers(headers)
             origin = self.node.uuid, self._uuid, SAME_UUID in peers[uuid].extensions
             records.append(PeerRecord(uuid, far.name, frozenset(far.groups), headers, *origin))
         self._set_descriptions(self._peers.choose(records, sender, self._delay(now), now))
@@ -601,6 +613,9 @@ class BrokerBridge(ABC):
             waiting.clear()
 
     def _speak(self, message: Whisper | Shout, now: float) -> None:
+        sender = self._own_node.guest(message.sender)
+        if sender is not None and sender.is_vouched and not self._trust.admits_all and is_internal(message.content):
+            return  # a trunk vouches for this sender, but any client of the broker can use its name
         since = (
             self._active_at
             if self._own_node.gateway_of(message.sender)

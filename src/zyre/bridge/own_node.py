@@ -3,6 +3,9 @@
 A site is a local network that has a bridge. The node represents the peers of other sites as *guests*: the other nodes
 of this site see them like any other peer, and send messages for them to this node. The bridge then forwards these
 messages. A computer that moves to another site keeps its identity.
+
+A peer of another site has the rights of the bridge's computer, unless it is a stranger to the bridge in its own site.
+That bridge then describes it with ``STRANGER_HEADER``.
 """
 
 from __future__ import annotations
@@ -12,6 +15,7 @@ import threading
 from collections import Counter, deque
 from collections.abc import Callable, Container, Hashable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
+from dataclasses import replace
 from functools import partial
 from typing import Any, Final, NamedTuple
 from weakref import WeakValueDictionary
@@ -37,7 +41,7 @@ from zyre.roster import Peer
 from zyre.services.runtime import runtime_of
 from zyre.support.frozen_dict import FrozenDict
 from zyre.wire.extensions import application_headers
-from zyre.wire.guests import ROUTE_HEADER
+from zyre.wire.guests import PRIVATE_GROUPS_HEADER, ROUTE_HEADER, STRANGER_HEADER
 from zyre.wire.services import BRIDGE, MARK
 
 __all__ = ["OwnNode", "Way"]
@@ -130,8 +134,14 @@ class _Bridges:
         self.loans = Loans()
         self.table = driver.machine.guests.table
         self.admits = driver.machine.guests.admits
+        self._directory = driver.machine.directory
         self._alone = {driver.machine.identity}
         self._numbers = Numbers(secrets.randbits(32))
+
+    def is_paired(self, node: PeerId) -> bool:
+        """Whether the bridges on a node may pass messages to ours, and get messages from them."""
+        record, trust = self._directory.by_id.get(node), self._directory.trust
+        return node in self._alone or (trust.admits_all if record is None else trust.admits(record))
 
     def begin(self, answer: None) -> None:
         """Do nothing. Each subscriber must have this method."""
@@ -221,7 +231,7 @@ class OwnNode:
             elif isinstance(event, ForGuests) and event.guest is not None:
                 found += self._to_one(event.guest, event.event, event.number)
                 has_changed = has_changed or isinstance(event.event, Collision)
-            elif isinstance(event, events.Whisper):
+            elif isinstance(event, events.Whisper) and self._bridges.is_paired(event.peer):
                 for passed in _decoded(event):
                     message, admits = passed.message, partial(self._bridges.admits, event.peer)
                     if isinstance(message, FarPeer):
@@ -265,12 +275,21 @@ class OwnNode:
         owners = [owner for owner in joined if not edition or edition >= self._since[event.group, owner]]
         if followers and is_for_followers((large_content.frames_of(event),)):
             owners += (self._owners[peer] for peer in followers if peer in self._owners)
+        if self._bridges.table.is_private_to(sender, event.group):
+            admitted = self._admitted_owners(sender, event.group)
+            owners = [owner for owner in owners if owner in admitted]
         for owner in dict.fromkeys(owners):
             if owner is not origin:
                 yield owner, Shout(sender, event.group, _frames(event), number)
         for lender, members in self._borrowed.get(event.group, {}).items():
             if sender not in members:
                 yield _Return(lender.node, min(members)), Shout(sender, event.group, _frames(event), number)
+
+    def _admitted_owners(self, sender: PeerId, group: str) -> set[object]:
+        """The connections that lead to a peer which may get the shouts of a private group."""
+        table = self._bridges.table
+        guests = table.receivers(group).get(self.identity, {}).values()
+        return {self._owners.get(guest.peer) for guest in guests if not table.withholds(guest, sender, group)}
 
     def ended(self) -> None:
         """Called when the node has stopped."""
@@ -301,7 +320,7 @@ class OwnNode:
         self._host.attend()
 
     def peers(self) -> list[Peer]:
-        """This node and all its peers, including guests."""
+        """This node and all its peers, including guests, with the headers that the other site needs."""
         found = self._peers()
         self._latest = {peer.uuid: peer for peer in found}
         return found
@@ -318,7 +337,8 @@ class OwnNode:
             machine = driver.machine
             headers = FrozenDict(application_headers(machine.headers))
             own = Peer(machine.identity, machine.name, machine.endpoint, headers, machine.own_groups, "gateway")
-            return [own, *driver.roster]
+            nodes = {own.uuid: own} | {peer.uuid: peer for peer in driver.roster.nodes}
+            return [own, *(_described(peer, nodes, machine.trust.admits(peer)) for peer in driver.roster)]
 
     def with_claim(self, claim: int) -> set[PeerId]:
         """The guests in this site that any node represents with the priority ``claim``."""
@@ -391,12 +411,13 @@ class OwnNode:
                 del self._lent[key]
 
     def _send_to_bridges(self, driver: Driver, node: PeerId, message: Message, *frames: bytes) -> bool:
-        """Send a message to the bridges on a node. Returns False if that node has just left, or if the queue to it is
-        full."""
+        """Send a message to the bridges on a node. Returns False if that node has just left or is not paired, or if
+        the queue to it is full."""
         content = _MESSAGE_PREFIX, encode(message), *frames
         if node == self.identity:
             self._bridges.on_events([events.new_whisper(node, "", content)])
-        return node == self.identity or driver.whisper(node, content) is Outcome.SENT
+            return True
+        return self._bridges.is_paired(node) and driver.whisper(node, content) is Outcome.SENT
 
     @staticmethod
     def _is_handed_over(driver: Driver, peer: PeerId) -> bool:
@@ -428,14 +449,17 @@ class OwnNode:
         machine = driver.machine
         known = machine.guests.table.by_id.get(far.peer)
         headers = within_limit({**far.headers, ROUTE_HEADER: " ".join(route)} if route else far.headers, ROUTE_HEADER)
+        if STRANGER_HEADER in far.headers:
+            headers[STRANGER_HEADER] = ""  # even if there was no room for it
         groups = far.groups[:MAX_GROUPS]
         if known is not None:
             is_own = known.peer.via == machine.identity
             is_taken = far.peer not in self._owners if is_own else machine.guests.messages.is_node(known.peer.via)
+            is_taken &= self._bridges.is_paired(known.peer.via)
             is_replaced = known.peer.via == former and _has_same_broker(known, route)
             if is_taken and known.claim >= claim and not is_replaced:
                 return None
-            if far.peer in self._owners and (known.claim, dict(known.headers), known.groups, known.name) == (
+            if far.peer in self._owners and (known.claim, dict(known.all_headers), known.groups, known.name) == (
                 claim, headers, frozenset(groups), far.name
             ):  # fmt: skip
                 return None
@@ -546,6 +570,16 @@ class OwnNode:
             }
             for group in plain.intersection(groups) - driver.machine.own_groups:
                 driver.join(group)
+
+
+def _described(peer: Peer, nodes: Mapping[PeerId, Peer], is_paired: bool) -> Peer:
+    """Add the mark of a stranger to a peer's headers, or the private groups of a guest's gateway."""
+    if not is_paired:
+        return replace(peer, headers={**peer.headers, STRANGER_HEADER: ""})
+    gateway = None if peer.via is None or ROUTE_HEADER in peer.headers else nodes.get(peer.via)
+    if gateway is None or PRIVATE_GROUPS_HEADER not in gateway.headers:
+        return peer
+    return replace(peer, headers={**peer.headers, PRIVATE_GROUPS_HEADER: gateway.headers[PRIVATE_GROUPS_HEADER]})
 
 
 def _has_same_broker(known: GuestRecord, route: tuple[str, ...]) -> bool:

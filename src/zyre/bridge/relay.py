@@ -10,6 +10,7 @@ from zyre.bridge.own_node import OwnNode, Way
 from zyre.bridge.route import STALLED, WEAKEST, Selection
 from zyre.bridge.site import Site
 from zyre.bridge.wire import COMPLETE, Bye, Hello, Message, Shout, Whisper
+from zyre.guests.fields import is_internal
 from zyre.identity import PeerId
 
 __all__ = ["RECONNECT_TIMEOUT", "Crossed", "Link", "Relay", "SiteStatus"]
@@ -208,6 +209,9 @@ class Relay:
         if message is None:
             self._check_at = min(self._check_at, 0.0 if link.site.has_changed else now + _CHECK_INTERVAL)
             return True
+        if isinstance(message, Whisper) and not self._may_reach(link, message):
+            self._lose(1)
+            return True
         # The sender's description has only just arrived. Add the sender as a guest before we deliver its message.
         if link.site.has_changed and self._own_node.guest(message.sender) is None:
             self._represent(now)
@@ -220,6 +224,14 @@ class Relay:
             else:
                 self._lose(1)
         return True
+
+    def _may_reach(self, link: Link, whisper: Whisper) -> bool:
+        """Whether a whisper from another site may go to its receiver. Requests and files reach only the peers that we
+        have described to that site, so the bridge's groups limit the rights of its peers."""
+        if not is_internal(whisper.content) or link.site.has_described(whisper.receiver):
+            return True
+        receiver = self._own_node.guest(whisper.receiver)
+        return receiver is not None and receiver.is_far  # the bridge of its own site decides
 
     def poll(self, now: float) -> None:
         """Process the events of the node since the last call. Raises NodeStopped."""

@@ -222,6 +222,10 @@ class Site:
         self._edition += 1
         self.outbox.put(encode(peer._replace(edition=self._edition)), Urgency.MEMBERSHIP)
 
+    def has_described(self, peer: PeerId) -> bool:
+        """Whether the other site knows a peer of this site."""
+        return peer in self._offered
+
     def introduce(self, sender: PeerId, former: Site) -> None:
         """Describe a message's sender to the other bridge, when the message is rerouted from the connection ``former``
         to this one. We reuse the description from ``former``, because the sender may have left since."""

@@ -554,11 +554,10 @@ class NodeMachine:
         return group in self._groups.private
 
     def without_excluded(self, peers: Roster, group: str) -> Roster:
-        """Remove the peers that a private group excludes, and their guests."""
+        """Remove the peers that a private group excludes."""
         if group not in self._groups.private:
             return peers
-        excluded = {record.peer for record in self.directory if self._groups.excludes(record, group)}
-        return Roster({peer.uuid: peer for peer in peers if (peer.via or peer.uuid) not in excluded})
+        return Roster({peer.uuid: peer for peer in peers if not self._groups.excludes(peer, group)})
 
     def has_stranger(self, group: str) -> bool:
         """See ``Groups.has_stranger``."""

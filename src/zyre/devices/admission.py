@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from hashlib import blake2b
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from zyre.config import DISCOVERY_PORT
 from zyre.devices.hello import Hello, texts_field
@@ -16,14 +16,21 @@ from zyre.security.access_rules import is_allowed_address
 from zyre.services.runtime import runtime_of
 from zyre.support.event_json import Record
 
-__all__ = ["Admission", "Rights"]
+__all__ = ["KEY_ADVICE", "Admission", "Rights"]
+
+#: The end of an error for a device without a key.
+KEY_ADVICE: Final = "; the device has no key: see 'zyre keys device', or 'zyre devices --open'"
+_NO_KEY: Final = "the device has no key of this cluster; see 'zyre keys device'"
 
 
 class Rights(NamedTuple):
-    """The identity of a device, and the groups that it may use. None stands for all groups."""
+    """The identity of a device, and the groups that it may use. None stands for all groups. A device that
+    ``is_vouched`` for has the rights of the host's computer; any other is a stranger."""
 
     uuid: PeerId
     groups: frozenset[str] | None
+    has_key: bool = False
+    is_vouched: bool = True
 
     def check(self, group: str) -> str:
         """Return a permitted group. Raises UsageError for any other."""
@@ -33,12 +40,17 @@ class Rights(NamedTuple):
 
 
 class Admission:
-    """The admission rules of one host. ``keyring`` is None if the cluster isn't secured. ``groups`` is None if the host
-    serves all groups."""
+    """The admission rules of one host. ``keyring`` is None while this computer has made no key. ``groups`` is None
+    if the host serves all groups."""
 
     def __init__(self, node: BaseNode, keyring: Keyring | None, groups: frozenset[str] | None) -> None:
         self.keyring, self._protection = keyring, runtime_of(node).protection
         self._machine, self._groups = runtime_of(node).host.machine, groups
+
+    @property
+    def needs_key(self) -> bool:
+        """Whether devices without a key are refused, because this node exchanges no messages with strangers."""
+        return self._protection is not None or self._machine.trust.is_private
 
     def serves(self, group: str) -> bool:
         """Whether devices may use a group through this host."""
@@ -67,29 +79,31 @@ class Admission:
             raise UsageError("this host serves none of the device's groups; see its --group")
 
     def check_pin(self, pin: str) -> None:
-        """Check the pin (the hash of the host certificate) from a device's key. In a secured cluster, it must be one of
-        ours; in an open cluster, the device must have none. Raises UsageError."""
-        if self.keyring is None and pin:
-            raise UsageError("the device has a key, but this cluster is open")
-        if self.keyring is not None and pin not in self.keyring.pins:
-            raise UsageError("the device has no key of this cluster; see 'zyre keys device'")
+        """Check the pin (the hash of the host certificate) from a device's key. It is empty if the device has no key.
+        Raises UsageError."""
+        if (pin or self.needs_key) and (self.keyring is None or pin not in self.keyring.pins):
+            raise UsageError(_NO_KEY)
 
-    def enter(self, hello: Hello) -> Rights:
+    def enter(self, hello: Hello, is_encrypted: bool) -> Rights:
         """Like ``rights``, for a new connection. Also refuses the device while we still wait for the revocations of
         another host."""
+        if is_encrypted != bool(hello.ticket):
+            raise UsageError(_NO_KEY)
         rights = self.rights(hello)
-        if self.keyring is not None:
+        if rights.has_key and self.keyring is not None:
             self.keyring.require_revocations()
         return rights
 
     def rights(self, hello: Hello) -> Rights:
         """Return the present rights of a device. Raises KeyRefused, UsageError."""
+        if not hello.ticket and not self.needs_key:
+            return Rights(_identity(hello.name, hello.id), self._groups, False, self._machine.trust.admits_all)
         if self.keyring is None:
-            return Rights(_identity(hello.name, hello.id), self._groups)
+            raise UsageError(_NO_KEY)
         grant = self.keyring.check(hello.ticket)
         if grant.name != hello.name:
             raise UsageError(f"this key is for a device with the name {grant.name!r}")
-        return Rights(_identity(grant.name, grant.serial), frozenset(filter(self.serves, grant.groups)))
+        return Rights(_identity(grant.name, grant.serial), frozenset(filter(self.serves, grant.groups)), True)
 
 
 def _identity(name: str, serial: str) -> PeerId:

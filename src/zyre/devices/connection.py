@@ -44,6 +44,11 @@ class Connection:
         self._farewell = ""
         self._reminder: asyncio.TimerHandle | None = None
 
+    @property
+    def is_encrypted(self) -> bool:
+        """Whether the connection uses TLS."""
+        return self._writer.get_extra_info("ssl_object") is not None
+
     async def exchange(self, session: Session, on_groups: Callable[[], None]) -> None:
         """Welcome the device, and serve it until it sleeps. Raises DecodeError, IncompleteReadError, OSError."""
         self._confirm(session, type="welcome", uuid=session.guest.uuid)

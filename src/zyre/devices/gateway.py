@@ -15,6 +15,7 @@ from zyre.devices.admission import Admission, Rights
 from zyre.devices.connection import Connection
 from zyre.devices.handover import decode_handover, encode_handover, is_handover
 from zyre.devices.hello import Hello, Slot
+from zyre.devices.keys import Keyring
 from zyre.devices.problems import Problems
 from zyre.devices.session import Session
 from zyre.devices.states import HOST_HEADER, DeviceStates
@@ -25,6 +26,7 @@ from zyre.identity import PeerId
 from zyre.node.base import BaseNode
 from zyre.peer_versions import speaks_other_protocol
 from zyre.services.runtime import runtime_of
+from zyre.services.trust import admits
 from zyre.support.plain_text import counted
 
 __all__ = ["Gateway"]
@@ -59,7 +61,7 @@ class Gateway:
 
     async def serve(self, hello: Hello, connection: Connection) -> None:
         """Admit a device, and serve its connection. Raises ZyreError, IncompleteReadError, OSError."""
-        rights = self._admission.enter(hello)
+        rights = self._admission.enter(hello, connection.is_encrypted)
         session, former_host = self._sessions.get(rights.uuid), self._other_host(rights.uuid)
         if session is None or not session.guest.is_here:
             had_host = (
@@ -96,10 +98,20 @@ class Gateway:
     def _enter(self, hello: Hello, rights: Rights) -> Session:
         groups = hello.groups if rights.groups is None else hello.groups & rights.groups
         hear = partial(self._hear, rights.uuid)
-        guest = self._node.guests._add(hello.name, rights.uuid, hello.headers, groups, hear, is_device=True)
+        guest = self._node.guests._add(
+            hello.name, rights.uuid, hello.headers, groups, hear, is_device=True, is_vouched=rights.is_vouched
+        )
         warn = partial(self._problems.report, hello.name)
         providers = partial(providers_in, host=runtime_of(self._node).host)
-        return Session(guest, hello, rights, self._states, warn, providers)
+        return Session(guest, hello, rights, self._states, warn, providers, partial(self._may_call, rights))
+
+    def _may_call(self, rights: Rights, caller: PeerId, service: str) -> bool:
+        """Whether a peer may call a service of a device. A device without a key belongs to nobody, and serves all."""
+        return not rights.has_key or self._is_admitted(caller, "service", service)
+
+    def _is_admitted(self, peer: PeerId, kind: str = "", name: str = "") -> bool:
+        host = runtime_of(self._node).host
+        return peer == self._node.uuid or host.machine.trust.admits_all or admits(host, peer, kind, name)
 
     def _follow_groups(self) -> None:
         """Keep the node itself in all groups of its devices. Other ZRE implementations don't know about guests, so
@@ -124,7 +136,9 @@ class Gateway:
             return
         if isinstance(event, Whisper) and is_handover(event):
             try:
-                session.inherit(decode_handover(event, self._admission.keyring))
+                if not session.rights.has_key and self._is_stranger(event.peer):
+                    raise DecodeError("it is not paired")
+                session.inherit(decode_handover(event, self._keyring_for(session)))
             except DecodeError as error:
                 self._problems.report(session.hello.name, f"{event.name} may not pass on messages: {error}")
         elif isinstance(event, Collision) and not session.guest.is_here:
@@ -132,11 +146,19 @@ class Gateway:
         else:
             session.on_event(event)
 
+    def _is_stranger(self, host: PeerId) -> bool:
+        """Whether another host is present, and not paired. One that has just stopped can still hand devices over."""
+        return host in self._node.peers and not self._is_admitted(host)
+
+    def _keyring_for(self, session: Session) -> Keyring | None:
+        return self._admission.keyring if session.rights.has_key else None
+
     def _hand_over(self, session: Session) -> None:
-        frames = encode_handover(session.handover(), self._node.uuid, self._admission.keyring)
-        is_sent = False
-        with suppress(NodeStopped):
-            is_sent = runtime_of(self._node).host.sending.whisper_nowait(session.guest.uuid, frames) is Outcome.SENT
+        frames = encode_handover(session.handover(), self._node.uuid, self._keyring_for(session))
+        is_sent, new_host = False, self._other_host(session.guest.uuid)
+        if new_host is None or not self._is_stranger(new_host):
+            with suppress(NodeStopped):
+                is_sent = runtime_of(self._node).host.sending.whisper_nowait(session.guest.uuid, frames) is Outcome.SENT
         self._end(session, "another host serves a device with this name or key", is_handed_over=is_sent)
 
     def _on_change(self, slot: Slot) -> None:

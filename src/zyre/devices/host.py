@@ -14,19 +14,19 @@ import asyncio
 import socket
 import time
 from collections.abc import Iterable
-from contextlib import ExitStack, closing, suppress
+from contextlib import ExitStack, suppress
 from typing import Final
 
 from zyre.core.host import require_started
 from zyre.devices.admission import Admission
 from zyre.devices.discovery import PORT, answer_queries
 from zyre.devices.gateway import Gateway
-from zyre.devices.keys import open_keyring
+from zyre.devices.keys import has_keys, open_keyring
 from zyre.devices.listener import Listener
 from zyre.devices.problems import Problems
 from zyre.engine.discovery.udp import open_udp
 from zyre.engine.network.taken_ports import refuse_overlap
-from zyre.errors import InvalidConfig, NetworkError, NodeStopped
+from zyre.errors import InvalidConfig, NetworkError, NodeStopped, ZyreError
 from zyre.node.base import BaseNode
 from zyre.services.closing import Closable
 from zyre.services.runtime import runtime_of
@@ -40,6 +40,7 @@ _POLL_INTERVAL: Final = 0.2
 #: Seconds to wait before serving devices, so that a new node can discover its peers. Otherwise the first messages of a
 #: device would reach no peer.
 _DISCOVERY_DELAY: Final = 0.5
+_KEY_CHECK_INTERVAL: Final = 1.0
 
 
 def serve(node: BaseNode, groups: Iterable[str] | None = None, *, tcp_port: int | None = None) -> DeviceHost:
@@ -60,8 +61,8 @@ class DeviceHost(Closable):
 
     def __init__(self, node: BaseNode, groups: frozenset[str] | None, tcp_port: int | None) -> None:
         with ExitStack() as resources:
-            if (keyring := open_keyring(node)) is not None:
-                resources.enter_context(closing(keyring))
+            self._admission = Admission(node, open_keyring(node) if has_keys(node) else None, groups)
+            resources.callback(self._close_keyring)
             try:
                 self._tcp = resources.enter_context(_listen(tcp_port))
                 self._udp = resources.enter_context(open_udp(socket.AF_INET))
@@ -70,9 +71,9 @@ class DeviceHost(Closable):
                 ports = f"UDP port {PORT} and TCP port {tcp_port or PORT}"
                 raise NetworkError(f"devices need {ports}: {error.strerror}") from error
             self._thread = LoopThread("zyre devices", self._main, on_end=resources.pop_all().close)
-        self._node, self._admission = node, Admission(node, keyring, groups)
+        self._node = node
         self.tcp_port: int = self._tcp.getsockname()[1]
-        self.is_secured = keyring is not None
+        self.is_secured = self._admission.needs_key
         self._tcp.setblocking(False)
         self._thread.own(self._tcp)
         self._thread.own(self._udp)
@@ -81,6 +82,20 @@ class DeviceHost(Closable):
     def close(self) -> None:
         """Stop the host. Called automatically when the program exits. A second call does nothing."""
         self._thread.stop()
+
+    def _close_keyring(self) -> None:
+        if self._admission.keyring is not None:
+            self._admission.keyring.close()
+
+    async def _await_first_key(self, problems: Problems) -> None:
+        """Open the keyring as soon as ``zyre keys device`` has created its secret."""
+        while self._admission.keyring is None:
+            await asyncio.sleep(_KEY_CHECK_INTERVAL)
+            try:
+                if has_keys(self._node):
+                    self._admission.keyring = open_keyring(self._node, waits=False)
+            except ZyreError as error:
+                problems.report("keys", str(error))
 
     async def _main(self) -> None:
         with suppress(NodeStopped):
@@ -93,6 +108,7 @@ class DeviceHost(Closable):
         tasks = (
             asyncio.create_task(Listener(gateway, admission, problems).accept(self._tcp)),
             asyncio.create_task(answer_queries(self._udp, self.tcp_port, node, admission, problems)),
+            asyncio.create_task(self._await_first_key(problems)),
         )
         try:
             while not self._thread.stopping.is_set() and not runtime_of(node).host.lifecycle.over:

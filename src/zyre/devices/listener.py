@@ -6,6 +6,7 @@ import asyncio
 import socket
 import ssl
 from collections import Counter
+from contextlib import suppress
 from typing import Final
 
 from zyre.devices.admission import Admission
@@ -27,6 +28,10 @@ _HELLO_TIMEOUT: Final = 15.0
 _MAX_PENDING_CONNECTIONS: Final = 128
 #: Seconds to wait after ``accept`` fails, for example because the process is out of file descriptors.
 _ACCEPT_RETRY_DELAY: Final = 0.1
+#: The first byte from a TLS client. No hello begins with it; see ``MAX_HELLO_BYTES``.
+_TLS_HANDSHAKE: Final = b"\x16"
+#: Seconds between two looks for that byte. We poll, because the event loop of Windows cannot wait without reading.
+_PEEK_INTERVAL: Final = 0.01
 
 
 class Listener:
@@ -90,7 +95,22 @@ class Listener:
     async def _open(self, accepted: socket.socket, address: str) -> Connection:
         loop, reader, keyring = asyncio.get_running_loop(), asyncio.StreamReader(), self._admission.keyring
         tune(accepted, TCP_NODELAY=1)
+        tls = None
+        if keyring is not None and (self._admission.needs_key or await _first_byte(accepted) == _TLS_HANDSHAKE):
+            tls = keyring.tls
         transport, protocol = await loop.connect_accepted_socket(
-            lambda: asyncio.StreamReaderProtocol(reader), accepted, ssl=None if keyring is None else keyring.tls
+            lambda: asyncio.StreamReaderProtocol(reader), accepted, ssl=tls
         )
         return Connection(reader, asyncio.StreamWriter(transport, protocol, reader, loop), address)
+
+
+async def _first_byte(accepted: socket.socket) -> bytes:
+    """Wait for the first byte of a connection, without taking it. Closes the socket if that fails or is cancelled."""
+    try:
+        while True:
+            with suppress(BlockingIOError):
+                return accepted.recv(1, socket.MSG_PEEK)
+            await asyncio.sleep(_PEEK_INTERVAL)
+    except BaseException:
+        accepted.close()
+        raise

@@ -9,7 +9,7 @@ from contextlib import contextmanager, suppress
 from typing import Final
 
 from zyre.conversion.arrays.plain import plain_frames
-from zyre.devices.admission import Rights
+from zyre.devices.admission import KEY_ADVICE, Rights
 from zyre.devices.handover import Handover
 from zyre.devices.hello import Hello, Slot, texts_field
 from zyre.devices.mailbox import Delivery, Mailbox, first_number, message_delivery
@@ -51,7 +51,8 @@ _MAX_RECENT_SENDERS: Final = 32
 class Session:
     """Turns the records of a device into calls of its ``guest``, and the guest's events into deliveries. ``warn`` is
     called to log lost messages and refused records. ``providers`` returns the nodes among some peers that offer each
-    function. All methods run in the host's event loop."""
+    function, and ``may_call`` whether a peer may call a service of the device. All methods run in the host's event
+    loop."""
 
     def __init__(
         self,
@@ -61,10 +62,15 @@ class Session:
         states: DeviceStates,
         warn: Callable[[str], None],
         providers: Callable[[Roster], dict[str, list[Peer]]],
+        may_call: Callable[[PeerId, str], bool],
     ) -> None:
-        self.guest, self.hello, self._rights, self._states, self._warn = guest, hello, rights, states, warn
+        self.guest, self.hello, self.rights, self._states, self._warn = guest, hello, rights, states, warn
         self.mailbox = Mailbox(hello.longest, lambda reason: warn(f"a message is lost: {reason}"))
-        self.calls = PeerCalls(guest.whisper, self.mailbox, _MAX_PENDING_REQUESTS, first_number(), is_device=True)
+        self._advice = "" if rights.is_vouched else KEY_ADVICE
+        options = _MAX_PENDING_REQUESTS, first_number()
+        self.calls = PeerCalls(
+            guest.whisper, self.mailbox, *options, is_device=True, admits=may_call, advice=self._advice
+        )
         self.has_output = asyncio.Event()
         self.got = 0
         """Sequence number of the last record from the device that we have processed."""
@@ -134,7 +140,9 @@ class Session:
                 self.guest.set_header(name, value)
         for group in {slot.group for slot in hello.slots}:
             with self._refusing("state"):
-                self._states.use(self._rights.check(group))
+                if not (self.rights.is_vouched or self._states.is_open(group)):
+                    raise UsageError(f"{group} is only for paired computers{self._advice}")
+                self._states.use(self.rights.check(group))
                 self._slots |= {slot: longest for slot, longest in hello.slots.items() if slot.group == group}
 
     async def loaded(self) -> None:
@@ -187,7 +195,7 @@ class Session:
             case "subscribe":
                 self._subscribe(texts_field(head, "patterns"))
             case "shout":
-                self.guest.shout(self._rights.check(text_field(head, "group")), *plain_content(content))
+                self.guest.shout(self.rights.check(text_field(head, "group")), *plain_content(content))
             case "whisper":
                 if not self.guest.whisper(self._find(head), *plain_content(content)):
                     raise UsageError(f"{head['peer']!r} has left, or reads too slowly")
@@ -223,18 +231,18 @@ class Session:
 
     def _next_provider(self, function: str) -> PeerId:
         """Return a node that offers a function, and that the device may reach. Raises UsageError."""
-        groups, offering = self._rights.groups, self._providers(self.guest.peers).get(function, ())
+        groups, offering = self.rights.groups, self._providers(self.guest.peers).get(function, ())
         found = sorted(peer.uuid for peer in offering if groups is None or groups & peer.groups)
         if not found:
             where = "" if groups is None else " in the permitted groups"
             advice = upgrade_advice(peer for peer in self.guest.peers if groups is None or groups & peer.groups)
-            raise UsageError(f"no node{where} offers the function {function!r}{advice}")
+            raise UsageError(f"no node{where} offers the function {function!r}{advice or self._advice}")
         self._turn += 1
         return found[self._turn % len(found)]
 
     def _find(self, head: Record) -> PeerId:
         """Return the receiver of a whisper or request, if the device may reach it. Raises UsageError."""
-        wanted, groups = text_field(head, "peer"), self._rights.groups
+        wanted, groups = text_field(head, "peer"), self.rights.groups
         senders = self._senders if head["type"] == "whisper" else ()
         found = [
             peer.uuid
@@ -248,8 +256,10 @@ class Session:
         return found[0]
 
     async def _write(self, head: Record, content: tuple[bytes, ...], number: int) -> None:
-        slot = Slot(self._rights.check(text_field(head, "group")), text_field(head, "key"))
+        slot = Slot(self.rights.check(text_field(head, "group")), text_field(head, "key"))
         if slot not in self._slots:
+            if slot in self.hello.slots and self._advice:
+                raise UsageError(f"{slot.group} is only for paired computers{self._advice}")
             raise UsageError(f"the hello has not named the key {slot.key!r}")
         author = GuestBatch(self.guest.uuid, self.guest.name, self.hello.life, number, ())
         is_bytes = head.get("bytes") is True

@@ -10,6 +10,7 @@ from contextlib import suppress
 from functools import partial
 from typing import Final
 
+from zyre.core.admission.views import STRANGERS
 from zyre.devices.hello import Slot, texts_field
 from zyre.errors import DecodeError, NodeStopped, UsageError
 from zyre.node.base import BaseNode
@@ -48,7 +49,13 @@ class DeviceStates:
         opened."""
         self._woken: set[str] = set()
         self._announced: set[str] = set()
+        self._trust = runtime_of(node).host.machine.trust
+        runtime_of(node).host.restrict_header(HOST_HEADER)
         self._announce()
+
+    def is_open(self, group: str) -> bool:
+        """Whether this node's program has opened a state to strangers."""
+        return self._trust.admits(STRANGERS, "state", group)
 
     def _announce(self) -> None:
         self._node.set_header(HOST_HEADER, json.dumps({"states": sorted(self._announced)}, ensure_ascii=False))
@@ -64,7 +71,7 @@ class DeviceStates:
         """Open the states that other hosts list, so that this host has replicas of them. Also reopen our own states if
         the program has closed them. Only groups that ``permits`` accepts are opened."""
         groups = set(self._announced)
-        for peer in self._node.peers.nodes:
+        for peer in filter(self._trust.admits, self._node.peers.nodes):
             if header := peer.headers.get(HOST_HEADER):
                 with suppress(DecodeError):
                     groups.update(texts_field(json_object(header), "states")[:_MAX_STATES])

@@ -49,6 +49,7 @@ class Guest:
         self.is_here = True
         self._guests = guests
         self._json_mark: str | None = None
+        self._is_vouched = True
 
     def join(self, group: str) -> None:
         """Join a group. Raises InvalidName, and UsageError if the guest is in too many groups."""

@@ -30,7 +30,7 @@ from zyre.roster import Peer
 from zyre.support.event_json import Record
 from zyre.valid_names import check_service
 
-__all__ = ["PeerCalls", "require_same_protocol", "is_request"]
+__all__ = ["PeerCalls", "is_reply", "is_request", "require_same_protocol"]
 
 #: Default timeout of a request, and the largest possible one, in seconds.
 _DEFAULT_TIMEOUT: Final = 10.0
@@ -77,14 +77,19 @@ class _Asking(NamedTuple):
 
 def is_request(event: Whisper | Shout) -> bool:
     """Whether a message from a peer is a request."""
+    return isinstance(_head_of(event), Ask)
+
+
+def is_reply(event: Whisper | Shout) -> bool:
+    """Whether a message from a peer is the answer to a request, or says why there is none."""
+    return isinstance(_head_of(event), Answer | Fault)
+
+
+def _head_of(event: Whisper | Shout) -> object:
     try:
-        return (
-            bool(event.content)
-            and event.content[0][: len(MAGIC)] == MAGIC
-            and isinstance(decode(event.content[0]), Ask)
-        )
+        return decode(event.content[0]) if event.content and event.content[0][: len(MAGIC)] == MAGIC else None
     except DecodeError:
-        return False
+        return None
 
 
 def _mask_of(epoch: str) -> int:
@@ -105,7 +110,11 @@ def require_same_protocol(peer: Peer | None) -> None:
 
 class PeerCalls:
     """The unanswered requests of one guest: those that it has sent to peers, and those that peers have sent to it.
-    ``max_pending`` limits the requests in each direction. Requests to the guest are numbered from ``number + 1``."""
+    ``max_pending`` limits the requests in each direction. Requests to the guest are numbered from ``number + 1``.
+
+    ``admits`` tells whether a peer may call a service of the guest. ``advice`` is appended to the error if a peer does
+    not offer a service to the guest.
+    """
 
     def __init__(
         self,
@@ -115,7 +124,10 @@ class PeerCalls:
         number: int = 0,
         *,
         is_device: bool = False,
+        admits: Callable[[PeerId, str], bool] = lambda peer, service: True,
+        advice: str = "",
     ) -> None:
+        self._admits, self._advice = admits, advice
         self._is_device = is_device
         self._whisper = whisper
         self._outbox = outbox
@@ -212,9 +224,13 @@ class PeerCalls:
                 self.fail(id, str(error))
         else:
             text = f": {message.text}" if message.text else ""
-            self.fail(id, _REASONS[message.reason].format(event.name) + text)
+            advice = "" if message.reason in (Reason.BUSY, Reason.RAISED) else self._advice
+            self.fail(id, _REASONS[message.reason].format(event.name) + text + advice)
 
     def _on_ask(self, event: Whisper | Shout, ask: Ask) -> None:
+        if not self._admits(event.peer, ask.service):
+            self._whisper(event.peer, encode_fault(Fault(ask.id, Reason.UNKNOWN)))
+            return
         if self._is_full(len(self._asking)):
             self._whisper(event.peer, encode_fault(Fault(ask.id, Reason.BUSY)))
             return

@@ -7,9 +7,9 @@ import time
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
+from zyre.core.admission.views import STRANGERS
 from zyre.core.dispatch import ForGuests
 from zyre.core.driver import Driver
-from zyre.core.guests.limits import within_limit
 from zyre.core.host import require_started, wait_for_discovery
 from zyre.core.peers.followers import PATTERNS_HEADER, Subscription
 from zyre.errors import InvalidPeer, NodeStopped, UsageError
@@ -28,16 +28,18 @@ from zyre.events import (
     Shout,
     Silent,
     Updated,
+    Whisper,
 )
 from zyre.guests.feed import EventFeed
 from zyre.guests.guest import Guest
+from zyre.guests.peer_calls import is_reply, is_request
 from zyre.identity import GuestId, PeerId
 from zyre.roster import Peer, Roster
 from zyre.services.runtime import ServiceNode, runtime_of
 from zyre.support.frozen_dict import FrozenDict
 from zyre.valid_names import check_collection, check_group, check_headers, check_name
 from zyre.wire.extensions import application_headers
-from zyre.wire.guests import DEVICE, JSON_HEADER
+from zyre.wire.guests import DEVICE, JSON_HEADER, STRANGER_HEADER
 
 if TYPE_CHECKING:
     from zyre.core.guests.table import GuestRecord
@@ -84,7 +86,8 @@ class Guests:
         groups: Iterable[str] = (),
         on_event: Callable[[Event], object] | None = None,
     ) -> Guest:
-        """Add a guest, which this node represents. All nodes then see a peer with this name.
+        """Add a guest, which this node represents. All nodes then see a peer with this name, and with the rights of
+        this computer.
 
         ``on_event`` gets the events that a real node would get, beginning with an Enter for each present peer. It is
         called in one background thread for all guests, so it should return soon. No lock is held, so it may call all
@@ -109,9 +112,11 @@ class Guests:
         reads_only_json: bool = True,
         is_device: bool = False,
         is_watching: bool = True,
+        is_vouched: bool = True,
     ) -> Guest:
         """Like ``add``, with options for pages and devices. If ``is_watching`` is False, the guest gets no Enter events
-        for the peers that are already present, and sees no other guests until ``_watch`` is called."""
+        for the peers that are already present, and sees no other guests until ``_watch`` is called. If
+        ``is_vouched`` is False, the guest is a stranger to all nodes."""
         identity = PeerId.parse(secrets.token_bytes(16) if uuid is None else uuid)
         guest = Guest(
             self,
@@ -122,6 +127,7 @@ class Guests:
             time.time_ns(),
             on_event,
         )
+        guest._is_vouched = is_vouched
         if reads_only_json:
             guest._json_mark = self._json_mark if is_device else ""
         require_started(self._host, "guests.add")
@@ -184,6 +190,7 @@ class Guests:
         present = Guest(self, record.peer, record.name, record.headers, record.groups, record.claim, None)
         guest = self._at_brokers.setdefault(record.peer, present)
         guest.headers, guest.groups, guest.claim = present.headers, present.groups, present.claim
+        guest._is_vouched = record.is_vouched
         return guest
 
     @property
@@ -247,7 +254,8 @@ class Guests:
         """All peers that a guest sees: first this node, then this node's peers, except the guest itself."""
         machine = driver.machine
         headers = FrozenDict(application_headers(machine.headers))
-        yield Peer(machine.identity, machine.name, machine.endpoint, headers, machine.own_groups, "gateway")
+        own = machine.identity, machine.name, machine.endpoint, headers, machine.own_groups, "gateway"
+        yield Peer(*own, paired=True)
         roster = driver.roster if guest.uuid in self._watchers else machine.directory.roster()
         yield from (peer for peer in roster if peer.uuid != guest.uuid)
 
@@ -293,7 +301,26 @@ class Guests:
         if isinstance(event, _FOR_ALL):
             self._feed.put(event, self._members("", isinstance(event.peer, GuestId)), event.peer)
         elif isinstance(event, _FOR_MEMBERS):
-            self._feed.put(event, self._members(event.group, isinstance(event.peer, GuestId)), event.peer)
+            members = self._members(event.group, isinstance(event.peer, GuestId))
+            self._feed.put(event, self._admitted(members, event) if isinstance(event, Shout) else members, event.peer)
+
+    def _admitted(self, guests: tuple[Guest, ...], shout: Shout) -> tuple[Guest, ...]:
+        """Return those of the guests that may get a shout. A stranger gets nothing from a private group, and a page
+        gets no request from a stranger."""
+        table, trust = self._host.machine.guests.table, self._host.machine.trust
+        if table.is_private_to(shout.peer, shout.group) and not trust.admits(STRANGERS, "group", shout.group):
+            guests = tuple(guest for guest in guests if guest._is_vouched)
+        if not self._is_paired(shout.peer) and is_request(shout):
+            guests = tuple(guest for guest in guests if not _is_page(guest))
+        return guests
+
+    def _is_paired(self, peer: PeerId) -> bool:
+        """Whether a sender is this node, or is admitted to all of it."""
+        machine = self._host.machine
+        record = machine.guests.table.by_id.get(peer) or machine.directory.by_id.get(peer)
+        if record is None:
+            return peer == machine.identity or machine.trust.admits_all
+        return machine.trust.admits(record)
 
     def _members(self, group: str, only_watchers: bool) -> tuple[Guest, ...]:
         """Return the guests that get the events of a group. The empty name stands for all guests."""
@@ -310,6 +337,8 @@ class Guests:
     def _pass_to_one(self, uuid: PeerId, event: Event) -> None:
         guest = self._here.get(uuid)
         if guest is not None:
+            if isinstance(event, Whisper) and _is_page(guest) and not (self._is_paired(event.peer) or is_reply(event)):
+                return
             self._feed.put(event, (guest,))
             if isinstance(event, Collision):  # another node has taken the guest over
                 self._end(uuid)
@@ -318,6 +347,10 @@ class Guests:
         for uuid in (*self._here, *self._at_brokers):
             self._end(uuid)
         self._feed.close()
+
+
+def _is_page(guest: Guest) -> bool:
+    return guest._json_mark == ""
 
 
 def _hears(guest: Guest, group: str) -> bool:
@@ -331,8 +364,10 @@ def _hears(guest: Guest, group: str) -> bool:
 def _put(driver: Driver, guest: Guest, headers: Mapping[str, str], groups: frozenset[str]) -> None:
     """Announce a new or changed guest to all peers. Raises UsageError if the node refuses it, for example because a
     limit is reached."""
-    if guest._json_mark is not None and within_limit(marked := {**headers, JSON_HEADER: guest._json_mark}) == marked:
-        headers = marked
+    if guest._json_mark is not None:
+        headers = {**headers, JSON_HEADER: guest._json_mark}
+    if not guest._is_vouched:
+        headers = {**headers, STRANGER_HEADER: ""}
     refusal = driver.put_guest(guest.uuid, guest.name, headers, sorted(groups), guest.claim)
     if refusal:
         raise UsageError(f"the guest {guest.name!r} ({guest.uuid.short}) {refusal}")

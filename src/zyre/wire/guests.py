@@ -18,9 +18,10 @@ from zyre.wire.services import MARK, RELAY
 
 __all__ = [
     "ALONE", "BROKER", "CHANGE", "CODEC", "DEVICE", "FIRST", "GUEST", "JSON_HEADER", "LAST", "LOST", "MESSAGE_MARK",
-    "MOVED", "NO_NODE_HEADER", "OTHER_PROTOCOL_HEADER", "ROUTE_HEADER", "SENDER", "WANTS_ALL", "Gone", "GuestState",
-    "Guests", "Message", "Noted", "RelayedShout", "RelayedWhisper", "SiteNews", "decode", "decode_guest", "encode",
-    "frames_before_content", "is_far", "other_protocol",
+    "MOVED", "NO_NODE_HEADER", "OTHER_PROTOCOL_HEADER", "PRIVATE_GROUPS_HEADER", "ROUTE_HEADER", "SENDER",
+    "STRANGER_HEADER", "WANTS_ALL", "Gone", "GuestState", "Guests", "Message", "Noted", "RelayedShout",
+    "RelayedWhisper", "SiteNews", "decode", "decode_guest", "encode", "frames_before_content", "is_far",
+    "other_protocol",
 ]  # fmt: skip
 
 MESSAGE_MARK: Final = MARK + bytes((RELAY,))
@@ -48,6 +49,12 @@ JSON_HEADER: Final = "X-ZYRE-JSON"
 #: device's groups, and otherwise DEVICE. For a browser page, the value is empty.
 ALONE: Final = "alone"
 DEVICE: Final = "device"
+
+#: Header that marks a guest for which its gateway does not vouch, such as a device without a key. Any other guest has
+#: the rights of its gateway's computer. The value is empty, and programs do not see the header.
+STRANGER_HEADER: Final = "X-ZYRE-STRANGER"
+#: Header in which a node lists the private groups of its pages, one in each line. Only paired peers get it.
+PRIVATE_GROUPS_HEADER: Final = "X-WEB-GROUPS"
 
 #: Flags of GUESTS, the message in which a gateway lists its guests. The list may take several messages: FIRST marks its
 #: first part and LAST its last part. CHANGE marks a message with a single update instead.

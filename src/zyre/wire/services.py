@@ -61,7 +61,7 @@ FIRSTS: Final = 17
 RETAINED: Final = 18
 PAIRINGS: Final = 19
 #: The services that only carry published messages. Strangers may use them, although nothing is open.
-FOR_STRANGERS: Final = frozenset({RETAINED})
+FOR_STRANGERS: Final = frozenset({RELAY, RETAINED})
 
 
 def is_service_message(content: Sequence[bytes | memoryview]) -> bool:

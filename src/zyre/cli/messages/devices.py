@@ -11,6 +11,7 @@ from zyre.cli.common.refused_nodes import refusals_reported
 from zyre.cli.common.waiting import events_until
 from zyre.devices import serve
 from zyre.events import Enter, Exit, Updated
+from zyre.services.runtime import runtime_of
 from zyre.wire.guests import ALONE
 
 __all__ = ["devices"]
@@ -34,8 +35,9 @@ __all__ = ["devices"]
 def devices(settings: NodeSettings, groups: tuple[str, ...], tcp_port: int | None, as_json: bool) -> None:
     """Let microcontrollers and other programs in MicroPython, C or Java join the cluster, until Ctrl-C.
 
-    Devices find this host by themselves. Run it on two computers, and they go on at the other one if one fails. In a
-    secured cluster, each device needs a key from 'zyre keys device'.
+    Devices find this host by themselves. Run it on two computers, and they go on at the other one if one fails. A
+    device needs a key from 'zyre keys device' to call functions or use a state, unless you pass --open. In a secured
+    cluster, it needs one to join at all.
     """
     output = make_output(as_json)
     with (
@@ -46,6 +48,8 @@ def devices(settings: NodeSettings, groups: tuple[str, ...], tcp_port: int | Non
         admitted = "Devices with a key" if host.is_secured else "All devices in this network"
         sentence = f"{admitted} can join {', '.join(groups) or 'the cluster'} (TCP port {host.tcp_port})."
         output.result("devices", sentence, tcp_port=host.tcp_port, secured=host.is_secured, groups=list(groups))
+        if not host.is_secured and not runtime_of(node).host.machine.trust.admits_all:
+            output.hint("Without a key from 'zyre keys device', a device can only exchange messages.")
         output.hint("Press Ctrl-C to stop.")
         here: set[str] = set()
         for event in events_until(node, None):

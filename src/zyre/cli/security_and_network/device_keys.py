@@ -42,10 +42,10 @@ _HOST_SEARCH_TIMEOUT: Final = 1.5
 @seconds_option("--timeout", default=_HOST_SEARCH_TIMEOUT, help="How long to wait for hosts of devices.")
 @node_options
 def device(device_name: str, groups: tuple[str, ...], timeout: float, settings: NodeSettings, as_json: bool) -> None:
-    """Create the key with which a microcontroller enters a secured cluster, only as NAME and only in its groups.
+    """Create the key with which a microcontroller gets the rights of a paired computer, as NAME and in its groups.
 
-    Run this with the same secret and --cluster as 'zyre devices'. Standard output gets only the key. 'zyre keys revoke
-    NAME' ends it.
+    Run this on the computer that runs 'zyre devices', or on any one of a secured cluster, with the same --cluster.
+    Standard output gets only the key. 'zyre keys revoke NAME' ends it.
     """
     with _keyring(settings, timeout) as (keyring, has_hosts):
         is_repeated = keyring.knows(check_name(device_name))
@@ -101,11 +101,6 @@ def _keyring(settings: NodeSettings, timeout: float) -> Iterator[tuple[Keyring, 
 
     with settings.node("keys") as node, refusals_explained(node):
         keyring = open_keyring(node, is_host=False)
-        if keyring is None:
-            raise zyre.InvalidConfig(
-                "this cluster is open, so devices have no keys. To secure it, run 'zyre keys secret FILE', and set "
-                "ZYRE_SECRET_FILE=FILE on each computer"
-            )
         with closing(keyring):
             has_hosts = bool(keyring.wait_for_hosts(timeout))
             if has_hosts:

@@ -15,6 +15,7 @@ from zyre.security.grants import PAIRED, STRANGER, Grant
 
 if TYPE_CHECKING:
     from zyre.core.admission.views import View
+    from zyre.core.guests.table import GuestRecord
     from zyre.core.peers.peer import PeerRecord
     from zyre.core.profile import NodeProfile
     from zyre.endpoint import Endpoint
@@ -48,12 +49,12 @@ class Trust:
         """The rights of computers, by their public keys. The simulator has no keys, and lists UUIDs instead."""
         self._presumed = PAIRED if profile.presumes_paired else STRANGER
 
-    def admits(self, peer: Peer | PeerRecord | View, kind: str = "", name: str = "") -> bool:
+    def admits(self, peer: Peer | PeerRecord | GuestRecord | View, kind: str = "", name: str = "") -> bool:
         """Whether this node may serve a peer, or choose it, for the item of this kind and name. Without an item, the
         question is about the whole node, such as its log or its clock."""
         return peer.paired or self.is_open or name in peer.paired_for or (kind, name) in self.opened
 
-    def admits_to_any(self, peer: Peer | PeerRecord) -> bool:
+    def admits_to_any(self, peer: Peer | PeerRecord | GuestRecord) -> bool:
         """Whether a peer is admitted to at least one item. If not, no service needs to know of the peer."""
         return peer.paired or self.is_open or bool(peer.paired_for or self.opened)
 

@@ -17,9 +17,10 @@ from zyre.core.peers.groups import STATUS_MODULUS, Groups
 from zyre.wire.roster import USES_HEADER
 
 if TYPE_CHECKING:
+    from zyre.core.guests.table import GuestRecord
     from zyre.core.peers.peer import PeerRecord
 
-__all__ = ["PROGRAM", "View", "Views"]
+__all__ = ["PROGRAM", "STRANGERS", "View", "Views"]
 
 #: The user of a group that the program itself has joined. Other users are the names of services.
 PROGRAM: Final = ""
@@ -58,6 +59,10 @@ class View:
         """
         for number, group in enumerate((group for group in groups if group in self.groups), 1):
             yield group, (self.status + number) % STATUS_MODULUS
+
+
+#: Stands for any stranger in a question to ``Trust.admits``.
+STRANGERS: Final = View(paired=False)
 
 
 class Views:
@@ -99,7 +104,7 @@ class Views:
     def has_program_joined(self, group: str) -> bool:
         return (PROGRAM, None) in self._users.get(group, ())
 
-    def hides(self, peer: PeerRecord | View, group: str) -> bool:
+    def hides(self, peer: PeerRecord | GuestRecord | View, group: str) -> bool:
         """Whether a peer must not learn that this node uses a group."""
         if peer.paired:
             return False
@@ -108,7 +113,7 @@ class Views:
         users = self._users.get(group)
         return users is not None and not any(item is None or self._trust.admits(peer, *item) for _, item in users)
 
-    def accepts(self, record: PeerRecord, group: str) -> bool:
+    def accepts(self, record: PeerRecord | GuestRecord, group: str) -> bool:
         """Whether to deliver a peer's shout. One to a hidden group is delivered only to a program with a matching
         pattern, and never if the group is private."""
         if not self.hides(record, group):

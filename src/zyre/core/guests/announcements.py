@@ -3,6 +3,9 @@ browser page.
 
 Every change gets a sequence number, the *edition*, and is sent at once, with only the changed guest. Each node
 acknowledges the change. A node that has missed a change, or has just connected, gets the list of all guests.
+
+A node that is not paired is told only of the changes that it may see; see ``visibility``. It skips the other editions,
+so its next change is sent as a whole list.
 """
 
 from __future__ import annotations
@@ -12,6 +15,7 @@ from typing import Final
 
 from zyre.core.guests.limits import MAX_PAGE_BYTES
 from zyre.core.guests.table import GuestRecord, GuestTable
+from zyre.core.guests.visibility import lists_as_private, public_state
 from zyre.core.messaging.outcome import Outcome
 from zyre.core.part import Component, Shared
 from zyre.core.peers.peer import PeerRecord
@@ -48,11 +52,15 @@ _MIN_LIST_INTERVAL: Final = 0.25
 class _Reader:
     """What one peer has acknowledged about the guests of this node, and when to retransmit the list of guests to it."""
 
-    __slots__ = ("delay", "listed_at", "acked", "retransmit_at")
+    __slots__ = ("delay", "listed_at", "acked", "retransmit_at", "sent", "shown")
 
     def __init__(self) -> None:
         self.acked = 0
         """Number of the last change to the list of guests that the peer has acknowledged."""
+        self.sent = 0
+        """Number of the last change that was sent to the peer."""
+        self.shown: dict[bytes, GuestState] = {}
+        """If the peer is not paired: the guests as it knows them, by their uuids."""
         self.delay = 1.0
         self.retransmit_at = 0.0
         self.listed_at = -NEVER
@@ -74,18 +82,47 @@ class Announcements(Component):
 
     def changed(self, guests: Sequence[GuestRecord], now: float) -> None:
         """Announce new or changed guests of this node, for example browser pages, to all other nodes."""
-        pages = _pages([GUEST.encode(state_of(guest)) for guest in guests])
+        states, before = [state_of(guest) for guest in guests], self.edition
+        pages = _pages([GUEST.encode(state) for state in states])
         are_all = len(pages) == 1 and len(self._table.of(self._identity)) == len(guests)
+        paired, others = self._divided_audience()
         for page in pages:
             self.edition += 1
             head = encode(Guests(self.edition, FIRST | LAST if are_all else CHANGE, len(page)))
-            self._announce((*head, *page), now)
+            for record in paired:
+                self._send_change(record, (*head, *page), now)
+        for record in others:
+            self._send_public_change(record, states, before, now)
+
+    def _send_public_change(self, record: PeerRecord, states: list[GuestState], before: int, now: float) -> None:
+        """Send a peer that is not paired what it may see of a change. ``before`` is the edition before the change."""
+        reader = self._readers.setdefault(record.peer, _Reader())
+        public = {state.uuid: self._public(record, state) for state in states}
+        news = [state for uuid, state in public.items() if state != reader.shown.get(uuid)]
+        if not news:
+            return
+        if len(news) == 1 and news[0] is not None and reader.sent == before == self.edition - 1:
+            reader.shown[news[0].uuid] = news[0]
+            self._send_change(record, (*encode(Guests(self.edition, CHANGE, 1)), GUEST.encode(news[0])), now)
+        else:
+            self.send_list(record, now)
+
+    def _public(self, record: PeerRecord, state: GuestState) -> GuestState | None:
+        def hides(group: str) -> bool:
+            return self._groups.excludes(record, group) or lists_as_private(state.headers, group)
+
+        return public_state(state, hides)
 
     def gone(self, guest: PeerId, now: float, flags: int = 0) -> None:
         """Announce to all other nodes that a guest has left this node. The flag MOVED means that another node
         represents the guest now. The flag LOST means that this node cannot reach the guest any more."""
         self.edition += 1
-        self._announce(encode(Gone(self.edition, guest.octets, flags)), now)
+        paired, others = self._divided_audience()
+        aware = [one for one in others if one.peer in self._readers and guest.octets in self._readers[one.peer].shown]
+        for record in aware:
+            del self._readers[record.peer].shown[guest.octets]
+        for record in paired + aware:  # a node that has skipped an edition asks for the whole list
+            self._send_change(record, encode(Gone(self.edition, guest.octets, flags)), now)
 
     def announce_site(self, news: SiteNews) -> None:
         """Announce to all other nodes that a bridge has lost or restored its connection to another site (a separate
@@ -93,13 +130,13 @@ class Announcements(Component):
         for record in self._audience():
             self._delivery.offer(record, zre.WHISPER, b"", encode(news))
 
-    def _announce(self, content: tuple[bytes, ...], now: float) -> None:
-        for record in self._audience():
-            reader = self._readers.setdefault(record.peer, _Reader())
-            if reader.acked == self.edition - 1:
-                reader.delay = 1.0
-                reader.retransmit_at = now + reader.delay
-            self._delivery.offer(record, zre.WHISPER, b"", content)
+    def _send_change(self, record: PeerRecord, content: tuple[bytes, ...], now: float) -> None:
+        reader = self._readers.setdefault(record.peer, _Reader())
+        if reader.acked == reader.sent != 0:
+            reader.delay = 1.0
+            reader.retransmit_at = now + reader.delay
+        reader.sent = self.edition
+        self._delivery.offer(record, zre.WHISPER, b"", content)
 
     def __bool__(self) -> bool:
         """Whether this node has ever had a guest."""
@@ -108,13 +145,25 @@ class Announcements(Component):
     def _audience(self) -> Iterator[PeerRecord]:
         return (record for record in self._directory.ready() if record.extensions)
 
+    def _divided_audience(self) -> tuple[list[PeerRecord], list[PeerRecord]]:
+        """The peers that may know everything about this node's guests, and the others."""
+        paired: list[PeerRecord] = []
+        others: list[PeerRecord] = []
+        for record in self._audience():
+            (paired if self._directory.trust.admits(record) else others).append(record)
+        return paired, others
+
     def send_list(self, record: PeerRecord, now: float) -> None:
         """Send one peer the list of this node's guests."""
         reader = self._readers.setdefault(record.peer, _Reader())
         reader.listed_at, reader.retransmit_at = now, now + reader.delay
         reader.delay = min(2 * reader.delay, _MAX_RETRANSMIT_DELAY)
-        states = [GUEST.encode(state_of(guest)) for guest in self._table.of(self._identity).values()]
-        pages = _pages(states)
+        reader.sent = self.edition
+        states = [state_of(guest) for guest in self._table.of(self._identity).values()]
+        if not self._directory.trust.admits(record):
+            states = [public for state in states if (public := self._public(record, state)) is not None]
+            reader.shown = {state.uuid: state for state in states}
+        pages = _pages([GUEST.encode(state) for state in states])
         for number, page in enumerate(pages):
             flags = FIRST * (number == 0) | LAST * (number == len(pages) - 1)
             content = (*encode(Guests(self.edition, flags, len(states))), *page)
@@ -141,7 +190,7 @@ class Announcements(Component):
         lacking = False
         for record in self._audience():
             reader = self._readers.setdefault(record.peer, _Reader())
-            if reader.acked < self.edition:
+            if not reader.sent or reader.acked < reader.sent:
                 lacking = True
                 if not now < reader.retransmit_at:
                     self.send_list(record, now)

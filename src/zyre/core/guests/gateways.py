@@ -34,6 +34,7 @@ from zyre.wire.guests import (
     LOST,
     MOVED,
     ROUTE_HEADER,
+    STRANGER_HEADER,
     WANTS_ALL,
     Gone,
     Guests,
@@ -47,6 +48,8 @@ __all__ = ["Gateways", "is_within_limits"]
 #: The guests of a node are removed when the node leaves. If the node comes back, it must be asked for its guests again.
 #: So nodes that had guests are remembered after they have left, up to this number.
 _MAX_FORMER_GATEWAYS: Final = 256
+#: The headers that a gateway adds to a guest's own. They don't count towards the limit, so they always fit.
+_MARKERS: Final = (JSON_HEADER, STRANGER_HEADER)
 
 
 class _Gateway:
@@ -180,6 +183,9 @@ class Gateways(Component):
     def _apply(self, record: PeerRecord, gateway: _Gateway, state: GuestState, now: float) -> bool:
         guest = PeerId.parse(state.uuid)
         known = self._table.by_id.get(guest)
+        if known is not None and not self.has_rights_of(record, known):
+            self._counters.violations[Violation.GUEST_REFUSED] += 1
+            return True
         if not self._may_speak(record, guest, known, state) or not is_within_limits(state):
             self._counters.violations[Violation.GUEST_REFUSED] += 1
             if known is not None and is_within_limits(state):
@@ -189,8 +195,8 @@ class Gateways(Component):
             self._counters.violations[Violation.GUEST_REFUSED] += 1
             return True
         groups = tuple(group for group in state.groups if self.admits(record, group))
-        marker = {JSON_HEADER: state.headers[JSON_HEADER]} if JSON_HEADER in state.headers else {}
-        state = state._replace(groups=groups, headers=application_headers(state.headers) | marker)
+        markers = {name: state.headers[name] for name in _MARKERS if name in state.headers}
+        state = state._replace(groups=groups, headers=application_headers(state.headers) | markers)
         if known is not None and known.is_in(state, record.peer):
             is_weaker = state.claim < known.claim
             known.claim, known.lost_at = state.claim, NEVER
@@ -208,7 +214,8 @@ class Gateways(Component):
                 self._claimed_twice[guest] = former, None
             if known.peer.via != record.peer or known.headers.get(ROUTE_HEADER) != state.headers.get(ROUTE_HEADER):
                 self.rerouted.append((known, known.peer.via))
-        self._table.put(state, record.peer, record.address)
+        grant = self._table.grant_for(record, STRANGER_HEADER not in state.headers)
+        self._table.put(state, record.peer, record.address, grant)
         return True
 
     def _prefer_rival(self, guest: PeerId, now: float) -> None:
@@ -238,6 +245,10 @@ class Gateways(Component):
         or just after the announcement of the move.
         """
         return guest in self._claimed_twice and self._claimed_twice[guest][0].peer == record.peer
+
+    def has_rights_of(self, record: PeerRecord, guest: GuestRecord) -> bool:
+        """Whether a node has all rights of a guest. No other node may take the guest over, or send in its name."""
+        return self._directory.trust.admits(record) or (not guest.paired and guest.paired_for <= record.paired_for)
 
     def _may_speak(self, record: PeerRecord, guest: PeerId, known: GuestRecord | None, state: GuestState) -> bool:
         """Whether to accept that a node represents a guest. The guest must not have the identity of a node. If another
@@ -271,6 +282,9 @@ class Gateways(Component):
         if gateway is None:
             return False
         gateway.edition, gateway.listed = 0, None
+        for guest in list(self._table.of(record.peer).values()):
+            if self._table.must_reenter(guest, self._table.grant_for(record, guest.is_vouched)):
+                self._table.remove(guest.peer, "replaced")  # the node's computer was paired or removed
         self._lose_guests(record.peer, gateway, now)
         return True
 
@@ -304,7 +318,7 @@ class Gateways(Component):
 
 
 def is_within_limits(state: GuestState) -> bool:
-    size = sum(len(name.encode()) + len(value.encode()) for name, value in state.headers.items())
+    size = sum(len((name + value).encode()) for name, value in state.headers.items() if name not in _MARKERS)
     names = sum(len(group.encode()) for group in state.groups)
     is_small = len(state.groups) <= MAX_GROUPS and names <= MAX_GROUPS_BYTES and size <= MAX_HEADERS_BYTES
     return bool(state.name) and is_small and all(map(is_group, state.groups))

@@ -19,6 +19,7 @@ from zyre.core.guests import initial_loss
 from zyre.core.guests.numbers import KnownNumbers, Stream
 from zyre.core.guests.retransmission import RetransmissionBuffer, SentMessage, ShoutNumbers
 from zyre.core.guests.table import GuestRecord, GuestTable, shout_of, whisper_of
+from zyre.core.guests.visibility import lists_as_private
 from zyre.core.messaging.outcome import Outcome
 from zyre.core.part import Component, Shared
 from zyre.core.peers.followers import is_for_followers
@@ -273,9 +274,16 @@ class GuestMessages(Component):
         """Send a message to a group, in the name of a guest that this node represents. Returns the number of nodes and
         guests that get it."""
         sender, number = self._own(guest), self._take_number()
-        if sender is None:
+        if sender is None or self._groups.excludes(sender, group):
             return 0
         members, gateways = self._reach.receivers(group, (content,)), self._table.receivers(group, (content,))
+        if lists_as_private(sender.headers, group):  # the sender is a page in another site
+            members = {peer: one for peer, one in members.items() if not self._table.withholds(one, guest, group)}
+            gateways = {
+                gateway: guests
+                for gateway, guests in gateways.items()
+                if not all(self._table.withholds(one, guest, group) for one in guests.values())
+            }
         if not sender.is_far and self._table.bridges(group):
             number = self._numbers.next((guest, group), content)
         message = RelayedShout(sender.peer.octets, group, number)
@@ -348,8 +356,11 @@ class GuestMessages(Component):
         messages.
         """
         _, group, number, edition = shout
+        if self._groups.excludes(sender, group):
+            return False
         is_new = is_for_guests = self._is_new(sender.peer, group, number)
-        if is_new and isinstance(sender, GuestRecord) and self._groups.is_wanted(group, (tuple(content),)):
+        is_wanted = isinstance(sender, GuestRecord) and self._groups.is_wanted(group, (tuple(content),))
+        if is_new and is_wanted and self._views.accepts(sender, group):
             self._arrive((sender.peer, group), number, content)
             is_for_guests = False
         if self._identity in self._table.receivers(group, (tuple(content),)):

@@ -25,6 +25,7 @@ from zyre.wire.guests import (
     LOST,
     MOVED,
     SENDER,
+    STRANGER_HEADER,
     WANTS_ALL,
     Gone,
     Guests,
@@ -134,7 +135,8 @@ class GuestRelay(Part):
             state = state._replace(claim=max(state.claim, known.claim + 1))
         former = None if known is None else known.peer.via
         self._begin(now)
-        self.table.put(state, self._identity, self._own_endpoint())
+        grant = self.table.grant_for(None, STRANGER_HEADER not in state.headers)
+        self.table.put(state, self._identity, self._own_endpoint(), grant)
         record = self.table.by_id[guest]
         changed.append(record)
         if former is not None and former != self._identity:
@@ -200,7 +202,7 @@ class GuestRelay(Part):
         guest = self.table.by_id.get(PeerId.parse(sender))
         if guest is None or (guest.peer.via != record.peer and not self._gateways.is_rival(record, guest.peer)):
             return None
-        return guest
+        return guest if self._gateways.has_rights_of(record, guest) else None
 
     def _retransmit(self) -> None:
         """Retransmit recent messages for guests that have just got another gateway or route."""

@@ -11,6 +11,7 @@ from zyre.core.dispatch import Dispatch
 from zyre.core.guests.initial_loss import JoinSnapshots
 from zyre.core.guests.numbers import Numbers, Stream
 from zyre.core.guests.order import ReorderBuffer
+from zyre.core.guests.visibility import lists_as_private
 from zyre.core.part import Component, Shared
 from zyre.core.peers.followers import PATTERNS_HEADER, Followers, is_for_followers, permits
 from zyre.core.peers.peer import PeerRecord
@@ -19,10 +20,20 @@ from zyre.core.timers import NEVER
 from zyre.events import Enter, Exit, ExitReason, Gap, Join, Leave, Shout, Updated, Whisper, new_shout, new_whisper
 from zyre.identity import GuestId, PeerId
 from zyre.roster import Peer
+from zyre.security.grants import PAIRED, STRANGER, Grant
 from zyre.support.frozen_dict import FrozenDict
 from zyre.wire.bundle import Content
-from zyre.wire.guests import BROKER, JSON_HEADER, NO_NODE_HEADER, ROUTE_HEADER, GuestState, is_far, other_protocol
-from zyre.wire.services import is_service_message
+from zyre.wire.guests import (
+    BROKER,
+    JSON_HEADER,
+    NO_NODE_HEADER,
+    ROUTE_HEADER,
+    STRANGER_HEADER,
+    GuestState,
+    is_far,
+    other_protocol,
+)
+from zyre.wire.services import FOR_STRANGERS, is_service_message
 
 __all__ = ["GuestRecord", "GuestTable", "shout_of", "whisper_of"]
 
@@ -34,7 +45,10 @@ class GuestRecord:
     """A guest, and the node that represents it, its gateway. ``peer`` contains the identities of both, so it is
     replaced when the guest moves to another gateway."""
 
-    __slots__ = ("address", "claim", "groups", "headers", "is_far", "json_marker", "lost_at", "name", "peer")
+    __slots__ = (
+        "address", "claim", "groups", "headers", "is_far", "is_vouched", "json_marker", "lost_at", "name", "paired",
+        "paired_for", "peer"
+    )  # fmt: skip
 
     def __init__(self, peer: GuestId) -> None:
         self.peer = peer
@@ -50,6 +64,9 @@ class GuestRecord:
         self.json_marker: str | None = None
         """The value of ``JSON_HEADER``, which marks a guest that reads only JSON: "" for a browser page. None if the
         guest can read all formats."""
+        self.is_vouched = False
+        """Whether the gateway gives the guest the rights of its own computer; see ``STRANGER_HEADER``."""
+        self.paired, self.paired_for = STRANGER
         self.lost_at = NEVER
         """Time at which the node that represents the guest was lost; NEVER while that node is connected."""
 
@@ -66,7 +83,8 @@ class GuestRecord:
     @property
     def all_headers(self) -> Mapping[str, str]:
         """The headers as other nodes get them."""
-        return self.headers if self.json_marker is None else {**self.headers, JSON_HEADER: self.json_marker}
+        headers = self.headers if self.json_marker is None else {**self.headers, JSON_HEADER: self.json_marker}
+        return headers if self.is_vouched else {**headers, STRANGER_HEADER: ""}
 
     def is_in(self, state: GuestState, gateway: PeerId) -> bool:
         """Whether this record already matches ``state`` in name, headers and groups, and has this gateway."""
@@ -80,9 +98,8 @@ class GuestRecord:
     def to_public(self) -> Peer:
         """The guest as programs see it in ``node.peers``: like any other peer."""
         protocol, version = other_protocol(self.headers)
-        return Peer(
-            self.peer, self.name, self.address, self.headers, self.groups, "gateway", version=version, protocol=protocol
-        )
+        about = self.peer, self.name, self.address, self.headers, self.groups, "gateway"
+        return Peer(*about, version=version, protocol=protocol, paired=self.paired, paired_for=self.paired_for)
 
 
 class GuestTable(Component):
@@ -94,12 +111,14 @@ class GuestTable(Component):
         self.by_group: dict[str, dict[PeerId, dict[PeerId, GuestRecord]]] = {}
         """For each group: the nodes that represent guests in it, and these guests."""
         self._by_gateway: dict[PeerId, dict[PeerId, GuestRecord]] = {}
+        self._unpaired: set[PeerId] = set()
         self._bridges: dict[str, set[PeerId]] = {}
         """Cache for ``bridges``."""
         self.followers = Followers()
         """The guests that subscribe to groups by pattern. Only browser pages and guests behind a bridge can do that,
         because the gateways of other guests do not match patterns."""
         self._dispatch = dispatch
+        self._trust = shared.directory.trust
         self.order = ReorderBuffer(self._deliver, self._report_loss)
         self.numbers = Numbers(shared.profile.incarnation)
         self.join_snapshots = JoinSnapshots(shared.profile.identity, self.numbers)
@@ -111,12 +130,40 @@ class GuestTable(Component):
             self._events.append(shout_of(sender, group, content))
         elif not is_service_message(content):
             self._events.append(whisper_of(sender, content))
-        elif (receive := self._dispatch.service_receivers.get(content[0][-1])) is not None:
-            receive(sender.peer, tuple(map(bytes, content[1:])))
+        elif content[0][-1] in FOR_STRANGERS or self._trust.admits_to_any(sender):
+            receive = self._dispatch.service_receivers.get(content[0][-1])
+            if receive is not None:
+                receive(sender.peer, tuple(map(bytes, content[1:])))
 
     def _report_loss(self, guest: PeerId, missed: int) -> None:
         record = self.by_id[guest]
         self._events.append(Gap(record.peer, record.name, missed))
+
+    def grant_for(self, gateway: PeerRecord | None, is_vouched: bool) -> Grant:
+        """The rights of a guest at a gateway. None stands for this node."""
+        if not is_vouched:
+            return STRANGER
+        return PAIRED if gateway is None else Grant(gateway.paired, gateway.paired_for)
+
+    def must_reenter(self, guest: GuestRecord, grant: Grant) -> bool:
+        """Whether a guest has to exit before it gets these rights, because services expect that a peer's rights never
+        change. At an open node, they make no difference."""
+        return grant != (guest.paired, guest.paired_for) and not self._trust.is_open
+
+    def is_private_to(self, sender: PeerId, group: str) -> bool:
+        """Whether a peer's shouts to a group are kept from strangers: by this node, by the peer, or by its gateway."""
+        guest, node = self.by_id.get(sender), self._directory.by_id.get(sender)
+        if guest is not None:
+            node = self._directory.by_id.get(guest.peer.via)
+        return group in self._groups.private or any(
+            record is not None and lists_as_private(record.headers, group) for record in (guest, node)
+        )
+
+    def withholds(self, receiver: Peer | PeerRecord | GuestRecord, sender: PeerId, group: str) -> bool:
+        """Whether this node must not pass a peer's shout on to ``receiver``."""
+        if group in self._groups.private:
+            return self._groups.excludes(receiver, group)
+        return not self._trust.admits(receiver, "group", group) and self.is_private_to(sender, group)
 
     def bridges(self, group: str) -> set[PeerId]:
         """Return the nodes that forward the shouts of a group to other sites or brokers."""
@@ -151,6 +198,21 @@ class GuestTable(Component):
     def receivers(self, group: str, contents: Sequence[Content] = ()) -> Mapping[PeerId, Mapping[PeerId, GuestRecord]]:
         """Return the guests that get shouts with these contents, by gateway: the members of the group, and the guests
         that subscribe to it by pattern."""
+        receivers = self._members_and_followers(group, contents)
+        if group not in self._groups.private:
+            return receivers
+        admitted = {gateway: self._admitted(guests, group) for gateway, guests in receivers.items()}
+        return {gateway: guests for gateway, guests in admitted.items() if guests}
+
+    def _admitted(self, guests: Mapping[PeerId, GuestRecord], group: str) -> Mapping[PeerId, GuestRecord]:
+        """Remove the guests that a private group excludes from the guests of one gateway."""
+        if guests.keys().isdisjoint(self._unpaired):  # an audience may have a thousand guests, so avoid the copy
+            return guests
+        return {peer: guest for peer, guest in guests.items() if not self._groups.excludes(guest, group)}
+
+    def _members_and_followers(
+        self, group: str, contents: Sequence[Content]
+    ) -> Mapping[PeerId, Mapping[PeerId, GuestRecord]]:
         members = self.by_group.get(group, _NO_GATEWAYS)
         if not self.followers.by_id or not (followers := self.followers_of(group)) or not is_for_followers(contents):
             return members
@@ -175,9 +237,11 @@ class GuestTable(Component):
         """The guests that a node represents."""
         return self._by_gateway.get(gateway, _NO_GUESTS)
 
-    def put(self, state: GuestState, gateway: PeerId, address: str) -> None:
+    def put(self, state: GuestState, gateway: PeerId, address: str, grant: Grant) -> None:
         """Add or update a guest. The node ``gateway`` represents it. Events are created only for what has changed."""
         guest = PeerId.parse(state.uuid)
+        if guest in self.by_id and self.must_reenter(self.by_id[guest], grant):
+            self.remove(guest, "replaced")
         record, former = self.by_id.get(guest), None
         if record is None:
             record = self.by_id[guest] = GuestRecord(GuestId(guest, gateway))
@@ -189,6 +253,10 @@ class GuestTable(Component):
         record.address, record.claim, record.lost_at = address, state.claim, NEVER
         headers = dict(state.headers)
         record.json_marker = headers.pop(JSON_HEADER, None)
+        record.is_vouched = headers.pop(STRANGER_HEADER, None) is None
+        record.paired, record.paired_for = grant
+        if not record.paired:
+            self._unpaired.add(guest)
         record.name, record.headers = state.name, FrozenDict(headers)
         record.groups = frozenset(state.groups)
         record.is_far = is_far(state.headers)
@@ -220,6 +288,7 @@ class GuestTable(Component):
 
     def _remove_from_indexes(self, record: GuestRecord) -> None:
         gateway = record.peer.via
+        self._unpaired.discard(record.peer)
         _discard(self._by_gateway, gateway, record.peer)
         for group in record.groups:
             _discard(self.by_group[group], gateway, record.peer)

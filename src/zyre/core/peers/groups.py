@@ -19,6 +19,7 @@ from zyre.wire.bundle import Content
 if TYPE_CHECKING:
     from zyre.core.admission.trust import Item, Trust
     from zyre.core.admission.views import View
+    from zyre.core.guests.table import GuestRecord
     from zyre.roster import Peer
 
 __all__ = ["STATUS_MODULUS", "Arrival", "Departure", "Groups", "NewFollower", "permits"]
@@ -95,7 +96,7 @@ class Groups:
         del self.own[group]
         return True
 
-    def excludes(self, peer: Peer | PeerRecord | View, group: str) -> bool:
+    def excludes(self, peer: Peer | PeerRecord | GuestRecord | View, group: str) -> bool:
         """Whether a group is private, and the peer is not admitted to it."""
         return group in self.private and not self._trust.admits(peer, *self.private[group])
 

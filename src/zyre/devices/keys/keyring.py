@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import hmac
 import logging
+import os
 import secrets
 import ssl
 from collections.abc import Iterable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from functools import cached_property
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
@@ -20,10 +21,12 @@ from zyre.devices.keys.ticket import SERIAL_SIZE, Grant, KeyRefused, Ticket, rea
 from zyre.engine.security.member_certificates import MemberProtection
 from zyre.errors import InvalidConfig, StoreError
 from zyre.identity import PeerId
+from zyre.node.computer import new_secret
 from zyre.peer_versions import speaks_other_protocol
 from zyre.security.access_rules import groups_of
 from zyre.services.running import start
 from zyre.services.runtime import runtime_of
+from zyre.support.disk.syncing import write_file
 from zyre.support.disk.textfiles import user_path
 from zyre.support.environment import from_environment
 from zyre.support.patterns import matches
@@ -33,10 +36,12 @@ if TYPE_CHECKING:
     from zyre.node.base import BaseNode
     from zyre.roster import Peer
 
-__all__ = ["Keyring", "open_keyring"]
+__all__ = ["Keyring", "has_keys", "open_keyring"]
 
 _STORE_VARIABLE: Final = "ZYRE_DEVICE_STORE"
 _STORE: Final = "~/.zyre-devices"
+#: The file in the store with the secret for device keys, which is used if the cluster has no secret.
+_OWN_SECRET: Final = "devices.secret"
 #: Seconds for which a starting host waits for other hosts to send their revocations. Nodes reply to our first beacon at
 #: once; this is long enough for the second beacon, too, in case the first is lost.
 _CATCH_UP_TIMEOUT: Final = 1.2
@@ -47,37 +52,43 @@ _SILENT_HOST_TIMEOUT: Final = 30.0
 _log = logging.getLogger("zyre")
 
 
-def open_keyring(node: BaseNode, *, is_host: bool = True) -> Keyring | None:
-    """Return the keyring of a started node, or None in an open cluster. A host waits about a second for other hosts.
+def _store() -> Path:
+    return Path(user_path(from_environment(_STORE_VARIABLE) or _STORE)).absolute()
 
-    Raises InvalidConfig, StoreError.
-    """
-    protection = runtime_of(node).protection
-    if protection is None:
-        if from_environment(DEVICE_SECRET_VARIABLE):
-            raise InvalidConfig(
-                f"{DEVICE_SECRET_VARIABLE} is set, but the cluster is open, so keys would protect nothing: also set "
-                "ZYRE_SECRET_FILE or ZYRE_MEMBERSHIP, or give a certificate"
-            )
-        return None
+
+def has_keys(node: BaseNode) -> bool:
+    """Whether there is a secret for the keys of devices. Outside a secured cluster, the first key creates it."""
+    is_given = runtime_of(node).protection is not None or bool(from_environment(DEVICE_SECRET_VARIABLE))
+    return is_given or os.path.exists(_store() / _OWN_SECRET)
+
+
+def open_keyring(node: BaseNode, *, is_host: bool = True, waits: bool = True) -> Keyring:
+    """Return the keyring of a started node, and create its secret if there is none. If a host ``waits``, it gives other
+    hosts about a second to answer. Raises InvalidConfig, StoreError."""
+    protection, own_secret = runtime_of(node).protection, _store() / _OWN_SECRET
+    if not has_keys(node):
+        with _storing():
+            own_secret.parent.mkdir(0o700, parents=True, exist_ok=True)
+            with suppress(FileExistsError):  # of two programs that start at once, both use the file of the first
+                write_file(own_secret, new_secret() + "\n", replace=False)
     allowed = groups_of(protection.member.certificate) if isinstance(protection, MemberProtection) else None
     if allowed is not None and not matches(GROUP, allowed):
         raise InvalidConfig(
             f"this member may not join the group {GROUP}, in which hosts learn of revoked devices: add it with "
             "'zyre invite --renew --groups ...'"
         )
-    keyring = Keyring(node, Roots(protection, runtime_of(node).host.machine.cluster), is_host=is_host)
-    if is_host:
+    keyring = Keyring(node, Roots(protection, runtime_of(node).host.machine.cluster, str(own_secret)), is_host=is_host)
+    if is_host and waits:
         keyring.wait_for_hosts(_CATCH_UP_TIMEOUT)
     return keyring
 
 
 class Keyring:
-    """The keys of the devices of a secured cluster. Any thread may use it."""
+    """The keys of the devices of a cluster. Any thread may use it."""
 
     def __init__(self, node: BaseNode, roots: Roots, *, is_host: bool) -> None:
         self._node, self._roots = node, roots
-        self._ledger = Ledger(Path(user_path(from_environment(_STORE_VARIABLE) or _STORE)).absolute(), roots)
+        self._ledger = Ledger(_store(), roots)
         self._is_closed = False
         self._mute_since: dict[PeerId, float] = {}
         with _storing():
@@ -192,7 +203,7 @@ class Keyring:
     def _mute(self, exchange: MarkExchange) -> list[Peer]:
         """Return the members of the hosts' group that haven't sent their marks yet. We must assume that each is a host
         that is just busy."""
-        members = self._node.peers.in_group(GROUP)
+        members = filter(runtime_of(self._node).host.machine.trust.admits, self._node.peers.in_group(GROUP))
         return [peer for peer in members if peer.uuid not in exchange.heard and peer.extensions]
 
     def _sync(self) -> None:

@@ -43,13 +43,15 @@ class Root:
 
 
 class Roots:
-    """The ``Root`` of each secret of a secured node. ``present`` lists them, and new device keys are issued with the
-    first. Raises InvalidConfig."""
+    """The ``Root`` of each secret of a node. ``present`` lists them, and new device keys are issued with the first.
+    ``own_secret`` is the file to use if the node has no ``protection``. Raises InvalidConfig."""
 
-    def __init__(self, protection: Protection, cluster: str) -> None:
+    def __init__(self, protection: Protection | None, cluster: str, own_secret: str = "") -> None:
         self._source: SecretFile | SecretProtection
         if path := from_environment(DEVICE_SECRET_VARIABLE):
             self._source = SecretFile(path, DEVICE_SECRET_VARIABLE)
+        elif protection is None:
+            self._source = SecretFile(own_secret, "the secret of the devices")
         elif isinstance(protection, SecretProtection):
             self._source = protection
         else:

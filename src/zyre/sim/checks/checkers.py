@@ -146,7 +146,8 @@ class Restarts(Checker):
 
     def on_events(self, world: World, node: SimNode, events: list[Event]) -> None:
         for event, following in pairwise(events):
-            if isinstance(event, Exit) and event.reason == "replaced" and isinstance(following, Enter):
+            is_replaced = isinstance(event, Exit) and event.reason == "replaced" and event.via is None
+            if is_replaced and isinstance(following, Enter):
                 self._count(world, node, event.peer, following.peer)
 
     def _count(self, world: World, node: SimNode, gone: PeerId, came: PeerId) -> None:
