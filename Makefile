@@ -8,7 +8,7 @@ BIN    := $(VENV)/bin
 # Packages for tests are installed with --no-compile, which halves the time. Python compiles the used modules, once.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: demo test release version program program-check newest-dask docs npm install-check newest-python wheels lowest lab full windows arm test-peers lint types check bench scale swarm presence order fuzz clean help python-version
+.PHONY: demo test release version program program-check newest-dask docs npm install-check newest-python wheels lowest gate-tests lab full windows arm test-peers lint types check bench scale swarm presence order fuzz clean help python-version
 
 help:
 	@echo "make demo    four nodes find each other on this machine, and one dies"
@@ -17,7 +17,7 @@ help:
 	@echo "make version  copies the number in src/zyre/version.py to the npm package and the files for boards, Java and C"
 	@echo "make program  dist/zyre: the command in one file, for computers without Python"
 	@echo "make lab     tests with browsers, foreign peers and networks with faults (Linux)"
-	@echo "make full    the long runs: chaos, large clusters, the one file, further systems (PARTS='core web')"
+	@echo "make full    lab and the long runs: chaos, large clusters, the one file, further systems (PARTS='core web')"
 	@echo "make windows  the quick tests with Python for Windows under Wine, and its talks with Linux"
 	@echo "make arm     Debian for arm64 and armhf under qemu: installation, wire formats, stores, and talks with x86"
 	@echo "make docs    the documentation as a web site with a search, in build/site"
@@ -110,10 +110,14 @@ test-peers: $(VENV)/.dev
 		$(BIN)/python -m tests.pages.door.firewalls_setup & \
 		$(BIN)/python -m tests.devices.boards; $(BIN)/python -m tests.systems.pythons.setup; wait
 
+# The quick tests and the slow ones of tests/full/gate.py, in one run, because collecting them takes a minute.
+gate-tests: $(VENV)/.compiled
+	$(PYTEST) -p tests.full.gate
+
 lab: $(VENV)/.compiled test-peers
 	$(PYTEST) -m "slow and not full"
 
-# All tests that `make test` and `make lab` leave out, in the parts of tests/full/parts.py.
+# All tests that `make test` leaves out, in the parts of tests/full/parts.py.
 PARTS ?=
 full: $(VENV)/.compiled test-peers
 	@WORKERS=$(WORKERS) $(BIN)/python -m tests.full $(PARTS)
