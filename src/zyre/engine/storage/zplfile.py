@@ -38,6 +38,8 @@ def load_zpl(
     # value.
     if "\n" not in text:
         text = text.replace("\r", "\n")
+    # A text that was copied from an email can have no-break spaces at the ends of its lines.
+    text = "\n".join(line.rstrip(" \t\r\xa0") for line in text.split("\n"))
     try:
         return parse_zpl(text)
     except InvalidConfig as error:
