@@ -120,13 +120,13 @@ def test_a_delayed_handler_can_be_interrupted_by_another_delayed_one():
     assert run(INSIDE, WAKEUP, program) == ["nested"]
 
 
-def test_handlers_are_also_delayed_in_a_python_without_ctypes():
+def test_handlers_are_also_delayed_in_a_program_that_hides_the_c_api():
     program = """
         raise_inside(signal.SIGUSR1)
         until(lambda: handled)
         print(len(handled))
         """
-    assert run("sys.modules['ctypes'] = None", INSIDE, WAKEUP, program) == ["1"]
+    assert run("import ctypes.util; ctypes.pythonapi = ctypes.PyDLL(ctypes.util.find_library('c'))", INSIDE, WAKEUP, program) == ["1"]
 
 
 def test_a_worker_of_a_pool_passes_sigterm_on_to_a_handler_in_c():

@@ -1,13 +1,15 @@
 """Two features that the module ``signal`` lacks: access to signal handlers that C code has installed, and running a
 function in the main thread. They use the C library and CPython's stable C API.
 
-Both need ``ctypes``, which a minimal Python may lack. The docstring of each function says what it does in that case.
+A program that embeds Python may hide that API. The docstring of each function says what it does in that case.
 """
 
 from __future__ import annotations
 
+import ctypes
 import sys
 from collections.abc import Callable
+from ctypes import PYFUNCTYPE, c_int, c_void_p, py_object
 from functools import cache
 from typing import Any, Final
 
@@ -24,9 +26,7 @@ class _CFunctions:
     """
 
     def __init__(self) -> None:
-        import ctypes
-        from ctypes import PYFUNCTYPE, c_int, c_void_p, py_object, pythonapi
-
+        pythonapi = ctypes.pythonapi
         self.new_buffer = ctypes.create_string_buffer
         self.get_handler = PYFUNCTYPE(c_void_p, c_int)(("PyOS_getsig", pythonapi))
         self.set_handler = PYFUNCTYPE(c_void_p, c_int, c_void_p)(("PyOS_setsig", pythonapi))
@@ -41,13 +41,13 @@ class _CFunctions:
 def _c_functions() -> _CFunctions | None:
     try:
         return _CFunctions()
-    except (ImportError, AttributeError, OSError):  # no ctypes, or a host that embeds Python and hides its symbols
+    except (AttributeError, OSError):  # a host that embeds Python and hides its symbols
         return None
 
 
 def has_native_handler(number: int) -> bool:
     """Whether the operating system's action for a signal differs from the default. Unlike ``signal.getsignal``, this
-    also sees handlers that C code has installed. Returns False if ``ctypes`` is missing.
+    also sees handlers that C code has installed. Returns False if the C API is hidden.
     """
     functions = _c_functions()
     return functions is not None and functions.get_handler(number) is not None
@@ -57,7 +57,7 @@ def save_native_handler(number: int) -> Callable[[], object]:
     """Save the handler that the system calls for a signal, with its flags, and return a function that restores it.
 
     ``signal.signal`` always replaces that handler by Python's own, even if ``faulthandler`` or a library in C has set
-    another one. Without ``ctypes``, the returned function does nothing.
+    another one. If the C API is hidden, the returned function does nothing.
     """
     functions = _c_functions()
     if functions is None:
@@ -93,8 +93,8 @@ _pending_calls: Final[dict[Callable[[], object], _PendingCall]] = {}
 
 def call_in_main_thread(function: Callable[[], object]) -> bool:
     """Ask the main thread to call ``function`` between two bytecode instructions, as it would call a signal handler.
-    The reference to ``function`` is kept permanently, so pass a module-level function. Returns False if ``ctypes`` is
-    missing, or if Python's queue of pending calls is full.
+    The reference to ``function`` is kept permanently, so pass a module-level function. Returns False if the C API is
+    hidden, or if Python's queue of pending calls is full.
 
     See https://docs.python.org/3/c-api/init.html#c.Py_AddPendingCall.
     """

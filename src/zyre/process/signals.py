@@ -10,7 +10,7 @@ stack of the interrupted code, which means that normal calls into zyre need no e
 be delayed, the wrapper marks the signal as pending again, and Python calls the wrapper again a few instructions later.
 
 ``signal.set_wakeup_fd`` still reports each signal only once, except on Windows. Handlers that were set in C, such as
-those of ``faulthandler``, stay in place if Python has ``ctypes``.
+those of ``faulthandler``, stay in place; see ``native``.
 """
 
 from __future__ import annotations

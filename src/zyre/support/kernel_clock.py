@@ -58,12 +58,12 @@ def read_kernel() -> Kernel | None:
     if sys.platform != "linux":
         return None
     try:
-        import ctypes  # a Python that was built without libffi lacks it
+        import ctypes
 
         timex = _timex_type()()  # its field ``modes`` is 0, which means: only read
         if ctypes.CDLL(None).adjtimex(ctypes.byref(timex)) < 0:  # a sandbox may forbid the call
             return None
-    except (OSError, AttributeError, ImportError):
+    except (OSError, AttributeError):
         return None
     return Kernel(not timex.status & _UNSYNCHRONISED, timex.maxerror * _MICROSECOND)
 

@@ -94,7 +94,7 @@ def _extents_of(mount: Path) -> bytes:
     """Ask Windows for the extents of a volume, that is, its parts on physical disks. The volume is opened without any
     access rights, so this works without administrator privileges.
     """
-    import ctypes  # a Python for another system may lack it
+    import ctypes
 
     extents = ctypes.create_string_buffer(_COUNT.size + _MAX_EXTENTS * _EXTENT.size)
     if sys.platform == "win32":
