@@ -21,7 +21,7 @@ BUILDS = {
     "3.14t": "python-freethreading=3.14",
 }
 IN_THE_GATE = "3.13"
-_FOR_A_NODE = ("pyzmq", "ifaddr")
+_FOR_A_NODE = ("pyzmq", "ifaddr", "cattrs", "pathspec")
 #: Not all packages of the extra ``test`` have wheels for each build.
 _FOR_TESTS = ("pytest", "pytest-timeout", "pytest-xdist", "hypothesis", "trio", "numpy", "pillow", "opentelemetry-sdk")
 
