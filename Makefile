@@ -172,8 +172,8 @@ clean:
 	rm -rf $(VENV) .cache build dist node_modules
 
 python-version:
-	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' || \
-		{ echo "zyre needs Python 3.11 or newer; say which with: make PYTHON=/path/to/python3.12"; exit 1; }
+	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 14))' || \
+		{ echo "zyre needs Python 3.14 or newer; say which with: make PYTHON=/path/to/python3.14"; exit 1; }
 
 node_modules/.installed: package.json package-lock.json
 	@command -v npm >/dev/null || \

@@ -25,15 +25,14 @@ _WITH_32_BITS = {"aarch64": "armv7l", "armv8l": "armv7l", "x86_64": "i686"}
 def true_environment() -> dict[str, str]:
     """Return the variables of zyre's markers for the running Python.
 
-    Two values need correcting. ``platform.machine()``, which pip uses, describes the kernel, which may be 64-bit
-    although this Python is 32-bit. And before version 3.13, Python reports Android as "linux".
+    ``platform.machine()``, which pip uses, describes the kernel, which may be 64-bit although this Python is 32-bit.
     """
     machine = platform.machine()
     if sys.maxsize < 2**32:
         machine = _WITH_32_BITS.get(machine, machine)
     return {
         "python_version": f"{sys.version_info.major}.{sys.version_info.minor}",
-        "sys_platform": "android" if hasattr(sys, "getandroidapilevel") else sys.platform,
+        "sys_platform": sys.platform,
         "platform_machine": _WINDOWS_MACHINES.get(sysconfig.get_platform(), machine),
     }
 

@@ -79,9 +79,3 @@ def main() -> None:
         run()
     except KeyboardInterrupt:
         sys.exit(_INTERRUPTED)
-    except RuntimeError as error:  # Python 3.11 wraps the exception of a signal that arrives while a class is created
-        if isinstance(error.__cause__, KeyboardInterrupt):
-            sys.exit(_INTERRUPTED)
-        if isinstance(error.__cause__, SystemExit):
-            sys.exit(error.__cause__.code)
-        raise

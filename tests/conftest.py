@@ -95,7 +95,7 @@ def what_libzmq_keeps_for_good():
 
 def pytest_configure(config):
     config.pluginmanager.register(left_out)
-    # Tests fork beside running nodes on purpose. Python warns of that since 3.12, and since 3.15 the warning can raise.
+    # Tests fork beside running nodes on purpose. Python warns of that, and since 3.15 the warning can raise.
     config.addinivalue_line("filterwarnings", r"ignore:.*multi-threaded, use of fork:DeprecationWarning")
 
 

@@ -16,22 +16,9 @@ def durable_message(number, stream=1, peer=1):
     return DurableWhisper(peer_id(peer), "billing", (b"%d" % number,), stream=stream, number=number)
 
 
-class Autocommit(sqlite3.Connection):
-    """A connection as ``sqlite3.connect(autocommit=True)`` opens it since Python 3.12."""
-
-    autocommit = True
-
-    def commit(self):
-        pass
-
-    def rollback(self):
-        pass
-
-
-@pytest.fixture(params=[("", sqlite3.Connection), (None, sqlite3.Connection), (None, Autocommit)])
+@pytest.fixture(params=[{"isolation_level": ""}, {"isolation_level": None}, {"autocommit": True}])
 def database(request, tmp_path):
-    isolation_level, factory = request.param
-    connection = sqlite3.connect(tmp_path / "work.db", isolation_level=isolation_level, factory=factory)
+    connection = sqlite3.connect(tmp_path / "work.db", **request.param)
     connection.execute("CREATE TABLE invoices (text BLOB)")
     connection.commit()
     yield connection

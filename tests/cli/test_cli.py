@@ -266,7 +266,7 @@ main()
     ("program", "argument"), [(DESTRUCTOR, str(PATIENCE)), (IN_A_CLASS, "ports")], ids=["destructor", "new class"]
 )
 def test_a_signal_ends_the_command_where_python_loses_its_exception(program, argument, number, code):
-    """A destructor ignores the exception. While a class is created, Python 3.11 raises a RuntimeError instead."""
+    """A destructor ignores the exception. A class that is being created must pass it on unchanged."""
     arguments = [sys.executable, "-c", program, str(int(number)), argument]
     ended = subprocess.run(arguments, capture_output=True, timeout=PATIENCE, check=False)
     assert (ended.returncode, ended.stderr) == (code, b"")

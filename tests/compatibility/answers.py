@@ -17,14 +17,14 @@ from urllib.parse import urljoin
 
 import httpx
 from click.testing import CliRunner
+
+import zyre
+import zyre.metrics
 from tests.cli.command import Command
 from tests.pages.host import Guest, Host
 from tests.support.nodes import expect, until
 from tests.support.patience import PATIENCE
 from tests.web.http_client import LOCAL
-
-import zyre
-import zyre.metrics
 from zyre.cli import cli
 
 

@@ -11,7 +11,6 @@ from pathlib import Path
 
 from tests.core.overlay.cluster import Cluster
 from tests.sim.recorded import record
-
 from zyre.config import Limits, NodeConfig
 
 #: All versions relay a shout to so many members.

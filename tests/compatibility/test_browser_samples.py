@@ -4,6 +4,8 @@ import base64
 import json
 
 import pytest
+
+import zyre
 from tests.compatibility.make_browser_samples import LINK
 from tests.compatibility.test_samples import SAMPLES, samples_of
 from tests.pages.stage.test_hidden_key import IS_SPEAKER
@@ -11,8 +13,6 @@ from tests.pages.test_films import plays_after
 from tests.support.nodes import expect, until
 from tests.support.patience import PATIENCE
 from tests.web.phones import PAGE, open_phone
-
-import zyre
 
 RESTORE = """async (text) => {
     const bytes = (blob) => Uint8Array.from(atob(blob), (letter) => letter.charCodeAt());

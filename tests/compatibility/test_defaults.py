@@ -10,14 +10,14 @@ import threading
 from pathlib import Path
 
 import pytest
+
+import zyre
 from tests.cli.command import Command
 from tests.compatibility.interface import command_line, describe_command
 from tests.compatibility.test_samples import run
 from tests.pages.host import Guest, Host
 from tests.support.nodes import SOON, expect, until
 from tests.support.patience import PATIENCE
-
-import zyre
 from zyre.sockets import Socket
 from zyre.web.pages.questions import answers_name, new_question
 

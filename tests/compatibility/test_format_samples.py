@@ -6,6 +6,7 @@ import re
 import tarfile
 
 import pytest
+
 from tests.compatibility.make_format_samples import facts
 from tests.compatibility.test_samples import SAMPLES, samples_of, set_clock
 from tests.damage.test_all_formats import FORMATS

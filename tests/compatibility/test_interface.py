@@ -3,6 +3,7 @@
 import copy
 
 import pytest
+
 from tests.compatibility.interface import describe, losses
 from tests.support.releases import ROOT
 

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 from click.testing import CliRunner
-from tests.support.releases import RELEASES
 
+from tests.support.releases import RELEASES
 from zyre.cli import cli
 from zyre.errors import DecodeError
 from zyre.sim.replay import Journal, Replay

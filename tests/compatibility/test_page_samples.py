@@ -5,12 +5,12 @@ import shutil
 from hashlib import blake2b
 
 import pytest
+
+import zyre
 from tests.compatibility.make_page_samples import GUESTS, HOME_PAGE, Diary, key_of
 from tests.compatibility.test_samples import SAMPLES, samples_of
 from tests.support.nodes import expect
 from tests.web.phones import PAGE, open_phone, shows
-
-import zyre
 
 pytestmark = pytest.mark.slow
 

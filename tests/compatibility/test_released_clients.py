@@ -6,15 +6,15 @@ These clients are built into firmware and bundles, so they stay as they are when
 import re
 
 import pytest
+
+import zyre
+import zyre.web
 from tests.devices.boards import PROGRAMS, compile_module
 from tests.devices.clients import puppets
 from tests.support.nodes import expect, meeting, until
 from tests.support.patience import PATIENCE
 from tests.support.releases import LAST, ROOT, released
 from tests.web.phones import PAGE, open_phone, shows
-
-import zyre
-import zyre.web
 
 pytestmark = [pytest.mark.slow, pytest.mark.lan, pytest.mark.only_on_linux("cannot build the clients")]
 

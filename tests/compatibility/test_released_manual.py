@@ -22,6 +22,9 @@ import click
 import pytest
 from click.testing import CliRunner
 from PIL import Image
+
+import zyre
+import zyre.web
 from tests.cli.command import Command
 from tests.compatibility import answers, interface
 from tests.compatibility.test_samples import SAMPLES, run
@@ -34,9 +37,6 @@ from tests.sockets import test_docs as socket_manual
 from tests.support.nodes import drain, expect, meeting, until
 from tests.support.patience import PATIENCE, patience
 from tests.support.releases import LAST, ROOT, released
-
-import zyre
-import zyre.web
 from zyre.config import SUPPORTED_EXTENSIONS
 from zyre.support.environment import _SETTINGS as SETTINGS
 

@@ -8,12 +8,12 @@ from pathlib import Path
 
 import click.testing
 import pytest
+
+import zyre
 from tests.compatibility.interface import command_line
 from tests.peers.harness import unused_port
 from tests.support.nodes import SOON, expect, until
 from tests.support.releases import RELEASES
-
-import zyre
 
 pytestmark = pytest.mark.lan  # some samples name ports
 

@@ -9,6 +9,10 @@ import threading
 from contextlib import closing
 
 import pytest
+
+import zyre
+import zyre.bridge
+import zyre.files
 from tests.cli.command import Command
 from tests.compatibility.make_service_samples import CENTURY, film
 from tests.compatibility.test_samples import SAMPLES, samples_of, set_clock
@@ -16,10 +20,6 @@ from tests.compatibility.test_samples import expected as written
 from tests.peers.harness import unused_port
 from tests.share.hall import content as files_of
 from tests.support.nodes import PATIENCE, until
-
-import zyre
-import zyre.bridge
-import zyre.files
 from zyre.filemq.inbox import Inbox
 from zyre.files.pieces import PIECE
 from zyre.recording.playing import schedule

@@ -121,7 +121,7 @@ def handshake(server: Authority, client: Authority) -> bytes:
     def context(authority: Authority, purpose: ssl.Purpose) -> ssl.SSLContext:
         made = ssl.create_default_context(purpose, cadata=authority.certificates)
         made.check_hostname, made.verify_mode = False, ssl.CERT_REQUIRED
-        made.verify_flags |= ssl.VERIFY_X509_STRICT  # the default since Python 3.13
+        made.verify_flags |= ssl.VERIFY_X509_STRICT  # Python's default
         with tempfile.NamedTemporaryFile("w", suffix=".pem") as file:
             file.write("".join(authority.issue()))
             file.flush()

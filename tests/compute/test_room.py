@@ -181,7 +181,6 @@ with Client() as client:
 
 
 @pytest.mark.full
-@pytest.mark.skipif(sys.version_info < (3, 14), reason="needs Python 3.14, which evaluates annotations late")
 def test_own_code_travels_with_annotations_that_are_undefined(one: Machine, tmp_path: Path) -> None:
     write(
         tmp_path / "shapes.py",

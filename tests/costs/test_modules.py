@@ -48,6 +48,6 @@ def test_a_start_loads_no_more(name, port):
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(sys.version_info[:2] != (3, 11), reason="the standard library of other Pythons loads other modules")
+@pytest.mark.skipif(sys.version_info[:2] != (3, 14), reason="the standard library of other Pythons loads other modules")
 def test_no_more_packages_are_loaded_indirectly(port):
-    figures.check("on Python 3.11", [count(name, port)[-1] for name in STARTS])
+    figures.check("on Python 3.14", [count(name, port)[-1] for name in STARTS])

@@ -87,7 +87,7 @@ def test_files_shown_in_the_documentation_are_current(page: Path) -> None:
 
 @pytest.mark.parametrize("name", FIRST_PAGES)
 def test_blocks_can_be_pasted_into_the_interpreter(name: str) -> None:
-    """Before Python 3.13, a blank line ends an indented block there, and a line without indentation does not."""
+    """In the basic interpreter, a blank line ends an indented block, and a line without indentation does not."""
     for block in BLOCK.findall((ROOT / name).read_text("utf-8")):
         statement: list[str] = []
         for line in [*block.splitlines(), ""]:

@@ -104,7 +104,6 @@ def test_a_cancelled_task_leaves_the_queue_and_the_lock(loop, port):
 
 
 async def test_a_lock_from_asyncio_wait_for_excludes_and_is_released(port):
-    """Before Python 3.12, ``wait_for`` calls ``acquire`` in a task of its own."""
     inside = []
 
     async def work(lock):

@@ -6,7 +6,6 @@ sources of github.com/zeromq/filemq: ``fmq_msg.c``, ``fmq_client.c`` and ``fmq_s
 
 import os
 import struct
-import sys
 from contextlib import contextmanager
 
 import pytest
@@ -191,8 +190,8 @@ def test_names_that_leave_the_folder_are_refused(open_socket, tmp_path):
         for number, name in enumerate(names):
             server.send_multipart([client, cheezburger(2 * number, 1, f"/{name}", 0, 0, b"content")])
             server.send_multipart([client, cheezburger(2 * number + 1, 1, f"/{name}", 7, 1)])
-        # Since Python 3.13, a loop of links is noticed only when the file is written.
-        expected = [("damaged", "loop/a")] * (sys.version_info >= (3, 13)) + [("damaged", "taken"), ("updated", "a")]
+        # A loop of links is noticed only when the file is written.
+        expected = [("damaged", "loop/a"), ("damaged", "taken"), ("updated", "a")]
         changes = [subscriber.next(PATIENCE) for _ in expected]
         assert [(change.kind, change.name) for change in changes] == expected
         assert subscriber.statistics()["refused names"] == len(names) - len(expected)

@@ -82,7 +82,7 @@ def test_a_damaged_reply_is_refused(codec):
 
 
 def test_zlib_serves_without_the_extra(monkeypatch):
-    for package in ("backports", "compression"):
+    for package in ("compression",):
         monkeypatch.setitem(sys.modules, package, None)
     assert list(compression._codecs.__wrapped__()) == ["zlib"]
 

@@ -298,7 +298,7 @@ def test_control_c_in_the_middle_of_opening_a_socket():
 
 @pytest.mark.full
 def test_missing_threads_at_exit_cause_no_warning():
-    """Since Python 3.12, a program that is ending cannot start threads."""
+    """A program that is ending cannot start threads."""
     with Program(
         """
         import threading, atexit

@@ -126,7 +126,8 @@ def test_handlers_are_also_delayed_in_a_program_that_hides_the_c_api():
         until(lambda: handled)
         print(len(handled))
         """
-    assert run("import ctypes.util; ctypes.pythonapi = ctypes.PyDLL(ctypes.util.find_library('c'))", INSIDE, WAKEUP, program) == ["1"]
+    hide = "import ctypes.util; ctypes.pythonapi = ctypes.PyDLL(ctypes.util.find_library('c'))"
+    assert run(hide, INSIDE, WAKEUP, program) == ["1"]
 
 
 def test_a_worker_of_a_pool_passes_sigterm_on_to_a_handler_in_c():

@@ -108,7 +108,7 @@ def _certificate(secret: bytes, subject: Any = None) -> Any:
         .not_valid_before(FIRST_DAY)
         .not_valid_after(LAST_DAY)  # no expiry is needed: a process keeps its certificate only in memory
         .add_extension(x509.BasicConstraints(ca=is_authority, path_length=None), critical=True)
-        .add_extension(usage, critical=True)  # Python 3.13 and later refuse a CA certificate without KeyUsage
+        .add_extension(usage, critical=True)  # Python refuses a CA certificate without KeyUsage
         .add_extension(x509.SubjectKeyIdentifier.from_public_key(public), critical=False)
         .add_extension(x509.AuthorityKeyIdentifier.from_issuer_public_key(own), critical=False)
         .sign(signer, None)

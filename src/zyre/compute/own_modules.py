@@ -91,8 +91,8 @@ def _is_package_folder(path: str) -> bool:
 def _tolerate_undefined_annotations() -> None:
     """Patch cloudpickle, so that it can send functions with annotations that cannot be evaluated.
 
-    cloudpickle 3.1 evaluates the annotations of each function that it sends by value. Since Python 3.14, that raises
-    NameError if they use a name from ``if TYPE_CHECKING:``. We then replace the annotations with their source text.
+    cloudpickle 3.1 evaluates the annotations of each function that it sends by value. That raises NameError
+    if they use a name from ``if TYPE_CHECKING:``. We then replace the annotations with their source text.
     """
     usual = cloudpickle.Pickler.reducer_override
 
@@ -119,8 +119,7 @@ def send_own_modules() -> None:
             return
         _is_done = True
     own = _OwnModules()
-    if sys.version_info >= (3, 14):
-        _tolerate_undefined_annotations()
+    _tolerate_undefined_annotations()
 
     def dumps(x: Any, context: Any = None) -> Any:
         header, frames = pickle_dumps(x, context)

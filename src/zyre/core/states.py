@@ -54,8 +54,7 @@ class PeerState(_Key):
     """The peer has sent HELLO, so the application was told about it. Messages can be exchanged."""
 
 
-# Shortcuts for code that runs for every message: before Python 3.12, reading an attribute of an enumeration takes as
-# long as a function call.
+# Shortcuts for code that runs for every message: a global is read faster than a member of an enumeration.
 ABSENT: Final = PeerState.ABSENT
 PENDING: Final = PeerState.PENDING
 READY: Final = PeerState.READY

@@ -163,11 +163,7 @@ class Engine:
         self.wake()
 
     def abandon(self) -> None:
-        """Close the selector in a forked child process, before its descriptor number can be reused.
-
-        A child doesn't inherit a kqueue, so the next file that it opens may get the same number. Python 3.11 would
-        close that unrelated file when it garbage-collects the selector.
-        """
+        """Close the selector in a forked child process."""
         with suppress(OSError):
             self._selector.close()
 

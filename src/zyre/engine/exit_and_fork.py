@@ -93,8 +93,8 @@ def _end() -> None:
 def _stop_all() -> None:
     """Stop all nodes, and then libzmq.
 
-    Terminating libzmq can block, so we run it in another thread and wait with a timeout. Python 3.12 and later can't
-    start threads at exit. We therefore use the engine's background thread, and register as its user first, so that it
+    Terminating libzmq can block, so we run it in another thread and wait with a timeout. Python can't start threads
+    at exit. We therefore use the engine's background thread, and register as its user first, so that it
     doesn't exit with the last node.
     """
     hosts = list(_running)

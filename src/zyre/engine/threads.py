@@ -45,6 +45,6 @@ def spawn(job: Callable[[], object]) -> bool:
     """Run a function that may block, in a new daemon thread. Returns False if the interpreter is shutting down."""
     try:
         threading.Thread(target=job, name="zyre-service", daemon=True).start()
-    except RuntimeError:  # Python 3.12 and later start no threads during shutdown
+    except RuntimeError:  # Python starts no threads during shutdown
         return False
     return True

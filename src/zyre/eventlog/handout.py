@@ -40,8 +40,7 @@ class Handout(Iterator[Record | Missed]):
             if caller not in self.unfinished:
                 # A record counts as finished when its thread or task asks for the next one. One that has ended never
                 # asks, and the reader's saved position would stay before its record forever. So when a new caller
-                # appears, we count the records of ended callers as finished. This is common: in Python 3.11,
-                # ``asyncio.wait_for`` creates a task for each call.
+                # appears, we count the records of ended callers as finished.
                 for former in [one for one in self.unfinished if has_ended(one)]:
                     del self.unfinished[former]
             entry = self.unfinished[caller] = next(self.records, None)

@@ -337,10 +337,7 @@ class Inbox:
             raise DecodeError(f"the name {name!r} is that of a hidden file")
         if name.count("/") > MAX_FOLDER_DEPTH:
             raise DecodeError(f"it lies in over {MAX_FOLDER_DEPTH} folders")
-        try:
-            return place(self.folder, name, windows=self._forbids)
-        except RuntimeError as error:  # a loop of symbolic links, before Python 3.13
-            raise DecodeError(f"the name {name!r} cannot be used: {error}") from None
+        return place(self.folder, name, windows=self._forbids)
 
     def close(self) -> None:
         """Let another subscription use the folder. An incomplete file keeps its hidden name, and the next subscription

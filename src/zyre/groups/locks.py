@@ -11,7 +11,7 @@ from zyre.groups.lock_table import LockTable
 from zyre.groups.lock_wait import LockWait
 from zyre.groups.votes import VoteLimit
 from zyre.services.runtime import ServiceNode, runtime_of
-from zyre.support.system.callers import Caller, current_caller, task_behind_wait_for, work_of_thread
+from zyre.support.system.callers import Caller, current_caller, work_of_thread
 from zyre.valid_names import check_group
 from zyre.waiting.parkers import NewParker, blocking, run
 from zyre.waiting.waits import new_async_parker
@@ -144,13 +144,3 @@ class AsyncLock(BaseLock):
 
     async def __aexit__(self, *error: object) -> None:
         self._exit_block()
-
-    def _caller(self) -> Caller:
-        task = current_caller()
-        # ``asyncio.wait_for(lock.acquire(), ...)`` may run ``acquire`` in a helper task. The lock must then belong to
-        # the task that called ``wait_for``.
-        is_only_for_acquire = hasattr(task, "get_coro") and getattr(task.get_coro(), "cr_code", None) is _ACQUIRE
-        return task_behind_wait_for(task) if is_only_for_acquire else task
-
-
-_ACQUIRE: Final = AsyncLock.acquire.__code__

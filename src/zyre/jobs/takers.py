@@ -79,9 +79,7 @@ class Taker:
 
     def handled_exception(self) -> BaseException | None:
         """The exception that the thread handles at this moment, in an ``except``, ``finally`` or ``with``."""
-        found: Any = sys._current_exceptions().get(self.thread)
-        error: BaseException | None = found[1] if isinstance(found, tuple) else found  # a tuple before Python 3.12
-        return error
+        return sys._current_exceptions().get(self.thread)
 
     def place(self, turn: int) -> str | None:
         """Return the source line at which this thread or task is working on a job.

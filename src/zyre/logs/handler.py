@@ -64,7 +64,7 @@ class Handler(logging.Handler):
                 last_resort.handle(record)
             kept = self.filter(record)
             if kept:
-                self.emit(record if kept is True else kept)  # since Python 3.12, a filter can return another record
+                self.emit(record if kept is True else kept)  # a filter can return another record
             return bool(kept)
         except Exception:  # a filter of the program failed
             return False

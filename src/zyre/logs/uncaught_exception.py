@@ -56,7 +56,7 @@ def _after_filters(store: LineStore, message: str) -> str | None:
             kept: object = filterer.filter(record)
             if not kept:
                 return None
-            if isinstance(kept, logging.LogRecord):  # since Python 3.12, a filter can return another record
+            if isinstance(kept, logging.LogRecord):  # a filter can return another record
                 record = kept
         return record.getMessage()
     except Exception:

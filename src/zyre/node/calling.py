@@ -39,7 +39,7 @@ Replying = TypeVar("Replying")
 #: goes to any one member of the group.
 _CheckedRequest: TypeAlias = tuple[PeerId | None, str, str, tuple[bytes, ...], float]
 
-# Cached for speed: before Python 3.12, reading a member of an enum takes as long as a function call.
+# Cached for speed: a global is read faster than a member of an enum.
 _RUNNING: Final = Lifecycle.RUNNING
 
 

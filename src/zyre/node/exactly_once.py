@@ -82,9 +82,9 @@ def _is_fresh(connection: sqlite3.Connection, peer: str, stream: int, number: in
 
 
 def _end(connection: sqlite3.Connection, statement: str) -> None:
-    """Commit or roll back. If the connection has ``autocommit=True`` (Python 3.12 and later), its ``commit`` and
-    ``rollback`` methods do nothing, so ``statement`` is executed as SQL instead."""
-    if getattr(connection, "autocommit", None) is not True:
+    """Commit or roll back. If the connection has ``autocommit=True``, its ``commit`` and ``rollback`` methods do
+    nothing, so ``statement`` is executed as SQL instead."""
+    if connection.autocommit is not True:
         connection.commit() if statement == "COMMIT" else connection.rollback()
     elif connection.in_transaction:
         connection.execute(statement)

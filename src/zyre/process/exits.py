@@ -69,7 +69,7 @@ class FinalHook:
             from multiprocessing.util import Finalize
 
             self._prepared_child = os.getpid()
-            Finalize(None, self._end_child, exitpriority=0)
+            Finalize(None, self._run, exitpriority=0)  # runs after the child's threads have ended
         if _is_pool_worker():
             from zyre.process.pool_workers import delay_termination
 
@@ -93,20 +93,6 @@ class FinalHook:
             lock.release()
             if self._afterwards is not None:
                 self._afterwards()
-
-    def _end_child(self) -> None:
-        # Before Python 3.12.4, a child joins its threads only after this finalizer has run. Those threads may still use
-        # a node, so a helper thread waits for them and then calls ``end``.
-        if threading.main_thread().is_alive():
-            threading.Thread(target=self._run_after_threads, name="zyre-exit", daemon=False).start()
-        else:
-            self._run_after_threads()
-
-    def _run_after_threads(self) -> None:
-        own = threading.current_thread()
-        while others := [one for one in threading.enumerate() if not one.daemon and one.is_alive() and one is not own]:
-            others[0].join()
-        self._run()
 
 
 def _is_forked_child() -> bool:

@@ -74,7 +74,7 @@ def _keep_awake() -> None:
             time.sleep(_WAKE_INTERVAL)
 
     signal.signal(signal.SIGURG, ignore)
-    with suppress(RuntimeError):  # Python 3.12 and later start no threads during shutdown
+    with suppress(RuntimeError):  # Python starts no threads during shutdown
         threading.Thread(target=interrupt, name="zyre-service", daemon=True).start()
 
 

@@ -23,7 +23,7 @@ from zyre.waiting.parkers import NewParker, in_thread, run
 
 __all__ = ["Answers", "BaseAnswers", "ask_peer", "request"]
 
-# A shortcut for speed: before Python 3.12, reading a member of an enumeration takes as long as a function call.
+# A shortcut for speed: a global is read faster than a member of an enumeration.
 _SENT: Final = Outcome.SENT
 
 

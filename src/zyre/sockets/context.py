@@ -100,9 +100,6 @@ def _in_background(job: Callable[[], object]) -> None:
         # until the context is terminated. So use a real thread from gevent's thread pool.
         sys.modules["gevent"].get_hub().threadpool.spawn(job)
         return
-    if sys.is_finalizing():  # until Python 3.11, start() would wait forever for a thread that cannot run any more
-        job()
-        return
     try:
         threading.Thread(target=job, name="zyre-sockets-context").start()
     except RuntimeError:  # the interpreter is shutting down, and starts no more threads

@@ -216,7 +216,7 @@ def _end(process: UserProgram) -> None:
 
 
 def _has_ended(process: UserProgram) -> bool:
-    if not hasattr(os, "waitid"):  # Windows, and macOS before Python 3.13
+    if not hasattr(os, "waitid"):  # Windows
         return process.poll() is not None
     try:
         return os.waitid(os.P_PID, process.pid, os.WEXITED | os.WNOHANG | os.WNOWAIT) is not None

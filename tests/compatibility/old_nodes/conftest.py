@@ -3,10 +3,10 @@
 from contextlib import ExitStack
 
 import pytest
-from tests.compatibility.old_nodes.other_process import NOTICES, other_process
-from tests.support.nodes import until
 
 import zyre
+from tests.compatibility.old_nodes.other_process import NOTICES, other_process
+from tests.support.nodes import until
 
 
 @pytest.fixture(scope="session", params=NOTICES, ids="protocol {}".format)

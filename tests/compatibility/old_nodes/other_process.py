@@ -10,10 +10,9 @@ from contextlib import contextmanager
 from pathlib import Path
 from textwrap import dedent
 
+import zyre
 from tests.support.patience import PATIENCE
 from tests.support.releases import released
-
-import zyre
 from zyre.version import PROTOCOL
 
 VERSION_1_1 = "b217c3594"

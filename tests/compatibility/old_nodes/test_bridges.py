@@ -5,11 +5,11 @@ import sys
 from contextlib import ExitStack
 
 import pytest
-from tests.support.nodes import expect, until, unused_port
-from tests.support.patience import PATIENCE
 
 import zyre
 import zyre.bridge
+from tests.support.nodes import expect, until, unused_port
+from tests.support.patience import PATIENCE
 
 pytestmark = [pytest.mark.slow, pytest.mark.lan]
 

@@ -4,9 +4,9 @@ import uuid
 from contextlib import ExitStack
 
 import pytest
-from tests.support.nodes import expect, until
 
 import zyre
+from tests.support.nodes import expect, until
 
 pytestmark = pytest.mark.slow
 

@@ -1,6 +1,7 @@
 """Commands name the nodes on which zyre must be upgraded."""
 
 import pytest
+
 from tests.cli.command import run_among
 from tests.compatibility.old_nodes.other_process import NOTICES
 

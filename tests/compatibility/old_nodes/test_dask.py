@@ -3,12 +3,12 @@
 import asyncio
 
 import pytest
+
+import zyre
 from tests.compatibility.old_nodes.other_process import NOTICES, environment_of_1_1
 from tests.compute.room import Machine
 from tests.support.nodes import until
 from tests.support.patience import PATIENCE
-
-import zyre
 from zyre.compute.announcements import GROUP, SCHEDULER_HEADER, VERSIONS_HEADER, Place, schedulers
 from zyre.compute.find_scheduler import Access, Finder
 

@@ -3,11 +3,11 @@
 import re
 
 import pytest
-from tests.support.nodes import until
-from tests.support.patience import PATIENCE
 
 import zyre
 import zyre.recording
+from tests.support.nodes import until
+from tests.support.patience import PATIENCE
 
 pytestmark = pytest.mark.slow
 

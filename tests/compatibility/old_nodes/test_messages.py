@@ -1,10 +1,10 @@
 """Whispers, shouts and values on an exact topic pass between nodes with different protocols."""
 
 import pytest
-from tests.support.nodes import expect, until
-from tests.support.patience import PATIENCE
 
 import zyre
+from tests.support.nodes import expect, until
+from tests.support.patience import PATIENCE
 
 pytestmark = [
     pytest.mark.slow,

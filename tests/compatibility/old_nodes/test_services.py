@@ -4,12 +4,12 @@ import time
 from contextlib import ExitStack
 
 import pytest
+
+import zyre
 from tests.compatibility.old_nodes import uses
 from tests.compatibility.old_nodes.other_process import other_process
 from tests.support.nodes import expect, in_threads, until
 from tests.support.patience import PATIENCE
-
-import zyre
 from zyre.node.services import Services
 from zyre.version import PROTOCOL
 from zyre.wire import services

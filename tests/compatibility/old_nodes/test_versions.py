@@ -3,13 +3,13 @@
 import json
 
 import pytest
+
+import zyre
 from tests.cli.command import run_among
 from tests.core.overlay.rig import MemberRig, Neighbour, alive
 from tests.core.rig import Rig
 from tests.support.nodes import maker
 from tests.support.patience import PATIENCE
-
-import zyre
 from zyre.core.journal.journal import decode_profile, encode_profile
 from zyre.core.profile import NodeProfile
 from zyre.peer_versions import version_lines, version_of

@@ -14,13 +14,11 @@ from tests.support.conda import CACHE, PATIENCE, NotInstalled, conda_environment
 
 ROOT = Path(__file__).resolve().parents[3]
 BUILDS = {
-    "3.12": "python=3.12",
-    "3.13": "python=3.13.*=*_cp313",
     "3.14": "python=3.14.*=*_cp314",
     "3.15": "python=3.15.*=*_cp315",
     "3.14t": "python-freethreading=3.14",
 }
-IN_THE_GATE = "3.13"
+IN_THE_GATE = "3.15"
 _FOR_A_NODE = ("pyzmq", "ifaddr", "cattrs", "pathspec")
 #: Not all packages of the extra ``test`` have wheels for each build.
 _FOR_TESTS = ("pytest", "pytest-timeout", "pytest-xdist", "hypothesis", "trio", "numpy", "pillow", "opentelemetry-sdk")

@@ -1,6 +1,5 @@
-"""Since Python 3.14, a user's annotation may have a name that is undefined at run time."""
+"""A user's annotation may have a name that is undefined at run time."""
 
-import os
 import re
 import subprocess
 import sys
@@ -9,7 +8,6 @@ import pytest
 
 from tests.house.checks import modules
 from tests.support.patience import PATIENCE
-from tests.systems.pythons.setup import ROOT, gate_python
 
 EVALUATES = re.compile(r"\b(signature|getfullargspec|get_annotations|get_type_hints)\(|\b__annotations__\b(?! = )")
 #: The modules that may evaluate annotations, each with its reason.
@@ -49,8 +47,6 @@ def start(page):
         return songs * times
 """
 
-needs_lazy_annotations = pytest.mark.skipif(sys.version_info < (3, 14), reason="needs Python 3.14")
-
 
 def test_only_the_known_modules_evaluate_annotations():
     sources = {name: path.read_text("utf-8") for name, path in modules().items()}
@@ -60,16 +56,11 @@ def test_only_the_known_modules_evaluate_annotations():
 
 @pytest.mark.slow
 def test_the_names_of_types_are_read_without_an_error():
-    python = sys.executable if sys.version_info >= (3, 14) else gate_python()
-    if subprocess.call([python, "-c", "import sys; sys.exit(sys.version_info < (3, 14))"]):
-        pytest.skip("needs Python 3.14")
-    environment = {**os.environ, "PYTHONPATH": str(ROOT / "src")}
-    names = subprocess.check_output([python, "-c", NAMES], env=environment, text=True, timeout=PATIENCE)
+    names = subprocess.check_output([sys.executable, "-c", NAMES], text=True, timeout=PATIENCE)
     assert names.strip().split(",") == ["Caller", "int", "list", "float", "Song | None", "os.Missing"]
 
 
 @pytest.mark.slow
-@needs_lazy_annotations
 def test_the_call_of_a_page_runs_and_is_checked(tmp_path, port):
     from tests.pages.host import Guest, Host  # here, because not every build of Python has the extra web
 

@@ -260,8 +260,7 @@ class Connection:
 
 
 async def _cancel(tasks: Collection[asyncio.Task[Any]]) -> None:
-    """Cancel tasks until they have ended. Once is not enough: the library ignores a cancellation while it flushes, and
-    so does ``asyncio.wait_for`` of Python 3.11 if its result has just arrived."""
+    """Cancel tasks until they have ended. Once is not enough: the library ignores a cancellation while it flushes."""
     while running := [task for task in tasks if task.cancel()]:
         await asyncio.wait(running, timeout=_POLL_INTERVAL)
     await asyncio.gather(*tasks, return_exceptions=True)

@@ -90,8 +90,6 @@ def _convert(value: Any) -> Any:
 
 def _convert_buffer(value: Any, view: memoryview) -> Any:
     numpy = _require_numpy(value)
-    if hasattr(value, "_b_base_"):  # ctypes; before Python 3.12, its formats lack the padding of structures
-        return numpy.frombuffer(value, numpy.dtype(type(value))).reshape(view.shape)
     return numpy.asarray(view)
 
 

@@ -89,7 +89,7 @@ class Duty(State):
     """The peer has requested an acknowledgement. The work of SETTLE is done as well."""
 
 
-# Enum members are cached in globals: before Python 3.12, looking one up takes as long as a function call.
+# Enum members are cached in globals, which are read faster.
 UNWATCHED: Final = ConnectionState.UNWATCHED
 WATCHED: Final = ConnectionState.WATCHED
 CLOSED: Final = ConnectionState.CLOSED

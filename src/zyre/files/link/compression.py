@@ -11,7 +11,6 @@ from __future__ import annotations
 
 import re
 import struct
-import sys
 import threading
 import time
 import zlib
@@ -65,11 +64,8 @@ def _codecs() -> dict[str, _Codec]:
     """Return the installed codecs, the best first."""
     plain = {"zlib": _Codec(zlib.compress, zlib.decompressobj, zlib.error)}
     try:
-        if sys.version_info >= (3, 14):
-            from compression import zstd
-        else:
-            from backports import zstd
-    except ImportError:
+        from compression import zstd
+    except ImportError:  # a Python that was built without libzstd
         return plain
     limits: dict[int, int] = {zstd.DecompressionParameter.window_log_max: _MAX_REPLY_BYTES.bit_length()}
     return {"zstd": _Codec(zstd.compress, partial(zstd.ZstdDecompressor, options=limits), zstd.ZstdError)} | plain

@@ -1,8 +1,8 @@
 """Locks files between processes. The operating system releases a lock when its process ends, even after a crash.
 
-We do not use the library ``filelock``, because importing it changes the whole program. With Python 3.12 or later, it
-makes ``os.fork`` raise RuntimeError while another thread forks (versions 3.30 and 4.7), and ZYRE_PROCESS_HOOKS=off
-could not prevent that. Its ``lock_descriptor`` also fails on drives that lack ``flock``.
+We do not use the library ``filelock``, because importing it changes the whole program. It makes ``os.fork`` raise
+RuntimeError while another thread forks (versions 3.30 and 4.7), and ZYRE_PROCESS_HOOKS=off could not prevent that.
+Its ``lock_descriptor`` also fails on drives that lack ``flock``.
 """
 
 from __future__ import annotations

@@ -52,8 +52,8 @@ def file_state(path: str | os.PathLike[str]) -> tuple[int, ...]:
 def change_time(path: str | os.PathLike[str]) -> int:
     """Return the time in nanoseconds at which a file was last written or got other attributes. Raises OSError."""
     with open(path, "rb") as file:
-        # On Windows, ``st_ctime`` is the creation time (except in ``fstat`` since Python 3.12), so we ask the Windows
-        # API for the change time.
+        # On Windows, ``st_ctime`` is the creation time (except in ``fstat``), so we ask the Windows API for the
+        # change time.
         if sys.platform == "win32" and os.name == "nt":
             import ctypes
             import msvcrt

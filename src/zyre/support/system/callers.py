@@ -17,7 +17,6 @@ __all__ = [
     "current_task",
     "describe",
     "has_ended",
-    "task_behind_wait_for",
     "work_of_thread",
 ]
 
@@ -50,25 +49,6 @@ def work_of_thread() -> Caller:
         frame = frame.f_back
     future = None if frame is None else getattr(frame.f_locals.get("self"), "future", None)
     return future or threading.current_thread()
-
-
-def task_behind_wait_for(task: Caller) -> Caller:
-    """If ``task`` was created by ``asyncio.wait_for``, return the task that called ``wait_for``. Otherwise return
-    ``task``.
-
-    Python 3.11 runs the awaited coroutine in a separate task, whereas later versions run it in the caller's task.
-    """
-    if sys.version_info >= (3, 12) or not hasattr(task, "get_loop"):
-        return task
-    import asyncio
-
-    for other in asyncio.all_tasks(task.get_loop()):
-        awaited: Any = other.get_coro()
-        while (frame := getattr(awaited, "cr_frame", None)) is not None:
-            if frame.f_code is asyncio.wait_for.__code__ and frame.f_locals.get("fut") is task:
-                return other
-            awaited = awaited.cr_await
-    return task
 
 
 def has_ended(caller: Caller) -> bool:

@@ -1,13 +1,13 @@
 """Reads the signatures of users' functions.
 
-Since Python 3.14, annotations are evaluated when they are first read (PEP 649). So a correct program may annotate with
-names that do not exist at run time, such as those that it imports under ``if TYPE_CHECKING:``.
+Annotations are evaluated when they are first read (PEP 649). So a correct program may annotate with names that do not
+exist at run time, such as those that it imports under ``if TYPE_CHECKING:``.
 """
 
 from __future__ import annotations
 
 import inspect
-import sys
+from annotationlib import Format, get_annotations
 from collections.abc import Callable
 
 from zyre.errors import InvalidType
@@ -17,12 +17,7 @@ __all__ = ["annotated_name", "annotations_as_text", "require_one_argument", "sig
 
 def signature_of(function: Callable[..., object]) -> inspect.Signature:
     """Like ``inspect.signature``, but an undefined name in an annotation raises no error."""
-    if sys.version_info >= (3, 14):
-        from annotationlib import Format
-
-        return inspect.signature(function, annotation_format=Format.FORWARDREF)
-    else:
-        return inspect.signature(function)
+    return inspect.signature(function, annotation_format=Format.FORWARDREF)
 
 
 def require_one_argument(function: Callable[..., object], decorator: str, argument: str) -> None:
@@ -39,14 +34,8 @@ def require_one_argument(function: Callable[..., object], decorator: str, argume
 
 
 def annotations_as_text(function: Callable[..., object]) -> dict[str, object]:
-    """The annotations that a function would have with ``from __future__ import annotations``. Before Python 3.14,
-    they are returned as they are, because they have been evaluated already."""
-    if sys.version_info >= (3, 14):
-        from annotationlib import Format, get_annotations
-
-        return dict(get_annotations(function, format=Format.STRING))
-    else:
-        return inspect.get_annotations(function)
+    """The annotations that a function would have with ``from __future__ import annotations``."""
+    return dict(get_annotations(function, format=Format.STRING))
 
 
 def annotated_name(parameter: inspect.Parameter) -> str:
