@@ -119,7 +119,7 @@ def _may_open(needed: int) -> bool:
         return True
     try:
         resource.setrlimit(resource.RLIMIT_NOFILE, (needed, max(hard, needed)))
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return False
     return True
 

@@ -42,7 +42,7 @@ def lan(request: pytest.FixtureRequest) -> Iterator[Lan]:
 
 # Not ``wrapper=True``, which pluggy knows only since 1.2: this plugin is loaded in every pytest run of the environment.
 @pytest.hookimpl(hookwrapper=True)
-def pytest_runtest_makereport(item: pytest.Item, call: pytest.CallInfo[None]) -> Generator[None, Any, None]:
+def pytest_runtest_makereport(item: pytest.Item, call: pytest.CallInfo[None]) -> Generator[None, Any]:
     """Add the seed and the sequence chart to the report of a failing test or fixture."""
     outcome = yield
     report = outcome.get_result()

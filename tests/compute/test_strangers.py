@@ -19,7 +19,7 @@ def answer_without_certificate(address):
     with socket.create_connection(address, PATIENCE) as plain, context.wrap_socket(plain) as encrypted:
         try:
             return encrypted.recv(1)
-        except (ssl.SSLError, ConnectionResetError):
+        except ssl.SSLError, ConnectionResetError:
             return b""
 
 

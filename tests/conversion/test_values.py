@@ -15,7 +15,7 @@ from datetime import UTC, date, datetime, time, timedelta
 from decimal import Decimal
 from ipaddress import IPv4Address
 from pathlib import Path
-from typing import Annotated, Any, Generic, Literal, NamedTuple, NewType, NotRequired, Optional, TypedDict, TypeVar
+from typing import Annotated, Any, Literal, NamedTuple, NewType, NotRequired, Optional, TypedDict
 from uuid import UUID
 
 import attrs
@@ -30,7 +30,6 @@ from zyre.conversion.arrays.layout import MARK
 from zyre.conversion.frames import MAX_JSON_BYTES
 from zyre.errors import InvalidPayload, InvalidType, PayloadError
 
-T = TypeVar("T")
 Metres = NewType("Metres", float)
 
 
@@ -110,7 +109,7 @@ class Stop:
 
 
 @dataclass
-class Box(Generic[T]):
+class Box[T]:
     item: T
 
 
@@ -136,7 +135,7 @@ class Song(TypedDict):
     released: NotRequired[date]
 
 
-class Shelf(TypedDict, Generic[T]):
+class Shelf[T](TypedDict):
     first: T
     rest: list[T]
 

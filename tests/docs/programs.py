@@ -100,7 +100,7 @@ class Room:
         self._cluster, self._secret = uuid4().hex, uuid4().hex
         self.variables = {"ZYRE_INTERFACE": "lo", "ZYRE_CLUSTER": self._cluster}
 
-    def __enter__(self) -> "Room":
+    def __enter__(self) -> Room:
         return self
 
     def __exit__(self, *error: object) -> None:

@@ -81,9 +81,8 @@ def test_a_damaged_reply_is_refused(codec):
             expand((b"", b"", *damaged))
 
 
-def test_zlib_serves_without_the_extra(monkeypatch):
-    for package in ("compression",):
-        monkeypatch.setitem(sys.modules, package, None)
+def test_zlib_serves_in_a_python_without_zstandard(monkeypatch):
+    monkeypatch.setitem(sys.modules, "compression", None)
     assert list(compression._codecs.__wrapped__()) == ["zlib"]
 
 

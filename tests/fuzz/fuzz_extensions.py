@@ -49,7 +49,7 @@ def one_input(data):
     ):
         try:
             decode(data)
-        except (DecodeError, InvalidKey):
+        except DecodeError, InvalidKey:
             continue
 
 

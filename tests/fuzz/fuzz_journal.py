@@ -52,7 +52,7 @@ def replay(data, read):
         file.write(data)
     try:
         told = [event for moment in Replay(PATH) for event in moment.events]
-    except (DecodeError, ReplayDiffers):
+    except DecodeError, ReplayDiffers:
         return
     assert len(told) <= 1 + len(data)
     assert os.path.getsize(PATH) == len(data)

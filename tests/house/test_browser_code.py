@@ -52,7 +52,7 @@ def test_the_list_gets_no_new_files():
     command = ["git", "ls-tree", "-r", "--name-only", RELEASE]
     try:
         released = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=True).stdout.splitlines()
-    except (OSError, subprocess.CalledProcessError):
+    except OSError, subprocess.CalledProcessError:
         pytest.skip("needs the history of the repository")
     moved = {name.replace("src/zyre/web/pages/shared/", f"{SHARED.as_posix()}/") for name in released}
     assert set(exempt_files(ROOT)) - moved == set()

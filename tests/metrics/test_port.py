@@ -60,7 +60,7 @@ def get(http, path="/metrics"):
     try:
         with urllib.request.urlopen(f"http://127.0.0.1:{http}{path}", timeout=PATIENCE) as answer:
             return str(answer.read().decode())
-    except (ConnectionError, urllib.error.URLError):
+    except ConnectionError, urllib.error.URLError:
         return ""
 
 

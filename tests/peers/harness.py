@@ -226,7 +226,7 @@ class ReferencePeer:
                 self.resume()
                 self._send({"cmd": "close", "id": 0, "stop": stop})
                 self._process.wait(patience(5.0))
-            except (OSError, subprocess.TimeoutExpired):
+            except OSError, subprocess.TimeoutExpired:
                 pass
         self.kill()
 

@@ -74,7 +74,7 @@ def test_a_certificate_that_is_too_large_is_refused():
 def test_any_text_is_a_certificate_or_an_error(text):
     try:
         parse_certificate(text)
-    except (DecodeError, InvalidKey):
+    except DecodeError, InvalidKey:
         pass
 
 

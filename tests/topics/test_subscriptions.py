@@ -203,7 +203,7 @@ def test_a_callback_gets_what_its_annotation_names(lan):
     node, got = lan.node("alone"), {}
 
     @node.subscribe("t")
-    def value(reading: "Reading"):
+    def value(reading: Reading):
         got["value"] = reading
 
     @node.subscribe("t")

@@ -113,7 +113,7 @@ print(Program(["sh", "-c", "read word < /dev/tty"], 600).run(batch(Exit(PEER, "a
 def is_running(pid):
     try:
         return "Z" not in Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0]
-    except (FileNotFoundError, ProcessLookupError):
+    except FileNotFoundError, ProcessLookupError:
         return False
 
 

@@ -84,7 +84,7 @@ class PeerRecord(NamedTuple):
                 return None
             known = PeerId.parse(uuid), check_name(fields["name"]), groups, headers, PeerId.parse(bridge)
             return cls(*known, str(fields.get("guest", "")), protocol=index(fields.get("protocol", 0)))
-        except (ValueError, TypeError, KeyError, ZyreError):
+        except ValueError, TypeError, KeyError, ZyreError:
             return None
 
     def encode(self) -> str:
@@ -98,7 +98,7 @@ class PeerRecord(NamedTuple):
         try:
             fields = json.loads(payload)
             return cls.read(uuid, fields, fields["bridge"], admits)
-        except (ValueError, TypeError, KeyError, RecursionError):
+        except ValueError, TypeError, KeyError, RecursionError:
             return None
 
 

@@ -65,7 +65,7 @@ class CodeInvitation:
             return None
         except StoreError:
             raise
-        except (DecodeError, KeyError, OSError):
+        except DecodeError, KeyError, OSError:
             return None
         return name
 

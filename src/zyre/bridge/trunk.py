@@ -328,7 +328,7 @@ class Trunk(Closing):
             await self._serve(link, connection)
         except (ssl.SSLError, StoreError) as error:
             self._refuse(error, address)
-        except (OSError, ZyreError, asyncio.IncompleteReadError):
+        except OSError, ZyreError, asyncio.IncompleteReadError:
             pass  # any program can connect here
         finally:
             if connection is not None:

@@ -9,7 +9,7 @@ from collections import Counter
 from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager, suppress
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from zyre.clock.barriers import Wait
 from zyre.clock.events import Jumped, event_of
@@ -60,7 +60,6 @@ _YEAR: Final = 366 * 86400.0
 #: Seconds between two comparisons with the clock of the operating system.
 _SYSTEM_CLOCK_POLL_INTERVAL: Final = 8.0
 
-T = TypeVar("T")
 
 _log = logging.getLogger("zyre")
 
@@ -416,7 +415,7 @@ class Clock:
         return self.now()
 
     @contextmanager
-    def _place(self, condition: Callable[[], T | None]) -> Iterator[_Place[T]]:
+    def _place[T](self, condition: Callable[[], T | None]) -> Iterator[_Place[T]]:
         require_started(self._host, "clock.wait")
         place = _Place(self._host, condition)
         with self._runner.use():  # leaving this block evaluates the condition for the first time
@@ -466,7 +465,7 @@ class Clock:
         return f"<Clock {self.now():.6f} {place if error < float('inf') else 'not synchronized'}>"
 
 
-class _Place(Feed[T]):
+class _Place[T](Feed[T]):
     """One thread or task that waits for a result. ``condition`` is called after each change of the clock, and returns
     the result, or None if there is none yet."""
 

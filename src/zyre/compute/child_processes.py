@@ -57,7 +57,7 @@ class Child:
             try:
                 self._process.stdin.write(json.dumps({"op": op, **fields}).encode() + b"\n")
                 self._process.stdin.flush()
-            except (OSError, ValueError):
+            except OSError, ValueError:
                 pass
 
     def wait(self, seconds: float) -> bool:

@@ -26,7 +26,7 @@ def look_for(machine: str, module: str | None) -> dict[str, Any]:
     top = (module or "").partition(".")[0]
     try:
         is_here = bool(top) and find_spec(top) is not None
-    except (ImportError, ValueError):
+    except ImportError, ValueError:
         is_here = False
     answer = {"machine": machine, "package": _package_of(top) if is_here else None}
     return {**answer, "one_file": True} if is_one_file() else answer

@@ -183,7 +183,7 @@ class _Work:
         try:
             async with asyncio.timeout(_HAND_OVER_TIMEOUT):
                 await worker.close_gracefully(reason="zyre-moved")
-        except (TimeoutError, OSError):
+        except TimeoutError, OSError:
             await worker.close(reason="zyre-moved")
 
     def _create(self, order: dict[str, Any]) -> _Worker:

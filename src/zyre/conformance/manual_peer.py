@@ -251,7 +251,7 @@ def _was_overtaken(identity: bytes, frame: zmq.Frame) -> bool:
         return False
     try:
         return bool(frame.get("Identity"))
-    except (UnicodeDecodeError, zmq.ZMQError):  # a node that speaks ZMTP 2.0 sends no Identity property
+    except UnicodeDecodeError, zmq.ZMQError:  # a node that speaks ZMTP 2.0 sends no Identity property
         return True
 
 

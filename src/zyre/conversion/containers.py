@@ -148,7 +148,7 @@ def _read_key(key: Any, hook: Hook, annotation: Any) -> Any:
         problem = fault.problem
     try:
         return hook(str(key) if type(key) is int else json.loads(key), annotation)
-    except (Fault, ValueError, TypeError):
+    except Fault, ValueError, TypeError:
         raise Fault(f"has a wrong key: it {shorten(problem, 300)}") from None
 
 

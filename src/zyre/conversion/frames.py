@@ -40,7 +40,7 @@ def to_frames(value: object, name: str = "value", join: Join = b"".join) -> tupl
         data = to_plain(value, name)
         try:
             frame = integer_keys.write_marked(data, lambda marked: "".join(_encode(marked, 0)))
-        except (TypeError, ValueError):  # JSON cannot hold it
+        except TypeError, ValueError:  # JSON cannot hold it
             return (_pack(integer_keys.with_integer_keys(data), name, join),)
     _check_size(len(frame), name)
     return (frame,)

@@ -47,7 +47,7 @@ def _from_list(data: list[Any], element: type) -> Any:
             return array
         with numpy.errstate(all="raise", under="ignore"):
             converted = array.astype(element)
-    except (ValueError, TypeError, ArithmeticError):
+    except ValueError, TypeError, ArithmeticError:
         return None
     return converted if converted.dtype.kind == "f" or (converted == array).all() else None
 

@@ -85,7 +85,7 @@ def _read_moment(data: object, kind: Any) -> object:
         return data
     try:
         return kind.fromisoformat(data)
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         raise mismatch(f"a {kind.__name__} such as {_EXAMPLES[kind]!r}", data) from None
 
 
@@ -94,7 +94,7 @@ def _read_duration(data: object, _: object) -> timedelta:
         return data
     try:
         return timedelta(seconds=_read_float(data, float))
-    except (Fault, ValueError, OverflowError):
+    except Fault, ValueError, OverflowError:
         raise mismatch("a timedelta in seconds", data) from None
 
 
@@ -103,7 +103,7 @@ def read_from_text(data: object, kind: type) -> object:
     if isinstance(data, str):
         try:
             return kind(data)
-        except (ValueError, ArithmeticError):
+        except ValueError, ArithmeticError:
             pass
     raise mismatch(f"the text of a {kind.__name__}", data)
 
@@ -113,7 +113,7 @@ def read_enum(data: object, kind: type[Enum]) -> Enum:
         member = kind(data)  # also finds combinations of flags, and asks _missing_
         if isinstance(member.value, bool) == isinstance(data, bool):
             return member
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         pass
     return _choose(data, tuple(kind), f" ({type_name(kind)})")  # type: ignore[no-any-return]
 

@@ -57,7 +57,7 @@ def _to_plain(value: Any) -> Any:
         if simplifier is None:
             return _leaf_to_plain(value)
         simpler = simplifier(value)
-    except (Fault, RecursionError):
+    except Fault, RecursionError:
         raise
     except Exception as error:  # the properties and serializers of a program's class may raise anything
         raise Fault(f"cannot be sent: {error}") from error

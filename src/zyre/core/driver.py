@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from itertools import count
-from typing import TYPE_CHECKING, Any, Final, Protocol, TypeAlias, TypeVar
+from typing import TYPE_CHECKING, Any, Final, Protocol, TypeAlias
 
 from zyre.core.beacon import Source
 from zyre.core.circuits.effects import CircuitEffect
@@ -76,7 +76,6 @@ if TYPE_CHECKING:
 
 __all__ = ["Driver", "GuestData", "Sink", "Tap"]
 
-T = TypeVar("T")
 
 #: Called before the state machine handles an input, with the time, the name of the input and its arguments.
 Tap: TypeAlias = Callable[[float, str, tuple[object, ...]], None]
@@ -465,7 +464,7 @@ class Driver:
         earlier = 0.0 if seconds is None else self.machine.timing.evasive - seconds
         return self._clock.now() + earlier >= record.quiet_at
 
-    def subscribe(self, subscriber: Subscriber[T], question: Callable[[NodeMachine], T]) -> None:
+    def subscribe[T](self, subscriber: Subscriber[T], question: Callable[[NodeMachine], T]) -> None:
         """Add a subscriber. It first gets the result of ``question``, a function of the state machine, and then all
         later events."""
         subscriber.begin(question(self.machine))

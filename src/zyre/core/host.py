@@ -10,7 +10,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext, suppress
 from enum import Enum, auto
-from typing import TYPE_CHECKING, Any, Protocol, TypeGuard, TypeVar
+from typing import TYPE_CHECKING, Any, Protocol, TypeGuard
 
 from zyre.errors import ForkedNodeError, InternalError, InvalidPeer, NodeNotStarted, NodeStopped, ZyreError
 from zyre.identity import PeerId
@@ -56,7 +56,6 @@ __all__ = [
     "why_not",
 ]
 
-T = TypeVar("T")
 
 Waker = Callable[[], object]
 
@@ -555,12 +554,12 @@ class Host(ABC):
         in the order in which they were added."""
 
     @abstractmethod
-    def subscribe(self, subscriber: Subscriber[T], question: Callable[[NodeMachine], T]) -> None:
+    def subscribe[T](self, subscriber: Subscriber[T], question: Callable[[NodeMachine], T]) -> None:
         """Add a subscriber, which first gets the result of ``question``, a function of the state machine, and then all
         later events. Only a weak reference to the subscriber is kept."""
 
     @abstractmethod
-    def unsubscribe(self, subscriber: Subscriber[T]) -> None:
+    def unsubscribe[T](self, subscriber: Subscriber[T]) -> None:
         """Stop passing events to a subscriber."""
 
     # -- state of the node ---------------------------------------------------------------------------------------
@@ -580,7 +579,7 @@ class Host(ABC):
         """The node's counters."""
 
     @abstractmethod
-    def ask(self, question: Callable[[NodeMachine], T]) -> T:
+    def ask[T](self, question: Callable[[NodeMachine], T]) -> T:
         """Call the function ``question`` with the state machine, and return its result. The function must not change
         the machine. Example: ``host.ask(lambda machine: machine.own_groups)``."""
 

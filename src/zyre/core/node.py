@@ -683,7 +683,7 @@ class NodeMachine:
             else:
                 self._membership.failure_detector.record_heartbeat(record, now)
             handler(record, frames, now)
-        except (DecodeError, struct.error):
+        except DecodeError, struct.error:
             self.counters.violations[Violation.FRAME_MALFORMED] += 1
         finally:
             if self._group_changes or self._exits:

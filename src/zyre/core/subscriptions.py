@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import weakref
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Any, Protocol, TypeVar
+from typing import TYPE_CHECKING, Any, Protocol
 
 if TYPE_CHECKING:
     from zyre.core.host import Interceptor
@@ -18,14 +18,11 @@ if TYPE_CHECKING:
 __all__ = ["Subscriber", "Subscriptions", "chained"]
 
 
-T_contra = TypeVar("T_contra", contravariant=True)
-
-
-class Subscriber(Protocol[T_contra]):
+class Subscriber[T](Protocol):
     """Gets all events of a node. Its methods are called with the node's lock held, so they must neither wait nor
     send."""
 
-    def begin(self, answer: T_contra) -> None:
+    def begin(self, answer: T) -> None:
         """Called once, with the result of the subscriber's query. All later events are then passed to ``on_events``."""
 
     def on_events(self, events: list[Any]) -> None:

@@ -12,11 +12,9 @@ from __future__ import annotations
 import heapq
 import math
 from collections.abc import Iterator
-from typing import Generic, TypeVar
 
 __all__ = ["NEVER", "Deadlines"]
 
-T = TypeVar("T")
 
 NEVER = math.inf
 
@@ -25,7 +23,7 @@ NEVER = math.inf
 _CANCELLED_ENTRIES_MARGIN = 16
 
 
-class Deadlines(Generic[T]):
+class Deadlines[T]:
     """A heap of pairs of time and item. Items with equal times are due in the order in which they were added."""
 
     __slots__ = ("_added", "_cancelled", "_heap", "next_at")

@@ -51,7 +51,7 @@ async def answer_queries(
             admission.check_pin(text_field(question, "pin", ""))
         # Ignore datagrams of other programs. On Windows, receiving also fails if an earlier reply couldn't be
         # delivered.
-        except (OSError, DecodeError):
+        except OSError, DecodeError:
             continue
         except UsageError as error:
             problems.report(name, f"ignored, because {error}")

@@ -80,7 +80,7 @@ class Listener:
             self._problems.report(device, why)
         except ssl.SSLError as error:
             self._problems.report(device, f"no key of this cluster, or a record was changed ({error.reason})")
-        except (OSError, asyncio.IncompleteReadError):  # the device has disconnected, and will reconnect by itself
+        except OSError, asyncio.IncompleteReadError:  # the device has disconnected, and will reconnect by itself
             pass
         finally:
             self._strangers.pop(accepted, None)

@@ -26,7 +26,7 @@ def decode_value(content: Sequence[bytes], is_bytes: bool) -> object:
         return DELETED
     try:
         return content[0] if is_bytes else json.loads(content[0])
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         raise UsageError("the value is not JSON") from None
 
 
@@ -53,7 +53,7 @@ def value_delivery(slot: Slot, value: object, longest: int, written: bytes) -> D
 def _to_json(value: object) -> bytes:
     try:
         return json.dumps(value, ensure_ascii=False, allow_nan=False).encode("utf-8", "replace")
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         raise UsageError("JSON cannot express it") from None
 
 

@@ -379,7 +379,7 @@ class Inquiry:
         for dealer in self._dealers.values():
             try:
                 answers.append(read_json(dealer.recv_multipart(zmq.DONTWAIT)[-1]))
-            except (zmq.ZMQError, DecodeError):
+            except zmq.ZMQError, DecodeError:
                 continue
             self._is_reached_by_tcp = True
         for answer in answers:

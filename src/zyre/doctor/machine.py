@@ -192,7 +192,7 @@ class DiagnosisMachine(ServiceMachine):
                 self._forward(PeerId.parse(back), {**message, "through": True})
             else:
                 self.on_answer(message)
-        except (DecodeError, InvalidPeer):
+        except DecodeError, InvalidPeer:
             pass  # an invalid message, perhaps from a later version
 
     def _on_routed(self, peer: PeerId, message: dict[str, Any], now: float) -> None:
@@ -293,7 +293,7 @@ class DiagnosisMachine(ServiceMachine):
                 self._on_result(letter)
             elif self._messages.take(now) and self._is_cookie(bytes.fromhex(str(letter["cookie"])), source, now):
                 self.datagrams.append((encode_letter(self.answer_stranger(letter, now)), source))
-        except (DecodeError, KeyError, ValueError):
+        except DecodeError, KeyError, ValueError:
             pass
 
     def _on_result(self, message: dict[str, Any]) -> None:

@@ -455,5 +455,5 @@ def mtu_of(address: str) -> int:
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as any_socket:
             answer = fcntl.ioctl(any_socket, _SIOCGIFMTU, name.encode()[:15].ljust(32, b"\0"))
         return min(int.from_bytes(answer[16:20], "little"), _MAX_DATAGRAM_BYTES)
-    except (ImportError, OSError, StopIteration, NetworkError):
+    except ImportError, OSError, StopIteration, NetworkError:
         return _USUAL_MTU

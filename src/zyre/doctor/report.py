@@ -203,7 +203,7 @@ def _address(value: Any) -> HostAddress:
         if type(prefix) is not int:
             raise TypeError
         ipaddress.IPv4Network(f"{_text(address)}/{prefix}", strict=False)
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         raise DecodeError("a report contains no valid address") from None
     return HostAddress(_text(interface), address, prefix, _flag(used))
 

@@ -56,7 +56,7 @@ class View(NamedTuple):
         try:
             links = [Link(*read_texts(one)[: len(Link._fields)]) for one in record["links"][:MAX_LINKS]]
             by_uuid = {link.uuid: link for link in links if str(PeerId.parse(link.uuid)) == link.uuid}
-        except (KeyError, TypeError, InvalidPeer):
+        except KeyError, TypeError, InvalidPeer:
             raise DecodeError("a view has no valid list of peers") from None
         return cls(EndReport.parse(record.get("end")), by_uuid)
 

@@ -272,7 +272,7 @@ class DocumentMachine(SharedMachine[Exchange]):
                     self.send(peer, _HEAD.pack(_VERSION, _CLOSED, 0) + pack_string(name), b"")
             elif self.accepts(name, peer, now) and not self.is_waiting(peer, CLUSTER):
                 self.groups[name].receive(peer, kind, number, bytes(frames[1]), frames[2:], now)
-        except (ValueError, struct.error):  # DecodeError is a ValueError
+        except ValueError, struct.error:  # DecodeError is a ValueError
             self.refused += 1
 
 

@@ -6,7 +6,7 @@ For pycrdt, a plain list or dict within a map or an array is one value, and each
 from __future__ import annotations
 
 from contextlib import suppress
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import pycrdt
 
@@ -16,7 +16,6 @@ from zyre.services.copies.watcher import CopyWatcher
 
 __all__ = ["describe_mistake", "watched"]
 
-T = TypeVar("T")
 
 _json: Final = codec_of("json")
 
@@ -27,7 +26,7 @@ def describe_mistake(name: str, place: object) -> tuple[str, str]:
     return f"a plain list or dict of the document {name!r}", remedy
 
 
-def watched(shared: T, watcher: CopyWatcher) -> T:
+def watched[T](shared: T, watcher: CopyWatcher) -> T:
     """Return the same object. If it is a map or an array of pycrdt, the values that pass through it are watched."""
     if isinstance(shared, (pycrdt.Map, pycrdt.Array)) and "_set" not in vars(shared):
         _Interceptor(shared, watcher)

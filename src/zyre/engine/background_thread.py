@@ -268,14 +268,14 @@ class Engine:
             self.urgent = None
         try:
             self._selector.unregister(descriptor)
-        except (KeyError, ValueError):
+        except KeyError, ValueError:
             pass
 
     def poke(self, descriptor: int) -> None:
         """Run the callback of a watched descriptor in the next iteration, even if the descriptor isn't readable."""
         try:
             key = self._selector.get_key(descriptor)
-        except (KeyError, ValueError):
+        except KeyError, ValueError:
             return
         self._ready[descriptor] = key.data
 

@@ -6,7 +6,6 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable
-from typing import TypeVar
 
 import zmq
 from zmq.backend import Socket as BareSocket
@@ -26,7 +25,6 @@ __all__ = [
     "terminate_context",
 ]
 
-_Made = TypeVar("_Made")
 
 #: Maximum number of ZeroMQ sockets in a process. libzmq's default of 1023 is too small for tests that run a thousand
 #: nodes in one process.
@@ -78,7 +76,7 @@ def new_socket(kind: int) -> zmq.Socket[bytes]:
     return _create(shared_context().socket, kind)
 
 
-def _create(make: Callable[[int], _Made], kind: int) -> _Made:
+def _create[Made](make: Callable[[int], Made], kind: int) -> Made:
     call = object()
     _unfinished.add(call)
     try:

@@ -19,7 +19,7 @@ from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import replace
 from functools import partial
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from zyre.config import SAME_UUID
 from zyre.core.circuits.effects import AddressRulesSet, PathWorks
@@ -83,7 +83,6 @@ if TYPE_CHECKING:
 
 __all__ = ["NodeHost"]
 
-T = TypeVar("T")
 
 #: Delay, in seconds, between a stopping node's last messages and its final beacon, which announces that it leaves.
 #: Without the delay, the UDP beacon could overtake the messages, and peers would remove the node before they had read
@@ -803,10 +802,10 @@ class NodeHost(Host):
     def intercept(self, interceptor: Interceptor) -> None:
         self._subscribers.intercept(interceptor)
 
-    def subscribe(self, subscriber: Subscriber[T], question: Callable[[NodeMachine], T]) -> None:
+    def subscribe[T](self, subscriber: Subscriber[T], question: Callable[[NodeMachine], T]) -> None:
         self._subscribers.subscribe(subscriber, question)
 
-    def unsubscribe(self, subscriber: Subscriber[T]) -> None:
+    def unsubscribe[T](self, subscriber: Subscriber[T]) -> None:
         self._subscribers.unsubscribe(subscriber)
 
     def _call_soon(self, job: Callable[[], object]) -> None:
@@ -913,7 +912,7 @@ class NodeHost(Host):
         with self._lock:
             return self.machine.handshake.translated.waiting_peers()
 
-    def ask(self, question: Callable[[NodeMachine], T]) -> T:
+    def ask[T](self, question: Callable[[NodeMachine], T]) -> T:
         with self.sending.in_order():
             return question(self.machine)
 

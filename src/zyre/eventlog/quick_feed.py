@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable, Iterable
-from typing import Any, TypeVar
+from typing import Any
 
 from zyre.core.host import Host, Waker
 from zyre.services.feed import Feed
@@ -13,8 +13,6 @@ from zyre.services.message_wait import MessageWait
 from zyre.services.runner import Runner
 
 __all__ = ["QuickFeed"]
-
-T = TypeVar("T")
 
 
 class _Leading:
@@ -42,7 +40,7 @@ class _Leading:
         self._runner.end_leading(is_interrupted=sys.exc_info()[0] is not None)
 
 
-class QuickFeed(Feed[T]):
+class QuickFeed[T](Feed[T]):
     """A queue that wakes its reader as soon as a message arrives for the node. The reader then processes the message
     itself."""
 

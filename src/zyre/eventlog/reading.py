@@ -120,7 +120,7 @@ class Reading:
         elif isinstance(since, datetime):
             try:
                 self._from_time = int(since.timestamp() * 1e6)
-            except (ValueError, OverflowError, OSError):  # far from all records; on Windows, also before 1970
+            except ValueError, OverflowError, OSError:  # far from all records; on Windows, also before 1970
                 self._from_time = max(0, int(since.replace(tzinfo=UTC).timestamp() * 1e6))
         elif isinstance(since, (int, float)) and since >= _MIN_TIMESTAMP:
             self._from_time = int(since * 1e6)
@@ -235,7 +235,7 @@ class Reading:
         try:
             while True:
                 yield self.get_nowait()
-        except (WouldBlock, NodeStopped):
+        except WouldBlock, NodeStopped:
             return
 
     def close(self) -> None:

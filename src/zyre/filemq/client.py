@@ -298,7 +298,7 @@ class Client:
         subscribed path are returned, relative to that path."""
         try:
             marks = [(str(mark), str(place)) for mark, place in json.loads(header[:_MAX_MARKS_CHARS])]
-        except (ValueError, TypeError, RecursionError):
+        except ValueError, TypeError, RecursionError:
             return ()
         return tuple((mark, place.removeprefix(self._path)) for mark, place in marks if place.startswith(self._path))
 

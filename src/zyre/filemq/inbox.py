@@ -131,7 +131,7 @@ class Inbox:
         try:
             rows = json.loads(path.read_text("utf-8")).items()
             return {name: _Received(int(size), int(mtime_ns), str(digest)) for name, (size, mtime_ns, digest) in rows}
-        except (ValueError, TypeError, AttributeError, OverflowError):
+        except ValueError, TypeError, AttributeError, OverflowError:
             give_up(path, "it is no list of files", loss=_LOSS, remedy=_REMEDY)
             return {}
 
@@ -145,7 +145,7 @@ class Inbox:
         for name, received in self._received.items():
             try:
                 about = (path := self._place(name)).lstat()
-            except (OSError, DecodeError):
+            except OSError, DecodeError:
                 continue
             self._names[folded(str(path))] = name
             # Windows rounds times down to 100 ns, also in a folder that comes from another system.

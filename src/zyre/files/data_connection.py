@@ -224,7 +224,7 @@ class DataServer:
         handshake = SecuredOffering(own_node.parties(peer)) if own_node.is_secured else Offering()
         try:
             handshake.accept(bytes.fromhex(acceptance))
-        except (DecodeError, ValueError):
+        except DecodeError, ValueError:
             return ()
         if own_node.records_secrets or not self._acquire_slot():
             return ()
@@ -424,7 +424,7 @@ class DataConnections:
         except ForgedRecord:
             _log.warning("a part of a file was altered on its way; it is requested again as a message")
             self._pause(peer)
-        except (OSError, DecodeError):
+        except OSError, DecodeError:
             pass
         finally:
             self._give_back(peer, channel, is_usable=reply is not None)
@@ -489,7 +489,7 @@ class DataConnections:
         try:
             opened = self._open(peer)
             next_try = 0.0
-        except (OSError, ZyreError):
+        except OSError, ZyreError:
             # A firewall blocks the port, or the peer is gone. Requests keep using ordinary messages until the next
             # attempt.
             pass

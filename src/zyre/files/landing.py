@@ -165,7 +165,7 @@ def _link_or_rename(part: str, final: str) -> None:
     if os.name != "nt":
         try:
             return hard_link(part, final)
-        except (FileExistsError, FileNotFoundError):
+        except FileExistsError, FileNotFoundError:
             raise
         except OSError:
             # This system or disk has no hard links, like Android or FAT, so fall back to renaming.
@@ -372,6 +372,6 @@ def _syncfs() -> Callable[[int], int] | None:
 
         syncfs = ctypes.CDLL(None, use_errno=True).syncfs
         syncfs(-1)  # probe with an invalid descriptor: EBADF shows that the call has reached the kernel
-    except (AttributeError, ImportError, OSError, TypeError):
+    except AttributeError, ImportError, OSError, TypeError:
         return None
     return syncfs if ctypes.get_errno() == errno.EBADF else None

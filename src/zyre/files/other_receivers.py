@@ -103,7 +103,7 @@ class Neighbors:
         message = Message("relay", self._transfer, first=number, offset=share.piece, look=list_number)
         try:
             (data,) = self._connections.exchange(share.source, message, self._timeout)
-        except (CallError, ValueError):
+        except CallError, ValueError:
             data = b""
         if is_intact(data, digest):
             return data
@@ -130,7 +130,7 @@ class Neighbors:
             message = Message("have", self._transfer, first=number, look=list_number)
             try:
                 ranges = decode_ranges(self._own_node.request(peer, message, self._timeout)[0])
-            except (CallError, DecodeError, IndexError):
+            except CallError, DecodeError, IndexError:
                 continue
             piece = self._reserve(list_number, number, file, ranges)
             if piece is None:
@@ -167,7 +167,7 @@ class Neighbors:
         message = Message("relay", self._transfer, first=number, offset=piece, look=list_number, proof=1)
         try:
             data, proof = self._connections.exchange(peer, message, self._timeout)
-        except (CallError, ValueError):
+        except CallError, ValueError:
             return None
         if is_intact(data, self.digests(list_number, number, file).get(piece) or proof):
             return data

@@ -156,7 +156,7 @@ class Outgoing(Tracked):
         message = Message("end", self.transfer, status="cancelled", why="cancelled by the sender")
         try:
             self._own_node.request(peer, message, _CANCEL_TIMEOUT)
-        except (CallError, NodeStopped):  # the receiver is gone
+        except CallError, NodeStopped:  # the receiver is gone
             pass
 
     def give_up(self) -> None:
@@ -369,7 +369,7 @@ class Outgoing(Tracked):
             read = self._source.read if share.source else self._read
             try:
                 data = read(list_number, number, share.piece * PIECE, PIECE)
-            except (Changed, OSError):
+            except Changed, OSError:
                 self._swarm.skip(peer, (list_number, number), share.piece)
                 raise
             known = digest(data)

@@ -127,7 +127,7 @@ class PartialFile:
         try:
             lock(self._file.fileno())
             is_alone = os.path.samestat(os.fstat(self._file.fileno()), self.part.stat())
-        except (BlockingIOError, FileNotFoundError):  # another program has locked it, or has completed it
+        except BlockingIOError, FileNotFoundError:  # another program has locked it, or has completed it
             is_alone = False
         except OSError:  # some network drives have no locks
             return
@@ -142,7 +142,7 @@ class PartialFile:
             ranges = [(int(begin), int(end)) for begin, end in journal["written"]]
             if all(0 <= begin < end for begin, end in ranges):
                 return ranges
-        except (OSError, ValueError, KeyError, TypeError, RecursionError):
+        except OSError, ValueError, KeyError, TypeError, RecursionError:
             pass
         # The journal is missing, damaged, or in the old format 1. Any piece may then be on the disk, so all must be
         # compared with the original.
@@ -342,7 +342,7 @@ def remove_forgotten(folder: str) -> None:
             try:
                 fields = dict(json.loads(journal.read_text()))
                 days = set(map(str, fields.get("unused", ())))
-            except (OSError, ValueError, TypeError, RecursionError):
+            except OSError, ValueError, TypeError, RecursionError:
                 fields, days = {}, set()
             if len(days | {today}) > _MAX_IDLE_DAYS:
                 part.unlink()

@@ -246,7 +246,7 @@ class Files:
         self._undecided.remove(offer.transfer)
         try:
             self.own_node.request(offer.peer, Message("end", offer.transfer, status="refused", why=why), 5.0)
-        except (CallError, NodeStopped):  # the sender is gone
+        except CallError, NodeStopped:  # the sender is gone
             pass
 
     def take(self, peer: PeerId, frames: Sequence[bytes]) -> None:

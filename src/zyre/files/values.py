@@ -9,7 +9,7 @@ from collections import deque
 from collections.abc import AsyncIterator, Callable, Iterable, Iterator
 from dataclasses import dataclass
 from functools import partial
-from typing import Final, Generic, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 
 from zyre.identity import PeerId
 from zyre.support.deadline import deadline_of, wait_in_pieces
@@ -18,7 +18,6 @@ from zyre.waiting.waits import SILENCE, checkpoint, new_async_parker
 
 __all__ = ["RECEIVES_NO_FILES", "Begun", "Ended", "Offer", "Progress", "Tracked", "summary"]
 
-T = TypeVar("T")
 
 #: Appears in the reason for a failed transfer if the peer's program has not asked to receive files.
 RECEIVES_NO_FILES: Final = "receives no files"
@@ -70,7 +69,7 @@ class Offer:
     """Whether the files are sent to several peers. These then get pieces of the files from each other, too."""
 
 
-class Begun(Generic[T]):
+class Begun[T]:
     """Base class of inboxes, which are folders for received files. Iterating over an inbox, with ``for`` or ``async
     for``, yields each transfer when it begins. The iteration ends when the node stops, or when the program chooses
     another folder."""

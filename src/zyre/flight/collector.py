@@ -123,7 +123,7 @@ class Collector(ServiceMachine):
         try:
             part = CODEC.decode(frames[0])
             data = bytes(frames[1])
-        except (DecodeError, IndexError):
+        except DecodeError, IndexError:
             return
         if source is None or source.is_over or not isinstance(part, Part) or part.request != self._request:
             return

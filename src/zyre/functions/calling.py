@@ -7,7 +7,7 @@ import logging
 from collections import Counter
 from collections.abc import Callable, Sequence
 from functools import partial
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from zyre.conversion import from_frames, to_frames
 from zyre.core.host import Lifecycle, is_name, require_own_process, why_not
@@ -37,7 +37,6 @@ from zyre.waiting.parkers import NewParker, in_thread, run
 
 __all__ = ["Remote", "Results"]
 
-R = TypeVar("R")
 
 #: Maximum number of retries for a call that may already have run. The limit matters if the call itself crashes each
 #: provider that runs it.
@@ -46,7 +45,7 @@ _MAX_RETRIES: Final = 3
 _log = logging.getLogger("zyre")
 
 
-class Results(dict[str, R]):
+class Results[R](dict[str, R]):
     """The results of a call to all providers, keyed by the names of their nodes. If several nodes have the same name,
     their keys also include the uuid, as in ``"arm (A1B2C3)"``."""
 

@@ -113,7 +113,7 @@ def _encode_item(item: object) -> tuple[bytes, ...]:
     return to_frames(item, "item")
 
 
-def _as_generator(items: Iterator[object]) -> Generator[object, None, None]:
+def _as_generator(items: Iterator[object]) -> Generator[object]:
     """A function may also return an iterator that is no generator, such as that of ``map``."""
     return items if isinstance(items, Generator) else (item for item in items)
 

@@ -78,7 +78,7 @@ class Parameters:
             holder = SimpleNamespace(__annotations__={key: Any if annotation is _Parameter.empty else annotation})
             try:
                 self._types |= typing.get_type_hints(holder, self._globals, local_names, include_extras=True)
-            except (NameError, AttributeError, SyntaxError, TypeError):
+            except NameError, AttributeError, SyntaxError, TypeError:
                 unresolved[key] = annotation
         self._unresolved = unresolved
 

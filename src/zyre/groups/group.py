@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable
 from numbers import Real
-from typing import TYPE_CHECKING, Any, Final, TypeVar
+from typing import TYPE_CHECKING, Any, Final
 
 from zyre.core.elections.lease_voting import LEADER
 from zyre.core.host import require_own_process
@@ -38,7 +38,6 @@ _MAX_LEASE_SECONDS: Final = 3600.0
 
 __all__ = ["AsyncGroup", "BaseGroup", "Group"]
 
-_OnLeader = TypeVar("_OnLeader", bound=Callable[[bool], object])
 
 #: If a wait for a leader has no timeout, a warning is logged after this many seconds. The first election with ``size``
 #: takes as long as one lease, so the warning must not come too early.
@@ -87,7 +86,7 @@ class BaseGroup:
             _log.warning("%s cannot become the leader of %r: %s", self._node.name, self.name, NO_VOTE)
         runtime_of(self._node).host.claim(self.name, LEADER, lease, size)
 
-    def on_leader(self, function: _OnLeader) -> _OnLeader:
+    def on_leader[OnLeader: Callable[[bool], object]](self, function: OnLeader) -> OnLeader:
         """Decorate a function that gets True when this node becomes the leader, and False when it ceases to be.
 
             @group.on_leader

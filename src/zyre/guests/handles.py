@@ -16,7 +16,7 @@ __all__ = ["GuestsHandle"]
 
 class GuestsHandle(Handle, Guests):
     @wraps(Guests.add)
-    def add(self, *arguments: Any, **options: Any) -> Guest:  # type: ignore[override]
+    def add(self, *arguments: Any, **options: Any) -> Guest:
         guest: Guest = self._original.add(*arguments, **options)
         return Handle.of(guest, self._host)
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import secrets
 import time
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
-from typing import TYPE_CHECKING, Any, Final, TypeVar
+from typing import TYPE_CHECKING, Any, Final
 
 from zyre.core.dispatch import ForGuests
 from zyre.core.driver import Driver
@@ -45,7 +45,6 @@ if TYPE_CHECKING:
 
 __all__ = ["Guests"]
 
-T = TypeVar("T")
 
 #: Events that all guests of a node get, except the guest that the event is about.
 _FOR_ALL: Final = (Enter, Exit, Join, Leave, Updated, Evasive, Silent, Returned, Gap)
@@ -251,7 +250,7 @@ class Guests:
         roster = driver.roster if guest.uuid in self._watchers else machine.directory.roster()
         yield from (peer for peer in roster if peer.uuid != guest.uuid)
 
-    def _call(self, guest: Guest, job: Callable[[Driver], T], otherwise: T) -> T:
+    def _call[T](self, guest: Guest, job: Callable[[Driver], T], otherwise: T) -> T:
         """Call ``job`` with the node's lock held, and return its result. If this node does not represent the guest any
         more, return ``otherwise`` instead, without the call."""
         try:

@@ -10,7 +10,7 @@ import sqlite3
 from collections import deque
 from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import contextmanager
-from typing import Final, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 
 from zyre.core.timers import NEVER
 from zyre.errors import DecodeError, StoreError
@@ -30,7 +30,6 @@ from zyre.wire.services import JOBS
 
 __all__ = ["JobsMachine", "Section"]
 
-T = TypeVar("T")
 
 #: Retry delay in seconds after the jobs could not be stored, for example because the disk is full.
 _STORE_RETRY_DELAY: Final = 2.0
@@ -167,7 +166,7 @@ class JobsMachine(GroupMachine[Section]):
         job = self._store(lambda: section.issuer.begin(number, self._own, now), now)
         return None if job is None else section.worker.begin(self._own, self._name, job, now)
 
-    def _store(self, change: Callable[[], T], now: float) -> T:
+    def _store[T](self, change: Callable[[], T], now: float) -> T:
         """Call ``change``, a function that modifies the stored jobs, commit the modification, and return the function's
         result. Raises StoreError."""
 
@@ -178,7 +177,7 @@ class JobsMachine(GroupMachine[Section]):
 
         return self.read(write, now, "stored")
 
-    def read(self, query: Callable[[], T], now: float, verb: str = "read") -> T:
+    def read[T](self, query: Callable[[], T], now: float, verb: str = "read") -> T:
         """Call a function that uses the stored jobs. If it finds the file damaged, repair the file and call the
         function again. Raises StoreError for other database errors."""
         while True:

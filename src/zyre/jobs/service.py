@@ -8,7 +8,7 @@ import weakref
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from itertools import islice
-from typing import TYPE_CHECKING, Final, TypeVar
+from typing import TYPE_CHECKING, Final
 
 from zyre.core.host import Lifecycle, why_not
 from zyre.engine.node_host import NodeHost
@@ -42,7 +42,6 @@ if TYPE_CHECKING:
 
 __all__ = ["GroupJobs", "JobsService"]
 
-T = TypeVar("T")
 
 _log = logging.getLogger("zyre")
 
@@ -137,7 +136,7 @@ class JobsService:
         if failure:
             _log.warning("the jobs in %s cannot be used: %s. Trying again", self.book.path, failure)
 
-    def read(self, query: Callable[[JobStore], T]) -> T:
+    def read[T](self, query: Callable[[JobStore], T]) -> T:
         """Call a function that reads the stored jobs. The caller must hold the lock of the state machine. Raises
         StoreError."""
         return self._machine.read(lambda: query(self.book), self.host.unadjusted_time())

@@ -75,7 +75,7 @@ class Identity:
             self.client.check_hostname = False
             self.client.verify_mode = ssl.CERT_NONE  # Connection compares the digest of the certificate instead
             self.client.load_cert_chain(path)  # apps since version 1.18 refuse clients without a certificate
-        except (ValueError, ssl.SSLError):
+        except ValueError, ssl.SSLError:
             raise _damaged(path, "it has no key and certificate in PEM format") from None
 
 

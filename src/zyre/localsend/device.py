@@ -258,7 +258,7 @@ class Device(Background):
             fingerprint = connection.fingerprint or found.fingerprint
             found = replace(found, fingerprint=fingerprint, is_old=device.is_old and found.is_old)
             return replace(found, port=device.port, encrypted=device.encrypted)
-        except (OSError, HTTPException, DecodeError):
+        except OSError, HTTPException, DecodeError:
             return None
         finally:
             connection.close()
@@ -349,7 +349,7 @@ class Device(Background):
         self._undecided[request.connection] = request
         try:
             transfer = self._inbox.consider(offer)
-        except (Refusal, DecodeError):
+        except Refusal, DecodeError:
             raise
         except BaseException:  # also SystemExit: otherwise the sender would get no answer
             _log.exception("the function accept= of receive() failed, so the offer is refused")

@@ -191,7 +191,7 @@ class Outgoing(Tracked):
             status, answer = connection.post("upload", query, content=(file.size, self._blocks(file)))
         # A receiver that can't write a large file closes the connection without reading the rest. The other files may
         # still succeed.
-        except (ConnectionError, ssl.SSLEOFError):
+        except ConnectionError, ssl.SSLEOFError:
             if self._is_cancelled or file is self.files[-1]:
                 raise
             raise _Refused(f"{file.name}: {self.device.name} closed the connection") from None
@@ -218,7 +218,7 @@ def tell_end(device: RemoteDevice, context: ssl.SSLContext | None, session: str)
     try:
         connection.post("cancel", {"sessionId": session} if session else None)
         return True
-    except (OSError, HTTPException):
+    except OSError, HTTPException:
         return False
     finally:
         connection.close()

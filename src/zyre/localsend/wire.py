@@ -190,7 +190,7 @@ def _changed(metadata: Mapping[str, Any]) -> int | None:
     """Return the modification time of a file in nanoseconds since 1970, or None if it is missing or invalid."""
     try:
         return int(datetime.fromisoformat(_text(metadata, "modified")).timestamp()) * 10**9
-    except (ValueError, OverflowError, OSError):
+    except ValueError, OverflowError, OSError:
         return None
 
 

@@ -183,7 +183,7 @@ class SharedPort:
                 await writer.drain()
         except AddressInUse:  # this is a subclass of OSError, so the next clause would swallow it
             raise
-        except (asyncio.IncompleteReadError, asyncio.LimitOverrunError, OSError):  # also after a timeout
+        except asyncio.IncompleteReadError, asyncio.LimitOverrunError, OSError:  # also after a timeout
             return joined
         finally:
             writer.close()

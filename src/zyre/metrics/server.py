@@ -103,7 +103,7 @@ class Server:
             if is_process:
                 del self._clients[writer]
                 await self._admit(_Process(reader, writer), fields.get("x-listen", ""))
-        except (asyncio.IncompleteReadError, asyncio.LimitOverrunError, TimeoutError, DecodeError, OSError):
+        except asyncio.IncompleteReadError, asyncio.LimitOverrunError, TimeoutError, DecodeError, OSError:
             writer.transport.abort()  # the client is slow, gone, or uses another protocol
         finally:
             self._clients.pop(writer, None)

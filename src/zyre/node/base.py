@@ -9,7 +9,7 @@ import re
 import weakref
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from numbers import Real
-from typing import TYPE_CHECKING, Final, Literal, NoReturn, Self, TypeVar, cast
+from typing import TYPE_CHECKING, Final, Literal, NoReturn, Self, cast
 
 from zyre.config import DISCOVERY_PORT, NodeConfig
 from zyre.core.host import Closed, Host, Lifecycle, identify, require_own_process, why_ended
@@ -48,7 +48,6 @@ if TYPE_CHECKING:
 
 __all__ = ["BaseNode"]
 
-T = TypeVar("T")
 
 _log = logging.getLogger("zyre")
 
@@ -72,7 +71,7 @@ def _duration(seconds: object) -> float:
     return duration
 
 
-def _lasting(argument: T) -> T:
+def _lasting[T](argument: T) -> T:
     """Turn an iterator into a tuple, so that a forked process can read the argument again when it rebuilds the node."""
     return cast("T", tuple(argument)) if isinstance(argument, Iterator) else argument
 

@@ -7,7 +7,7 @@ from collections.abc import Callable, Coroutine
 from dataclasses import replace
 from functools import cache, wraps
 from types import EllipsisType
-from typing import TYPE_CHECKING, Any, Final, Generic, Literal, TypeAlias, TypeVar, cast, overload
+from typing import TYPE_CHECKING, Any, Final, Literal, TypeAlias, cast, overload
 
 from zyre.core.host import Host, Lifecycle, identify, why_not
 from zyre.errors import InvalidPeer, InvalidType, RequestTimeout, UsageError, require_function
@@ -31,9 +31,7 @@ if TYPE_CHECKING:
 
 __all__ = ["AsyncCaller", "Caller", "Offering"]
 
-Service = TypeVar("Service", bound=Callable[..., object])
 #: A Reply, or a coroutine that returns one.
-Replying = TypeVar("Replying")
 
 #: The validated arguments of a request: peer, group, service, content and timeout. If the peer is None, the request
 #: goes to any one member of the group.
@@ -86,7 +84,7 @@ class Offering:
         require_seconds(timeout)
         return timeout
 
-    def service(
+    def service[Service: Callable[..., object]](
         self, name: str, *, codec: str | Codec | None = None, at_once: int | None = None, replace: bool = False
     ) -> Callable[[Service], Service]:
         """Offer a function to peers, which call it with ``node.request`` or ``node.ask``.
@@ -131,7 +129,7 @@ class Offering:
         return counted if calls is None else replace(counted, calls=calls.statistics())
 
 
-class _Requesting(Offering, Generic[Replying]):
+class _Requesting[Replying](Offering):
     """The method ``request`` of Node and AsyncNode. ``Replying`` is the type of its result."""
 
     @overload

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import AsyncIterator, Callable, Coroutine, Iterator
-from typing import TYPE_CHECKING, Any, Literal, ParamSpec, TypedDict, TypeVar, Unpack, cast, overload
+from typing import TYPE_CHECKING, Any, Literal, TypedDict, Unpack, cast, overload
 
 from zyre.core.host import is_name
 from zyre.errors import InvalidType, UsageError, require_function
@@ -28,10 +28,6 @@ if TYPE_CHECKING:
 
 __all__ = ["AsyncFunctions", "Functions"]
 
-F = TypeVar("F", bound=Callable[..., object])
-P = ParamSpec("P")
-R = TypeVar("R")
-
 
 class _Offering:
     """The method ``function``, and what ``call`` and ``remote`` of both kinds of node share."""
@@ -39,7 +35,7 @@ class _Offering:
     _offers: Offers | None = None
 
     @overload
-    def function(
+    def function[F: Callable[..., object]](
         self,
         function: F,
         /,
@@ -51,7 +47,7 @@ class _Offering:
     ) -> F: ...
 
     @overload
-    def function(
+    def function[F: Callable[..., object]](
         self,
         function: str | None = None,
         /,
@@ -98,7 +94,7 @@ class _Offering:
         if isinstance(function, str):  # as in ``@node.service("add")``
             function, name = None, function
 
-        def offer(function: F) -> F:
+        def offer[F: Callable[..., object]](function: F) -> F:
             require_function("node.function", function)
             self._offer(function, _name_of(function, name), at_once, traceback, replace)
             return function
@@ -196,12 +192,12 @@ class Functions(_Offering):
     ) -> Callable[..., Results[Any]]: ...
 
     @overload
-    def remote(
+    def remote[**P, R](
         self, function: Callable[P, Coroutine[Any, Any, R]], /, *, all: Literal[True], **options: Unpack[_Options]
     ) -> Callable[P, Results[R]]: ...
 
     @overload
-    def remote(
+    def remote[**P, R](
         self, function: Callable[P, R], /, *, all: Literal[True], **options: Unpack[_Options]
     ) -> Callable[P, Results[R]]: ...
 
@@ -209,17 +205,17 @@ class Functions(_Offering):
     def remote(self, function: str, /, **options: Unpack[_Options]) -> Callable[..., Any]: ...
 
     @overload
-    def remote(
+    def remote[**P, R](
         self, function: Callable[P, Coroutine[Any, Any, R]], /, **options: Unpack[_Options]
     ) -> Callable[P, R]: ...
 
     @overload
-    def remote(
+    def remote[**P, R](
         self, function: Callable[P, AsyncIterator[R]], /, **options: Unpack[_Options]
     ) -> Callable[P, Iterator[R]]: ...
 
     @overload
-    def remote(self, function: Callable[P, R], /, **options: Unpack[_Options]) -> Callable[P, R]: ...
+    def remote[**P, R](self, function: Callable[P, R], /, **options: Unpack[_Options]) -> Callable[P, R]: ...
 
     def remote(
         self,
@@ -281,12 +277,12 @@ class AsyncFunctions(_Offering):
     ) -> Callable[..., Coroutine[Any, Any, Results[Any]]]: ...
 
     @overload
-    def remote(
+    def remote[**P, R](
         self, function: Callable[P, Coroutine[Any, Any, R]], /, *, all: Literal[True], **options: Unpack[_Options]
     ) -> Callable[P, Coroutine[Any, Any, Results[R]]]: ...
 
     @overload
-    def remote(
+    def remote[**P, R](
         self, function: Callable[P, R], /, *, all: Literal[True], **options: Unpack[_Options]
     ) -> Callable[P, Coroutine[Any, Any, Results[R]]]: ...
 
@@ -294,17 +290,17 @@ class AsyncFunctions(_Offering):
     def remote(self, function: str, /, **options: Unpack[_Options]) -> Callable[..., AsyncCall]: ...
 
     @overload
-    def remote(
+    def remote[**P, R](
         self, function: Callable[P, Coroutine[Any, Any, R]], /, **options: Unpack[_Options]
     ) -> Callable[P, Coroutine[Any, Any, R]]: ...
 
     @overload
-    def remote(  # type: ignore[overload-overlap]  # the last form is for all other results
+    def remote[**P, R](  # type: ignore[overload-overlap]  # the last form is for all other results
         self, function: Callable[P, AsyncIterator[R] | Iterator[R]], /, **options: Unpack[_Options]
     ) -> Callable[P, AsyncIterator[R]]: ...
 
     @overload
-    def remote(
+    def remote[**P, R](
         self, function: Callable[P, R], /, **options: Unpack[_Options]
     ) -> Callable[P, Coroutine[Any, Any, R]]: ...
 

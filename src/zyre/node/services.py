@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Callable, Collection
 from functools import partial
-from typing import TYPE_CHECKING, Literal, TypeVar, cast, overload
+from typing import TYPE_CHECKING, Literal, cast, overload
 
 from zyre.core.host import require_own_process
 from zyre.engine.security.secured_marks import using_store
@@ -31,8 +31,6 @@ if TYPE_CHECKING:
     from zyre.vitals.service import VitalsService
 
 __all__ = ["Services"]
-
-T = TypeVar("T")
 
 
 def _vitals(node: ServiceNode) -> VitalsService:
@@ -79,7 +77,7 @@ class Services:
             diagnosis = OnDemand(node, DIAGNOSIS, _doctor)
             node._host.answer_doctor(diagnosis.start_soon)
 
-    def _service(self, key: str, make: Callable[[ServiceNode], T]) -> T:
+    def _service[T](self, key: str, make: Callable[[ServiceNode], T]) -> T:
         return service_of(cast("BaseNode", self), key, make)
 
     def _diagnose_with(self, peer: object, seconds: float) -> Diagnosis:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, TypeAlias, TypeVar, cast, overload
+from typing import TYPE_CHECKING, Any, TypeAlias, cast, overload
 
 if TYPE_CHECKING:
     from zyre.services.runtime import ServiceNode
@@ -13,7 +13,6 @@ if TYPE_CHECKING:
 
 __all__ = ["AsyncTopics", "Topics"]
 
-T = TypeVar("T")
 
 _Callback: TypeAlias = Callable[[Any], object]
 
@@ -59,7 +58,7 @@ class Topics(_Publishing):
         return (self._publisher or self._load_publisher()).publish(node.shout, topic, value, retain, mode)
 
     @overload
-    def subscribe(self, pattern: str, type: type[T], callback: _Callback | None = None) -> Subscription[T]: ...
+    def subscribe[T](self, pattern: str, type: type[T], callback: _Callback | None = None) -> Subscription[T]: ...
 
     @overload
     def subscribe(self, pattern: str, type: Any = ..., callback: _Callback | None = None) -> Subscription[Any]: ...
@@ -103,7 +102,7 @@ class AsyncTopics(_Publishing):
         return await (self._publisher or self._load_publisher()).publish_in_task(node.shout, topic, value, retain, mode)
 
     @overload
-    def subscribe(self, pattern: str, type: type[T], callback: _Callback | None = None) -> AsyncSubscription[T]: ...
+    def subscribe[T](self, pattern: str, type: type[T], callback: _Callback | None = None) -> AsyncSubscription[T]: ...
 
     @overload
     def subscribe(self, pattern: str, type: Any = ..., callback: _Callback | None = None) -> AsyncSubscription[Any]: ...

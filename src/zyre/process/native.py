@@ -41,7 +41,7 @@ class _CFunctions:
 def _c_functions() -> _CFunctions | None:
     try:
         return _CFunctions()
-    except (AttributeError, OSError):  # a host that embeds Python and hides its symbols
+    except AttributeError, OSError:  # a host that embeds Python and hides its symbols
         return None
 
 

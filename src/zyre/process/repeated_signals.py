@@ -69,7 +69,7 @@ class _Diversion:
                 # Python cannot tell us which ``warn_on_full_buffer`` the program had set, so we use False, as trio
                 # does.
                 signal.set_wakeup_fd(self._program_descriptor, warn_on_full_buffer=False)
-            except (OSError, ValueError):  # the program has closed its descriptor
+            except OSError, ValueError:  # the program has closed its descriptor
                 signal.set_wakeup_fd(-1)
             else:
                 if passes_on and self._program_descriptor >= 0:

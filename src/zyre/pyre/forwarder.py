@@ -114,7 +114,7 @@ class Forwarder:
         while True:
             try:
                 return self._node.recv()
-            except (NodeStopped, SystemExit):  # SystemExit: zyre has stopped the node because the program is exiting
+            except NodeStopped, SystemExit:  # SystemExit: zyre has stopped the node because the program is exiting
                 return None
             except InternalError:
                 _log.exception("%r has stopped because of a fault in zyre", self._node.name)

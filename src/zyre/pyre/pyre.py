@@ -140,7 +140,7 @@ class Pyre:
             else:
                 self.__replace_node(**changes)
 
-    def __replace_node(self, **changes: object) -> None:
+    def __replace_node(self, **changes: Any) -> None:
         """Apply settings that a Node takes only in its constructor."""
         settings, former = self.__settings | changes, self.__node
         self.__node = Node(**settings, headers=dict(former.headers), groups=self.__groups)

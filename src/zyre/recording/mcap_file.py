@@ -93,7 +93,7 @@ def _data_of(record: Record) -> Any:
         return None
     try:
         return read_json(frames[0])
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return frames[0].decode("utf-8", "replace")
 
 

@@ -68,7 +68,7 @@ def _records(data: bytes) -> Iterator[Record]:
     for line in _lines(data):
         try:
             record = json.loads(line)
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             continue
         if isinstance(record, dict) and isinstance(record.get("type"), str):
             time = record.get("time")

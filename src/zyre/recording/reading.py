@@ -105,7 +105,7 @@ class Reader:
         try:
             while (not self.is_plain or raw.tell() < end) and (line := file.readline(MAX_LINE_BYTES)):
                 yield line.encode("utf-8", "replace") if isinstance(line, str) else line
-        except (EOFError, zlib.error, gzip.BadGzipFile):  # a compressed file that is cut or damaged
+        except EOFError, zlib.error, gzip.BadGzipFile:  # a compressed file that is cut or damaged
             self.is_cut = True
         finally:
             if isinstance(file, io.TextIOWrapper) and not raw.closed:
@@ -117,7 +117,7 @@ class Reader:
             record = json.loads(unchecked_line(line.strip(b"\0").removeprefix(codecs.BOM_UTF8)).decode())
         except UnicodeDecodeError:
             self.foreign += 1
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             pass
         if not isinstance(record, dict) or not isinstance(record.get("type"), str):
             self.unreadable += 1

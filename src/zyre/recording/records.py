@@ -84,7 +84,7 @@ def moment_of(record: Record) -> float | None:
         return None
     try:
         return datetime.fromisoformat(text).timestamp()
-    except (ValueError, OverflowError, OSError):
+    except ValueError, OverflowError, OSError:
         return None
 
 
@@ -98,7 +98,7 @@ def frames_of_record(record: Record) -> tuple[bytes, ...] | None:
     if _are_texts(texts):
         try:
             return tuple(base64.b64decode(text, validate=True) for text in texts)
-        except (binascii.Error, ValueError):
+        except binascii.Error, ValueError:
             return None
     return None
 

@@ -82,10 +82,10 @@ class Balancer:
             return await ask_peer(
                 self._calls, peer, service, content, timeout, new_parker, accepts_stream=accepts_stream
             )
-        except (ServiceBusy, NoSuchService):
+        except ServiceBusy, NoSuchService:
             self._avoid(peer, _AVOID_BUSY)
             raise
-        except (PeerGone, RequestTimeout):
+        except PeerGone, RequestTimeout:
             self._avoid(peer, _AVOID_SILENT)
             raise
         finally:

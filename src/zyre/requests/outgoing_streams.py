@@ -92,7 +92,7 @@ async def send_items_in_task(generator: AsyncGenerator[Any, Any] | Generator[Any
                 await checkpoint()
 
 
-async def _as_async(generator: Generator[Any, Any, Any]) -> AsyncGenerator[Any, None]:
+async def _as_async(generator: Generator[Any, Any, Any]) -> AsyncGenerator[Any]:
     with closing(generator):
         for item in generator:
             yield item

@@ -6,7 +6,7 @@ import weakref
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, Generic, Self, TypeVar
+from typing import TYPE_CHECKING, Any, Final, Self
 
 from zyre.errors import UsageError
 from zyre.requests.incoming_streams import RETRANSMIT_INTERVAL
@@ -23,7 +23,6 @@ if TYPE_CHECKING:
 
 __all__ = ["AsyncItems", "Items"]
 
-T = TypeVar("T")
 
 _INTERRUPTED: Final = (
     "the stream of {!r} was closed before its end, because reading it was cancelled or has failed; call the function "
@@ -31,7 +30,7 @@ _INTERRUPTED: Final = (
 )
 
 
-class _BaseItems(Generic[T]):
+class _BaseItems[T]:
     """The common part of the iterators over a stream. Creating one sends the first credit, which starts the remote
     generator. ``decode`` converts the frames of an item."""
 
@@ -104,7 +103,7 @@ class _BaseItems(Generic[T]):
         return f"<{type(self).__name__} of {self._stream.service!r} from {self._stream.peer}>"
 
 
-class Items(_BaseItems[T], Closing):
+class Items[T](_BaseItems[T], Closing):
     """The items of a remote generator, as they arrive.
 
     If the generator raises an exception, the iteration raises ServiceError after the earlier items. If the provider
@@ -127,7 +126,7 @@ class Items(_BaseItems[T], Closing):
         raise self._ending(StopIteration)
 
 
-class AsyncItems(_BaseItems[T]):
+class AsyncItems[T](_BaseItems[T]):
     """The items of a remote generator, for ``async for``. The class Items does the same for threads. If the reading
     task is cancelled, the generator ends, too."""
 

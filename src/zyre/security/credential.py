@@ -163,7 +163,7 @@ def parse_certificate(text: str) -> Certificate:
         raise DecodeError("a certificate is too long")
     try:
         packed = base64.b64decode(text.encode(), validate=True)
-    except (binascii.Error, UnicodeEncodeError):
+    except binascii.Error, UnicodeEncodeError:
         raise DecodeError("a certificate is not valid base64") from None
     cursor = Cursor(packed)
     key = cursor.raw(_KEY, "key")

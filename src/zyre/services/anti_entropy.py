@@ -17,7 +17,7 @@ from __future__ import annotations
 from abc import abstractmethod
 from collections.abc import Callable
 from hashlib import blake2b
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 from zyre.core.timers import NEVER
 from zyre.identity import PeerId
@@ -70,10 +70,7 @@ class Partner:
         self.has_answered = True
 
 
-P = TypeVar("P", bound=Partner)
-
-
-class AntiEntropy(ReplicaProtocol, Generic[P]):
+class AntiEntropy[P: Partner](ReplicaProtocol):
     """Base class for the anti-entropy of one replica. Implements ``GroupProtocol``. ``new_partner`` creates the record
     for a replication peer. ``blank`` is the digest of a replica that has no content."""
 

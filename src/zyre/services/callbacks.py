@@ -11,7 +11,7 @@ import threading
 from collections.abc import Callable
 from itertools import count
 from types import CoroutineType
-from typing import Any, Final, Generic, TypeVar
+from typing import Any, Final
 
 from zyre.core.host import PEER_POLL_INTERVAL, ThreadKilled, Waker
 from zyre.errors import InvalidType, NodeStopped, UsageError, WouldBlock
@@ -26,14 +26,13 @@ from zyre.waiting.waits import TURN, new_async_parker
 
 __all__ = ["Callback"]
 
-T = TypeVar("T")
 
 _NEEDS_LOOP: Final = "{} is a coroutine function, which needs a zyre.AsyncNode; with a zyre.Node, leave out 'async'"
 
 _log = logging.getLogger("zyre")
 
 
-class Callback(Generic[T]):
+class Callback[T]:
     """Calls ``function`` with each item of ``feed``, until the feed ends or ``close`` is called. ``what`` names the
     items in log messages, as in ``"the messages of 'climate/*'"``. Raises InvalidType or UsageError if ``function`` is
     unsuitable.

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import AsyncIterator, Callable, Iterable, Iterator
 from functools import partial
-from typing import Any, Final, Generic, TypeVar
+from typing import Any, Final
 
 from zyre.core.host import Host, Place, Waker
 from zyre.errors import NodeStopped, RecvTimeout, WouldBlock
@@ -15,14 +15,13 @@ from zyre.waiting.waits import checkpoint, take_in_task, take_in_thread
 
 __all__ = ["Feed"]
 
-T = TypeVar("T")
 
 #: Returned by ``Feed._next`` if there is no item. An exception would take longer.
 _NOTHING: Final = object()
 _node_stopped: Final[Callable[[], NodeStopped]] = partial(NodeStopped, "get")
 
 
-class Feed(Generic[T]):
+class Feed[T]:
     """A queue of items. Iterate over it with ``for`` or ``async for``, or call ``get``. The iteration ends when the
     node stops, or after ``close``. If several threads or tasks read, each item goes to one of them.
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Collection, Sequence
-from typing import Final, Generic, Protocol, TypeVar
+from typing import Final, Protocol
 
 from zyre.core.timers import NEVER
 from zyre.identity import PeerId
@@ -47,10 +47,7 @@ class GroupProtocol(Protocol):
         """End the exchange with a member that is gone, or has left the group."""
 
 
-P = TypeVar("P", bound=GroupProtocol)
-
-
-class GroupMachine(ServiceMachine, Generic[P]):
+class GroupMachine[P: GroupProtocol](ServiceMachine):
     """Routes each event to the protocol objects of the groups that it concerns.
 
     If a group grows beyond ``limit``, its new members are put on a waiting list. The protocols learn of them only when

@@ -11,13 +11,11 @@ the program gets a handle, which refers to the node, and the original object doe
 from __future__ import annotations
 
 import weakref
-from typing import Any, Final, TypeVar, cast
+from typing import Any, Final, cast
 
 from zyre.core.host import Host
 
 __all__ = ["Handle"]
-
-T = TypeVar("T")
 
 
 class Handle:
@@ -34,7 +32,7 @@ class Handle:
     _original: Any
 
     @classmethod
-    def of(cls, original: T, host: Host) -> T:
+    def of[T](cls, original: T, host: Host) -> T:
         """Return the handle for an object. As long as the program holds a handle, further calls return the same one."""
         attributes = vars(original)
         known = attributes.get("_handle")

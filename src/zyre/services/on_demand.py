@@ -9,7 +9,7 @@ from __future__ import annotations
 import logging
 import weakref
 from collections.abc import Callable, Sequence
-from typing import Final, Generic, Protocol, TypeVar
+from typing import Final, Protocol
 
 from zyre.errors import NodeStopped
 from zyre.identity import PeerId
@@ -18,7 +18,6 @@ from zyre.services.runtime import ServiceNode, runtime_of
 
 __all__ = ["OnDemand", "Responder"]
 
-N = TypeVar("N", bound=ServiceNode)
 
 #: Largest number of messages that wait while the code of a service is loaded. Further ones are dropped.
 _MAX_WAITING_MESSAGES: Final = 1000
@@ -34,7 +33,7 @@ class Responder(Protocol):
         is held, so it must neither wait nor send."""
 
 
-class OnDemand(Generic[N]):
+class OnDemand[N: ServiceNode]:
     """Receives the messages for one service of a node, and starts the service with the first message. ``start`` creates
     the service, or returns it if it exists."""
 

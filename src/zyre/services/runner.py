@@ -15,7 +15,7 @@ from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager
 from itertools import groupby
 from operator import itemgetter
-from typing import Any, Final, Generic, TypeVar
+from typing import Any, Final
 
 from zyre.core.host import Host, Waker
 from zyre.core.messaging.send_queue import MessagesLost, PeerLate, UsesChanged
@@ -32,7 +32,6 @@ from zyre.wire.services import MARK, is_service_message
 
 __all__ = ["Runner"]
 
-M = TypeVar("M", bound=ServiceMachine)
 
 #: The reasons of Exit events which mean that a peer has timed out and may still be running, and the maximum number of
 #: such peers that a node remembers.
@@ -68,7 +67,7 @@ class _Backlog:
             self.has_lost = True
 
 
-class Runner(Generic[M]):
+class Runner[M: ServiceMachine]:
     """Runs the state machine of a service. A lock ensures that only one thread uses the machine at a time. ``after`` is
     called each time the machine has processed something, while the lock is held."""
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 from zyre.core.host import require_started
 from zyre.errors import NodeStopped, UsageError
@@ -18,7 +18,6 @@ from zyre.support.signals import ShieldedLock
 
 __all__ = ["Running", "start"]
 
-S = TypeVar("S", bound=Service)
 
 #: Name under which services join groups; see ``Host.join``.
 _USER: Final = "services"
@@ -84,7 +83,7 @@ class ServiceStopped(NodeStopped):
         return f"the service {self.name} was stopped; start a new object of its class"
 
 
-class Running(Generic[S]):
+class Running[S: Service]:
     """A service that runs on a node. ``start`` returns it."""
 
     def __init__(self, services: _Services, service: S, exchange: Exchange) -> None:
@@ -143,7 +142,7 @@ class Running(Generic[S]):
             raise ServiceStopped(self._exchange.name)
 
 
-def start(node: ServiceNode, service: S, group: str) -> Running[S]:
+def start[S: Service](node: ServiceNode, service: S, group: str) -> Running[S]:
     """Join a group, and run a service on the node. The members of the group that run it, too, exchange its messages.
 
     Raises InvalidName, NodeNotStarted, NodeStopped, UsageError. In a group with more than ``Limits.mesh`` other nodes,

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable, Mapping
-from typing import TYPE_CHECKING, Any, Protocol, TypeVar, cast
+from typing import TYPE_CHECKING, Any, Protocol, cast
 
 from zyre.config import PRIVATE, NodeConfig, require_hello_fits
 from zyre.core.host import Host, require_own_process
@@ -30,9 +30,6 @@ if TYPE_CHECKING:
     from zyre.support.event_loop import TaskStarter
 
 __all__ = ["Runtime", "ServiceNode", "runtime_of", "service_of"]
-
-T = TypeVar("T")
-F = TypeVar("F", bound=Callable[..., object])
 
 
 class Runtime:
@@ -123,7 +120,7 @@ class ServiceNode(Protocol):
     def join(self, group: str, *, newest: bool | None = None) -> None: ...
     def leave(self, group: str) -> None: ...
     def statistics(self) -> Statistics: ...
-    def service(
+    def service[F: Callable[..., object]](
         self, name: str, *, codec: str | Codec | None = None, at_once: int | None = None
     ) -> Callable[[F], F]: ...
     def _stand_in(self) -> ServiceNode: ...
@@ -135,7 +132,7 @@ def runtime_of(node: ServiceNode) -> Runtime:
     return node._node_runtime
 
 
-def service_of(node: ServiceNode, key: object, make: Callable[[ServiceNode], T]) -> T:
+def service_of[T](node: ServiceNode, key: object, make: Callable[[ServiceNode], T]) -> T:
     """Return the service that a node keeps under ``key``. The first call creates it with ``make``.
 
     ``make`` gets a proxy for the node that does not keep it alive. So the service may store the proxy, and the node

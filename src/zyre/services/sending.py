@@ -23,7 +23,7 @@ def send_to_all(host: Host, peers: Sequence[PeerId], content: Frames) -> Sequenc
     """Send a message of a service to several peers. Returns the peers with full queues."""
     try:
         return host.sending.tell(peers, tuple(map(bytes, content)))
-    except (NodeStopped, NodeNotStarted):
+    except NodeStopped, NodeNotStarted:
         return ()
 
 

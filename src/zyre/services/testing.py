@@ -16,7 +16,7 @@ import heapq
 from collections.abc import Callable, Iterable
 from itertools import combinations
 from random import Random
-from typing import Any, Final, Generic, TypeAlias, TypeVar
+from typing import Any, Final, TypeAlias
 
 from zyre.core.timers import NEVER
 from zyre.identity import PeerId
@@ -26,7 +26,6 @@ from zyre.services.service import Service
 
 __all__ = ["Member", "Network"]
 
-M = TypeVar("M", bound="Service | ServiceMachine")
 AnyMember: TypeAlias = "Member[Any]"
 Members: TypeAlias = "AnyMember | Iterable[AnyMember]"
 
@@ -43,7 +42,7 @@ _GROUP: Final = "TEST"
 _MAX_CONSECUTIVE_TIMEOUTS: Final = 1000
 
 
-class Member(Generic[M]):
+class Member[M: "Service | ServiceMachine"]:
     """A node in a ``Network``, with one service."""
 
     service: M
@@ -152,7 +151,7 @@ class Network:
 
     # -- members -----------------------------------------------------------------------------------------------------
 
-    def add(
+    def add[M: Service | ServiceMachine](
         self, service: M | Callable[[Member[M]], M], name: str = "", groups: Iterable[str] = (), *, late: float = 0.0
     ) -> Member[M]:
         """Start a node with a service, and connect it to all others.
@@ -170,7 +169,7 @@ class Network:
             self.call_later(late, self._begin, member)
         return self._start(member, service)
 
-    def restart(
+    def restart[M: Service | ServiceMachine](
         self, member: AnyMember, service: M | Callable[[Member[M]], M], *, same_identity: bool = False
     ) -> Member[M]:
         """Restart a node on its computer, and return the new member. It gets a new identity, unless ``same_identity``
@@ -182,7 +181,9 @@ class Network:
         again.set_clock(member.now(), member._speed)
         return self._start(again, service)
 
-    def _start(self, member: Member[M], service: M | Callable[[Member[M]], M]) -> Member[M]:
+    def _start[M: Service | ServiceMachine](
+        self, member: Member[M], service: M | Callable[[Member[M]], M]
+    ) -> Member[M]:
         self._settle_all()
         made: Any = service if isinstance(service, (Service, ServiceMachine)) else service(member)
         member.service = made

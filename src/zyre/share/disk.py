@@ -684,7 +684,7 @@ class Disk:
         """
         try:
             about = os.lstat(target)
-        except (FileNotFoundError, NotADirectoryError):
+        except FileNotFoundError, NotADirectoryError:
             if file is not None:
                 raise Changed from None
             return None
@@ -740,7 +740,7 @@ def _stat_of_written(path: str, before: os.stat_result) -> os.stat_result:
     """
     try:
         return os.lstat(path)
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return before
 
 

@@ -19,7 +19,7 @@ from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Final, TypeVar
+from typing import TYPE_CHECKING, Final
 
 from zyre.errors import CallError, DecodeError, NodeStopped, RequestTimeout
 from zyre.files.landing import sync_disk, write_small
@@ -43,7 +43,6 @@ if TYPE_CHECKING:
 
 __all__ = ["Fetcher"]
 
-T = TypeVar("T")
 
 #: Maximum number of small files that one request asks for, and their largest total size in bytes.
 _MAX_REQUEST_FILES: Final = 256
@@ -185,7 +184,7 @@ class Fetcher:
         try:
             while not self._closed:
                 work()
-        except (NodeStopped, _Dropped):
+        except NodeStopped, _Dropped:
             pass
 
     def _choose(self, suits: Callable[[Version], bool], most: int) -> tuple[list[Version], int]:
@@ -309,7 +308,7 @@ class Fetcher:
         except RequestTimeout:
             self._request_bytes = max(SMALL_FILE_BYTES, self._request_bytes // 2)
             return None
-        except (CallError, DecodeError):
+        except CallError, DecodeError:
             return {}
         if time.monotonic() - began < _FAST_REPLY_SECONDS:
             self._request_bytes = min(_MAX_REQUEST_BYTES, 2 * self._request_bytes)
@@ -491,7 +490,7 @@ class Fetcher:
             return patcher.patch(
                 number, known, b"".join(self._members.request(source, request, _REQUEST_TIMEOUT)), fetch
             )
-        except (CallError, DecodeError, LookupError):
+        except CallError, DecodeError, LookupError:
             return None
 
     def read(self, version: Version, number: int) -> bytes:
@@ -513,7 +512,7 @@ class Fetcher:
         self.received += len(data)
         return digest, data
 
-    def _try_peers(self, request: Callable[[PeerId], T | None]) -> T | None:
+    def _try_peers[T](self, request: Callable[[PeerId], T | None]) -> T | None:
         """Call ``request``, which sends a request about a large file, for one peer after the other, until one has the
         file. Returns its reply, or None if no peer has the file. Peers that have already sent pieces of the file come
         first."""

@@ -47,7 +47,7 @@ class PieceFetcher:
         offset = number * PIECE
         try:
             data = self.read(peer, version, offset, min(PIECE, version.size - offset))
-        except (LookupError, DecodeError):
+        except LookupError, DecodeError:
             return None
         return piece_digest(data), data
 

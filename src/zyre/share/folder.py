@@ -10,7 +10,7 @@ import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Final, TypeVar
+from typing import TYPE_CHECKING, Final
 
 from zyre.core.peers.recent_peers import RecentPeers
 from zyre.engine.security.secured_marks import FOLDER_MARKER, using
@@ -52,7 +52,6 @@ if TYPE_CHECKING:
 
 __all__ = ["SharedFolder"]
 
-T = TypeVar("T")
 
 _log = logging.getLogger("zyre")
 
@@ -378,7 +377,7 @@ class SharedFolder(Closing):
             )
             self._closed.wait(min(took, 10.0))
 
-    def _persist(self, step: Callable[[], T]) -> T | None:
+    def _persist[T](self, step: Callable[[], T]) -> T | None:
         """Call ``step``, and return its result. If it raises, wait two seconds and return None, so that an error does
         not end the calling thread.
         """
@@ -462,7 +461,7 @@ class SharedFolder(Closing):
             try:
                 frames = self._members.request(peer, request, _POLL_INTERVAL, *self._notices.introduction(peer))
                 page = decode_page(frames[0]) if frames else None
-            except (CallError, DecodeError):
+            except CallError, DecodeError:
                 return
             if page is None:
                 return

@@ -43,7 +43,7 @@ class FolderLock:
             while temporary and self._file < 0:
                 self._try()
             self._lock_control(folder / CONTROL, is_only_lock=temporary is None)
-        except (BlockingIOError, PermissionError):  # PermissionError if another user creates the file at this moment
+        except BlockingIOError, PermissionError:  # PermissionError if another user creates the file at this moment
             self.release()
             raise InvalidConfig(
                 f"the folder {folder} is shared already: end the other program first, or close() its SharedFolder in "

@@ -288,7 +288,7 @@ def _read_object(text: bytes) -> dict[str, Any]:
     """
     try:
         fields = dict(json.loads(text))
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         return {}
     return fields if fields.pop("checksum", None) in (None, checksum_of(json.dumps(fields))) else {}
 

@@ -675,7 +675,7 @@ class Keeper:
                 file = self.replica.present[path]
                 try:
                     renamed = self.disk.rename(path, file, task.path)
-                except (Changed, OSError, ValueError):
+                except Changed, OSError, ValueError:
                     continue
                 removal = Task(path, None, file)
                 self.replica.done(removal, None)
@@ -697,7 +697,7 @@ class Keeper:
                 try:
                     is_free = not self.replica.records.get(path, NOTHING).versions
                     return (self.disk.move if is_free else self.disk.copy)(path, file, version)
-                except (Changed, OSError, ValueError):
+                except Changed, OSError, ValueError:
                     continue
         return None
 
@@ -738,7 +738,7 @@ class Keeper:
             if task.replaces is not None:
                 try:
                     return self.disk.read(task.path, task.replaces, offset, length)
-                except (Changed, OSError, ValueError):
+                except Changed, OSError, ValueError:
                     continue
         return None
 
@@ -861,6 +861,6 @@ class Keeper:
             if file is not None and not self.disk.ignores(path):
                 try:
                     return self.disk.read(path, file, offset, length)
-                except (Changed, OSError, ValueError):
+                except Changed, OSError, ValueError:
                     continue
         return None

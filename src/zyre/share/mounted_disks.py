@@ -83,7 +83,7 @@ class Elsewhere:
             self._parts = parts
         except FileNotFoundError:
             pass
-        except (ValueError, TypeError):
+        except ValueError, TypeError:
             self._is_damaged = True
             loss = "it is not known which parts of the folder lie on other disks"
             give_up(file, "its checksum is wrong", loss=loss, remedy="Check that all disks in the folder are mounted")

@@ -50,13 +50,13 @@ class FilesHandle(Handle, NodeFiles):
     """
 
     @wraps(NodeFiles.send)
-    def send(self, *arguments: Any, **options: Any) -> Outgoing:  # type: ignore[override]
+    def send(self, *arguments: Any, **options: Any) -> Outgoing:
         transfer: Outgoing = self._original.send(*arguments, **options)
         self.own_node.spawn(partial(_keep_until_end, self._kept_node, transfer))
         return transfer
 
     @wraps(NodeFiles.receive)
-    def receive(self, *arguments: Any, **options: Any) -> Inbox:  # type: ignore[override]
+    def receive(self, *arguments: Any, **options: Any) -> Inbox:
         inbox: Inbox = self._original.receive(*arguments, **options)
         # Keep the node alive for as long as it receives files. This short-lived handle shares its ``__dict__`` with the
         # node's file service, so the reference stays after the handle is gone.

@@ -152,7 +152,7 @@ def decode_page(frame: bytes) -> Page:
 def _list(frame: bytes, length: int) -> list[Any]:
     try:
         fields = json.loads(frame)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         fields = None
     if not isinstance(fields, list) or len(fields) != length:
         raise DecodeError("a message of a shared folder is not a JSON list of the right length")

@@ -11,7 +11,7 @@ from contextlib import contextmanager
 from dataclasses import replace
 from functools import partial
 from random import Random
-from typing import Final, TypeVar
+from typing import Final
 from weakref import WeakMethod
 
 from zyre.core.beacon import Source
@@ -37,8 +37,6 @@ from zyre.sim.unread_events import SimEventQueue
 from zyre.statistics import Statistics
 
 __all__ = ["NodeKilled", "SimHost"]
-
-T = TypeVar("T")
 
 
 class NodeKilled(NodeStopped):
@@ -202,12 +200,12 @@ class SimHost(Host):
     def intercept(self, interceptor: Interceptor) -> None:
         self.event_queue.interceptor = chained(self.event_queue.interceptor, interceptor)
 
-    def subscribe(self, subscriber: Subscriber[T], question: Callable[[NodeMachine], T]) -> None:
+    def subscribe[T](self, subscriber: Subscriber[T], question: Callable[[NodeMachine], T]) -> None:
         self.driver.subscribe(subscriber, question)
         if self.lifecycle is Lifecycle.STOPPED:
             self.driver.subscriptions.end(None)
 
-    def unsubscribe(self, subscriber: Subscriber[T]) -> None:
+    def unsubscribe[T](self, subscriber: Subscriber[T]) -> None:
         self.driver.subscriptions.remove(subscriber)
 
     def attend(self) -> None:
@@ -359,7 +357,7 @@ class SimHost(Host):
     def roster(self) -> Roster:
         return self.driver.roster
 
-    def ask(self, question: Callable[[NodeMachine], T]) -> T:
+    def ask[T](self, question: Callable[[NodeMachine], T]) -> T:
         return question(self.machine)
 
     def statistics(self) -> Statistics:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import partial
-from typing import Final, Self, TypeVar
+from typing import Final, Self
 
 import zmq
 
@@ -22,7 +22,6 @@ from zyre.support.event_loop import checkpoint
 
 __all__ = ["TaskVerbs"]
 
-_T = TypeVar("_T")
 
 _EAGAIN: Final = int(zmq.EAGAIN)
 
@@ -102,7 +101,7 @@ class TaskVerbs(Handle):
         while not self._closed:
             await park_task(((self, CLOSED),))
 
-    async def _await(self, attempt: Callable[[], _T], verb: str, interest: int) -> _T:
+    async def _await[T](self, attempt: Callable[[], T], verb: str, interest: int) -> T:
         """Retry ``attempt`` until it succeeds. Between attempts, wait for the event ``interest``: SEND or RECEIVE."""
         self._turn = 0
         while True:

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from functools import partial
-from typing import Final, TypeVar
+from typing import Final
 
 import zmq
 
@@ -17,7 +17,6 @@ from zyre.sockets.waiting import Deadline
 
 __all__ = ["BATCH", "ThreadVerbs"]
 
-_T = TypeVar("_T")
 
 #: Default maximum number of messages that one call of ``recv_many`` returns. It is high enough to spread the cost of
 #: the call, and low enough that the last message does not wait long while the first ones are processed.
@@ -132,7 +131,7 @@ class ThreadVerbs(Handle):
             park(((self, CLOSED),), deadline.left())
         return self._closed
 
-    def _attempt(self, attempt: Callable[[], _T], verb: str, interest: int, timeout: float | None, limit: int) -> _T:
+    def _attempt[T](self, attempt: Callable[[], T], verb: str, interest: int, timeout: float | None, limit: int) -> T:
         """Call ``attempt`` once. If it cannot succeed now, wait and retry; see ``_repeat``."""
         try:
             return attempt()
@@ -141,7 +140,7 @@ class ThreadVerbs(Handle):
                 raise self._error(verb, error) from None
         return self._repeat(attempt, verb, interest, timeout, limit)
 
-    def _repeat(self, attempt: Callable[[], _T], verb: str, interest: int, timeout: float | None, limit: int) -> _T:
+    def _repeat[T](self, attempt: Callable[[], T], verb: str, interest: int, timeout: float | None, limit: int) -> T:
         """Wait and retry until ``attempt`` succeeds. Raises SocketTimeout after ``timeout`` seconds.
 
         ``interest`` says whether the socket must be able to send or to receive. ``limit`` is the libzmq option that has

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Sequence
-from typing import Protocol, TypeAlias, TypeGuard, TypeVar
+from typing import Protocol, TypeAlias, TypeGuard
 
 from zyre.sockets.async_wait import park_task
 from zyre.sockets.errors import Fault, WrongUse
@@ -34,11 +34,9 @@ class HasFileno(Protocol):
 
 
 Selectable: TypeAlias = Socket | threading.Event | HasFileno | int
-_S = TypeVar("_S", bound="Selectable")
-_A = TypeVar("_A", bound="Socket | threading.Event")
 
 
-def select(*sources: _S, timeout: float | None = None) -> list[_S]:
+def select[S: Selectable](*sources: S, timeout: float | None = None) -> list[S]:
     """Wait until one of ``sources`` is ready. Returns all that are ready, or an empty list after ``timeout`` seconds.
 
     A socket is ready when a message can be received, or when it is closed, because ``recv`` does not wait then either.
@@ -57,7 +55,7 @@ def select(*sources: _S, timeout: float | None = None) -> list[_S]:
         park(wants, deadline.left(), descriptors)
 
 
-async def aselect(*sources: _A) -> list[_A]:
+async def aselect[A: Socket | threading.Event](*sources: A) -> list[A]:
     """Wait until a socket or an event is ready, as ``select`` does, but for a task of asyncio or trio. Returns all that
     are ready.
     """
@@ -85,7 +83,7 @@ def wants_of(sources: Sequence[Selectable]) -> list[tuple[Source, int]]:
     return handles + events
 
 
-def ready_of(sources: Sequence[_S]) -> list[_S]:
+def ready_of[S: Selectable](sources: Sequence[S]) -> list[S]:
     """Return those of the ``sources`` that are ready now, in the given order."""
     readable = set(poll_now([descriptor_of(source) for source in sources if _is_plain(source)]))
     return [source for source in sources if _is_ready(source, readable)]

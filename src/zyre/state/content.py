@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from functools import partial
 from itertools import islice
-from typing import TYPE_CHECKING, Any, Final, Generic, Protocol, TypeVar
+from typing import TYPE_CHECKING, Any, Final, Protocol
 from weakref import WeakSet
 
 from zyre.core.host import Host, why_not
@@ -41,7 +41,6 @@ if TYPE_CHECKING:
 
 __all__ = ["Content", "Watch"]
 
-T = TypeVar("T")
 
 #: Limits for the number of keys and the total bytes of one state. They apply only to writes of this node. Writes of
 #: other nodes are always accepted, because the replicas would diverge if one of them refused a write.
@@ -56,7 +55,7 @@ _STORED_ITEM_BYTES: Final = 64
 _log = logging.getLogger("zyre")
 
 
-class Watch(Generic[T]):
+class Watch[T]:
     """Collects the changes for one reader of a section (the plain keys, a map or a counter). A slow reader gets only
     the last change of each key. ``convert`` turns a change into the object for the reader."""
 
@@ -463,13 +462,13 @@ class Content:
 
     # -- waiting -----------------------------------------------------------------------------------------------------
 
-    def watch(self, section: str, convert: Callable[[Replica, Update], T]) -> Feed[T]:
+    def watch[T](self, section: str, convert: Callable[[Replica, Update], T]) -> Feed[T]:
         """Return a feed with one item for each key that the section has now, and then one for each change."""
         from zyre.services.handles import Handle  # many programs do not watch
 
         return Handle.of(self._new_watch(section, convert).feed, self._host)
 
-    def call_on_change(
+    def call_on_change[T](
         self, section: str, convert: Callable[[Replica, Update], T], function: Callable[[T], object]
     ) -> None:
         """Call a function with each item that ``watch`` would give, until the state is closed."""
@@ -490,7 +489,7 @@ class Content:
         # Wake the callback now, so that it is called for the existing keys without waiting for a change.
         watch.feed.put()
 
-    def _new_watch(self, section: str, convert: Callable[[Replica, Update], T]) -> Watch[T]:
+    def _new_watch[T](self, section: str, convert: Callable[[Replica, Update], T]) -> Watch[T]:
         with self._runner.use():
             replica = self._sync.replica
             watch = Watch(self._host, section, partial(convert, replica))

@@ -80,5 +80,5 @@ def decode_part(value: bytes) -> tuple[int, float]:
     try:
         own = json.loads(value[_NUMBER.size :])
         return _NUMBER.unpack_from(value)[0], own if isinstance(own, (int, float)) else 0
-    except (ValueError, RecursionError, struct.error):
+    except ValueError, RecursionError, struct.error:
         return 0, 0

@@ -115,6 +115,6 @@ def _decode(note: Item, types: tuple[type, ...]) -> list[Any] | None:
     """Return the fields of a note, or None if a defective peer has written something else."""
     try:
         fields = json.loads(note.value or b"")
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return None
     return fields if isinstance(fields, list) and tuple(map(type, fields)) == types else None

@@ -6,7 +6,7 @@ import json
 from collections.abc import Callable, ItemsView, Iterable, Iterator, KeysView, Mapping, MutableMapping, ValuesView
 from contextlib import AbstractContextManager, suppress
 from functools import partial
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from zyre.errors import ObjectClosed, RecvTimeout
 from zyre.services.copies.watcher import CopyWatcher
@@ -31,7 +31,6 @@ from zyre.state.values import (
 
 __all__ = ["Counter", "State", "StateMap"]
 
-_OnChange = TypeVar("_OnChange", bound=Callable[[Change], object])
 
 #: Default of an argument for which None is a valid value.
 _MISSING: Final[Any] = object()
@@ -158,7 +157,7 @@ class _Section(MutableMapping[str, Any]):
         """
         return self._content.watch(self._section, partial(_change, self._content.returned))
 
-    def on_change(self, function: _OnChange) -> _OnChange:
+    def on_change[OnChange: Callable[[Change], object]](self, function: OnChange) -> OnChange:
         """Decorate a function that is called with each item of ``changes``, until the state is closed.
 
             @show.on_change
@@ -320,7 +319,7 @@ class Counter:
         # bound method would keep this counter and its node alive until the next garbage collection.
         return self._content.watch(COUNTER + self.name, partial(self._change, self.name))
 
-    def on_change(self, function: _OnChange) -> _OnChange:
+    def on_change[OnChange: Callable[[Change], object]](self, function: OnChange) -> OnChange:
         """Decorate a function that is called with each item of ``changes``; see ``State.on_change``."""
         self._content.call_on_change(COUNTER + self.name, partial(self._change, self.name), function)
         return function

@@ -156,7 +156,7 @@ def decode_value(encoded: bytes | None) -> Any:
         return encoded[1:]
     try:
         return _json.decode(encoded)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return encoded
 
 

@@ -283,7 +283,7 @@ def decode_contexts(frame: bytes, changes: Changes) -> ContextFrame | None:
             end = start + _CONTEXT_HEADER.size + count * _PAIR.size
             of_keys[slots[place]] = frame[start + _CONTEXT_HEADER.size : end]
             start = end
-    except (struct.error, IndexError):
+    except struct.error, IndexError:
         return None
     return ContextFrame(untraced, forgotten, of_keys) if start == len(frame) else None
 

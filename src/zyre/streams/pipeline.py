@@ -13,7 +13,7 @@ import time
 from collections import deque
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
-from typing import Any, Generic, Protocol, TypeVar
+from typing import Any, Protocol
 
 from zyre.core.host import Host, Waker
 from zyre.core.timers import NEVER
@@ -37,9 +37,6 @@ __all__ = [
     "Stepped",
 ]
 
-T = TypeVar("T")
-T_co = TypeVar("T_co", covariant=True)
-
 
 #: Maximum number of items that one call of ``poll`` filters out before it raises NotYet. Without a limit, a flood of
 #: unwanted items would delay timeouts and starve other tasks.
@@ -61,12 +58,12 @@ class RealTime:
     new_parker = ThreadParker
 
 
-class Source(Protocol[T_co]):
+class Source[T](Protocol):
     """Provides items without waiting."""
 
     time: Timekeeper
 
-    def poll(self) -> T_co:
+    def poll(self) -> T:
         """Return the next item. Raises NotYet or Ended, or RecvTimeout if a time limit is set to raise it."""
 
     def park(self, waker: Waker) -> bool:
@@ -144,7 +141,7 @@ class Every:
         return self._at
 
 
-class Limited(Generic[T]):
+class Limited[T]:
     """Adds a time limit to a source. The time begins with the first call of ``poll``.
 
     If ``renewed`` is true, the limit restarts with each item; otherwise it covers all items together. When the time is
@@ -196,7 +193,7 @@ class Limited(Generic[T]):
         return min(self._source.next_at(), self.time.now() if end is None else end)
 
 
-class Merged(Generic[T]):
+class Merged[T]:
     """Merges several sources. They are polled in turn, so that each gets its chance. Ends when all sources have
     ended."""
 
@@ -313,7 +310,7 @@ class Scan(Step):
             return (self._state,)
 
 
-class Stepped(Generic[T]):
+class Stepped[T]:
     """Passes the items of a source through several steps. If a step raises an exception, only its item is lost.
 
     Several threads or tasks may read. No lock is held, so a step that hangs in one thread does not stop the others.

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import threading
 from collections.abc import AsyncIterator, Callable, Iterable, Iterator
-from typing import Any, Generic, Protocol, TypeVar, overload
+from typing import Any, Protocol, overload
 
 from zyre.core.newest.subscription import NewestSubscription
 from zyre.errors import InvalidConfig, UsageError
@@ -34,12 +34,6 @@ from zyre.waiting.waits import TURN, Timekeeper, checkpoint, new_async_parker
 
 __all__ = ["AsyncStream", "Stream"]
 
-T = TypeVar("T")
-U = TypeVar("U")
-A = TypeVar("A")
-B = TypeVar("B")
-S = TypeVar("S", bound="_Pipeline[Any]")
-
 
 class EventNode(ServiceNode, Protocol):
     """A ``Node`` or an ``AsyncNode``, as a stream sees it."""
@@ -47,7 +41,7 @@ class EventNode(ServiceNode, Protocol):
     def source(self) -> NodeSource: ...
 
 
-class _Pipeline(Generic[T]):
+class _Pipeline[T]:
     """The methods of Stream and AsyncStream. Each returns a new stream, without reading any event."""
 
     def __init__(
@@ -82,12 +76,12 @@ class _Pipeline(Generic[T]):
         return self._begun
 
     @classmethod
-    def over(cls: type[S], node: EventNode) -> S:
+    def over[S: _Pipeline[Any]](cls: type[S], node: EventNode) -> S:
         """Create a stream of all events of a node."""
         return cls(lambda time: node.source(), node=node, selected=NewestSubscription())
 
     @classmethod
-    def every(cls: type[S], seconds: float, node: EventNode | None = None) -> S:
+    def every[S: _Pipeline[Any]](cls: type[S], seconds: float, node: EventNode | None = None) -> S:
         """Create a stream of the numbers 1, 2, 3, and so on, with one every ``seconds``. Merge it with the events of a
         node for periodic work.
 
@@ -98,7 +92,7 @@ class _Pipeline(Generic[T]):
         return cls(lambda time: Every(seconds, time), node=node)
 
     @classmethod
-    def merge(cls: type[S], *streams: _Pipeline[Any]) -> S:
+    def merge[S: _Pipeline[Any]](cls: type[S], *streams: _Pipeline[Any]) -> S:
         """Merge several streams. Items come in the order in which they arrive. Ends when all streams have ended. Raises
         InvalidConfig if one of the arguments is no stream."""
         for stream in streams:
@@ -110,7 +104,7 @@ class _Pipeline(Generic[T]):
     def _then(self, make: Callable[[], Step], selected: NewestSubscription | None = None) -> Any:
         return type(self)(self._make_source, (*self._makers, make), self._node, selected)
 
-    def _select(self: S, wanted: Callable[[Any], object], selected: NewestSubscription | None) -> S:
+    def _select[S: _Pipeline[Any]](self: S, wanted: Callable[[Any], object], selected: NewestSubscription | None) -> S:
         return self._then(lambda: Each(lambda item: (item,) if wanted(item) else ()), selected)  # type: ignore[no-any-return]
 
     def _limited(self, seconds: float, *, renewed: bool, error: bool) -> Any:
@@ -123,27 +117,27 @@ class _Pipeline(Generic[T]):
 
     # -- streams with fewer events ---------------------------------------------------------------------------------
 
-    def filter(self: S, wanted: Callable[[Any], object]) -> S:
+    def filter[S: _Pipeline[Any]](self: S, wanted: Callable[[Any], object]) -> S:
         """Keep only the items for which ``wanted(item)`` is true."""
         return self._select(wanted, None)
 
-    def _of(self: S, kinds: tuple[type[Event], ...]) -> S:
+    def _of[S: _Pipeline[Any]](self: S, kinds: tuple[type[Event], ...]) -> S:
         """Implements ``of``. Stream and AsyncStream define that method themselves, to declare the type of its
         result."""
         require_kinds("stream.of", kinds)
         return self._select(lambda event: isinstance(event, kinds), self._selected and newest.of(self._selected, kinds))
 
-    def in_group(self: S, group: str) -> S:
+    def in_group[S: _Pipeline[Any]](self: S, group: str) -> S:
         """Keep only the events of this group, such as Join, Leave, Shout and Leader."""
         selected = self._selected and newest.in_group(self._selected, group)
         return self._select(lambda event: getattr(event, "group", None) == group, selected)
 
-    def about(self: S, peer: object) -> S:
+    def about[S: _Pipeline[Any]](self: S, peer: object) -> S:
         """Keep only events about this peer. A name is accepted even if the peer has not entered yet. Raises
         InvalidPeer."""
         return self._select(matcher(peer), self._selected and newest.about(self._selected, peer))
 
-    def newest(self: S) -> S:
+    def newest[S: _Pipeline[Any]](self: S) -> S:
         """Of the best-effort messages in this stream, keep only the newest of each sender and group:
 
             for frame in node.stream().of(Whisper).about("camera").newest(): ...
@@ -163,29 +157,29 @@ class _Pipeline(Generic[T]):
             check_group(selection.group)
         return self._then(newest.OnlyNewest(runtime_of(self._node).host, selection), selection)  # type: ignore[no-any-return]
 
-    def take(self: S, count: int) -> S:
+    def take[S: _Pipeline[Any]](self: S, count: int) -> S:
         """End after ``count`` items, without requesting the next one."""
         return self._then(lambda: Take(count))  # type: ignore[no-any-return]
 
-    def take_while(self: S, wanted: Callable[[Any], object]) -> S:
+    def take_while[S: _Pipeline[Any]](self: S, wanted: Callable[[Any], object]) -> S:
         """End at the first item for which ``wanted(item)`` is false. That item is lost."""
         return self._then(lambda: TakeWhile(wanted))  # type: ignore[no-any-return]
 
     # -- streams with other items ----------------------------------------------------------------------------------
 
-    def map(self, function: Callable[[Any], U]) -> Any:
+    def map[U](self, function: Callable[[Any], U]) -> Any:
         """Replace each item by ``function(item)``."""
         return self._then(lambda: Each(lambda item: (function(item),)))
 
-    def transform(self, function: Callable[[Any], Iterable[U]]) -> Any:
+    def transform[U](self, function: Callable[[Any], Iterable[U]]) -> Any:
         """Replace each item by the items that ``function(item)`` returns. There may be any number of them."""
         return self._then(lambda: Each(lambda item: tuple(function(item))))
 
-    def scan(self, function: Callable[[U, Any], U], start: U) -> Any:
+    def scan[U](self, function: Callable[[U, Any], U], start: U) -> Any:
         """Replace each item by ``result = function(result, item)``. ``start`` is the first value of ``result``."""
         return self._then(lambda: Scan(function, start))
 
-    def tap(self: S, look: Callable[[Any], object]) -> S:
+    def tap[S: _Pipeline[Any]](self: S, look: Callable[[Any], object]) -> S:
         """Call ``look(item)`` for each item, and pass the item on."""
 
         def see(item: Any) -> tuple[Any]:
@@ -196,15 +190,15 @@ class _Pipeline(Generic[T]):
 
     # -- streams that end ------------------------------------------------------------------------------------------
 
-    def until(self: S, seconds: float) -> S:
+    def until[S: _Pipeline[Any]](self: S, seconds: float) -> S:
         """End the stream ``seconds`` after the first item was requested."""
         return self._limited(seconds, renewed=False, error=False)  # type: ignore[no-any-return]
 
-    def idle(self: S, seconds: float) -> S:
+    def idle[S: _Pipeline[Any]](self: S, seconds: float) -> S:
         """End the stream when no item has arrived for ``seconds``."""
         return self._limited(seconds, renewed=True, error=False)  # type: ignore[no-any-return]
 
-    def timeout(self: S, seconds: float) -> S:
+    def timeout[S: _Pipeline[Any]](self: S, seconds: float) -> S:
         """Raise RecvTimeout when no item has arrived for ``seconds``. The stream can still be used afterwards."""
         return self._limited(seconds, renewed=True, error=True)  # type: ignore[no-any-return]
 
@@ -214,13 +208,13 @@ def _require_seconds(seconds: object) -> None:
         raise InvalidConfig(f"the time must be a number of seconds above 0, not {seconds!r}")
 
 
-class Stream(_Pipeline[T]):
+class Stream[T](_Pipeline[T]):
     """A stream of events for threads: an iterator that waits for its next item."""
 
     @overload
-    def of(self, kind: type[A], /) -> Stream[A]: ...
+    def of[A](self, kind: type[A], /) -> Stream[A]: ...
     @overload
-    def of(self, kind: type[A], other: type[B], /) -> Stream[A | B]: ...
+    def of[A, B](self, kind: type[A], other: type[B], /) -> Stream[A | B]: ...
     @overload
     def of(self, *kinds: type[Event]) -> Stream[Event]: ...
     def of(self, *kinds: type[Any]) -> Stream[Any]:
@@ -247,13 +241,13 @@ class Stream(_Pipeline[T]):
                     source.unpark(parker.wake)
 
 
-class AsyncStream(_Pipeline[T]):
+class AsyncStream[T](_Pipeline[T]):
     """A stream of events for asyncio and trio: an async iterator. Cancelling it while it waits loses no item."""
 
     @overload
-    def of(self, kind: type[A], /) -> AsyncStream[A]: ...
+    def of[A](self, kind: type[A], /) -> AsyncStream[A]: ...
     @overload
-    def of(self, kind: type[A], other: type[B], /) -> AsyncStream[A | B]: ...
+    def of[A, B](self, kind: type[A], other: type[B], /) -> AsyncStream[A | B]: ...
     @overload
     def of(self, *kinds: type[Event]) -> AsyncStream[Event]: ...
     def of(self, *kinds: type[Any]) -> AsyncStream[Any]:

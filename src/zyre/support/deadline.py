@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterator
 from contextlib import suppress
 from math import inf
 from numbers import Real
-from typing import TYPE_CHECKING, Final, TypeVar
+from typing import TYPE_CHECKING, Final
 
 from zyre.errors import InvalidConfig, InvalidType
 
@@ -26,8 +26,6 @@ __all__ = [
     "wait_in_pieces",
 ]
 
-_Item = TypeVar("_Item")
-_Timeout = TypeVar("_Timeout", bound=float | None)
 
 #: Maximum time in seconds for which the main thread blocks in one call. On Windows, Ctrl-C does not interrupt a wait
 #: for a lock or a socket, and Python raises KeyboardInterrupt only when the wait is over. So a long wait is split into
@@ -67,7 +65,7 @@ def deadline_of(now: Callable[[], float], timeout: float | None) -> float | None
     return deadline
 
 
-def piece_of(timeout: _Timeout) -> _Timeout | float:
+def piece_of[Timeout: float | None](timeout: Timeout) -> Timeout | float:
     """Return how much of ``timeout`` the calling thread may spend in one blocking call without missing Ctrl-C."""
     if _MAIN_PIECE == threading.TIMEOUT_MAX or threading.current_thread() is not threading.main_thread():
         return timeout
@@ -81,7 +79,7 @@ def wait_in_pieces(wait: Callable[[float | None], object], timeout: float | None
     return any(map(wait, _pieces(timeout)))
 
 
-def take_from(items: queue.Queue[_Item] | queue.SimpleQueue[_Item], timeout: float | None) -> _Item:
+def take_from[Item](items: queue.Queue[Item] | queue.SimpleQueue[Item], timeout: float | None) -> Item:
     """Wait for the next item. Raises queue.Empty after the timeout, InvalidType, InvalidConfig."""
     # The caller has imported ``queue``; we avoid the import because a plain node never needs it.
     empty = sys.modules["queue"].Empty

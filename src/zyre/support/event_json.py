@@ -128,7 +128,7 @@ def json_object(data: str | bytes, what: str = "the message") -> Record:
     """Decode the JSON object of a peer. Raises DecodeError."""
     try:
         record = json.loads(data)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         record = None
     if not isinstance(record, dict):
         raise DecodeError(f"{what} is not a JSON object")

@@ -21,7 +21,7 @@ def running_trio() -> Any:
         return None
     try:
         trio.lowlevel.current_task()
-    except (AttributeError, RuntimeError):  # trio is still being imported, or the caller is not in a trio task
+    except AttributeError, RuntimeError:  # trio is still being imported, or the caller is not in a trio task
         return None
     return trio
 

@@ -2,15 +2,12 @@
 
 from __future__ import annotations
 
-from typing import Any, NoReturn, TypeVar
+from typing import Any, NoReturn
 
 __all__ = ["FrozenDict"]
 
-K = TypeVar("K")
-V = TypeVar("V")
 
-
-class FrozenDict(dict[K, V]):
+class FrozenDict[K, V](dict[K, V]):
     """A dictionary that never changes. It equals any other mapping with the same items."""
 
     __slots__ = ()
@@ -20,7 +17,7 @@ class FrozenDict(dict[K, V]):
 
     __setitem__ = __delitem__ = clear = pop = popitem = setdefault = update = _refuse
 
-    def __ior__(self, other: object) -> NoReturn:  # type: ignore[misc]
+    def __ior__(self, other: object) -> NoReturn:
         self._refuse()
 
     def __hash__(self) -> int:  # type: ignore[override]

@@ -63,7 +63,7 @@ def read_kernel() -> Kernel | None:
         timex = _timex_type()()  # its field ``modes`` is 0, which means: only read
         if ctypes.CDLL(None).adjtimex(ctypes.byref(timex)) < 0:  # a sandbox may forbid the call
             return None
-    except (OSError, AttributeError):
+    except OSError, AttributeError:
         return None
     return Kernel(not timex.status & _UNSYNCHRONISED, timex.maxerror * _MICROSECOND)
 

@@ -13,7 +13,7 @@ import signal
 import threading
 from collections.abc import Callable
 from types import FrameType
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from zyre.process.forks import on_fork
 from zyre.process.switch import hooks_are_on
@@ -33,7 +33,6 @@ __all__ = [
     "was_told_to_end",
 ]
 
-T = TypeVar("T")
 
 #: Modules that a signal handler must not interrupt: they may hold a lock, or have sent only a part of a message.
 _INSIDE: Final = (
@@ -151,7 +150,7 @@ def _after_fork() -> None:
 on_fork(in_child=_after_fork)
 
 
-def interruptible(wait: Callable[..., T], *arguments: Any) -> T:
+def interruptible[T](wait: Callable[..., T], *arguments: Any) -> T:
     """Call the blocking function ``wait``, and allow signal handlers to run while it blocks. ``is_inside`` looks for
     this function on the stack. The caller must not hold a lock.
     """

@@ -3,17 +3,14 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import Generic, TypeVar
 
 from zyre.identity import PeerId
 
 __all__ = ["Message"]
 
-T = TypeVar("T")
-
 
 @dataclass(slots=True)
-class Message(Generic[T]):
+class Message[T]:
     """A published value, with its topic and its sender."""
 
     topic: str

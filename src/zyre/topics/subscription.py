@@ -5,7 +5,7 @@ from __future__ import annotations
 import weakref
 from collections.abc import Callable, Generator
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, Generic, Self, TypeVar
+from typing import TYPE_CHECKING, Any, Final, Self
 
 from zyre.core.host import require_started
 from zyre.errors import InvalidType, NodeStopped, UsageError, WouldBlock
@@ -20,8 +20,6 @@ from zyre.waiting.waits import TURN
 
 __all__ = ["AsyncSubscription", "Subscription"]
 
-T = TypeVar("T")
-F = TypeVar("F", bound=Callable[[Any], object])
 
 #: If a subscription is garbage-collected unread within this many seconds, the program has probably ignored the result
 #: of ``subscribe``, and gets a warning.
@@ -41,7 +39,7 @@ def _on_dropped(router: Router, reader: Reader) -> None:
         host.call_soon(partial(router.remove, reader))
 
 
-class _BaseSubscription(Generic[T]):
+class _BaseSubscription[T]:
     """The methods that never wait."""
 
     def __init__(
@@ -63,7 +61,7 @@ class _BaseSubscription(Generic[T]):
         if callback is not None:
             self(callback)
 
-    def __call__(self, function: F) -> F:
+    def __call__[F: Callable[[Any], object]](self, function: F) -> F:
         """Call a function for each message from now on, and return the function. This makes a subscription a
         decorator."""
         if self._reader.callback is not None or self._reader.was_read:
@@ -125,7 +123,7 @@ class _BaseSubscription(Generic[T]):
         return f"<{type(self).__name__} {self.pattern!r} {state}>"
 
 
-class Subscription(_BaseSubscription[T]):
+class Subscription[T](_BaseSubscription[T]):
     """What ``Node.subscribe`` returns. Read its messages with ``for`` or ``get``, or decorate a function with it.
 
         with node.subscribe("climate/*") as subscription:
@@ -163,7 +161,7 @@ class Subscription(_BaseSubscription[T]):
             raise InvalidType("'async for' needs a zyre.AsyncNode, but this is a subscription of a zyre.Node")
 
 
-class AsyncSubscription(_BaseSubscription[T]):
+class AsyncSubscription[T](_BaseSubscription[T]):
     """A ``Subscription`` of an ``AsyncNode``. Read it with ``async for`` or ``await get()``. No message is lost if a
     task is cancelled while it waits."""
 

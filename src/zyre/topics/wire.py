@@ -83,5 +83,5 @@ def _read_string(fields: bytes) -> str:
         return ""
     try:
         return check_group(fields[1 : 1 + fields[0]].decode())
-    except (UnicodeDecodeError, InvalidName):
+    except UnicodeDecodeError, InvalidName:
         return ""

@@ -6,7 +6,6 @@ from __future__ import annotations
 
 from collections import Counter
 from dataclasses import dataclass, field
-from typing import TypeVar
 
 from zyre.events import (
     Away,
@@ -26,8 +25,6 @@ from zyre.events import (
 from zyre.identity import PeerId
 
 __all__ = ["Cluster", "Known"]
-
-T = TypeVar("T")
 
 
 @dataclass(slots=True)
@@ -130,7 +127,7 @@ class Cluster:
         return True
 
 
-def _decrease(counts: Counter[T], key: T) -> None:
+def _decrease[T](counts: Counter[T], key: T) -> None:
     """Subtract 1 from a count, and remove it at 0. Otherwise the counts of former names would fill the memory."""
     counts[key] -= 1
     if not counts[key]:

@@ -240,5 +240,5 @@ def _waits_for_terminal(process: UserProgram) -> bool:
 def _signal_group(group: int, number: signal.Signals) -> None:
     try:
         os.killpg(group, number)
-    except (ProcessLookupError, PermissionError):  # all have ended
+    except ProcessLookupError, PermissionError:  # all have ended
         pass

@@ -107,5 +107,5 @@ def _memory() -> int | None:
     try:
         with open(_MEMORY, encoding="ascii") as file:
             return int(file.read().split()[1]) * os.sysconf("SC_PAGE_SIZE")
-    except (OSError, ValueError, IndexError, AttributeError):  # Wine shows /proc to a Python without sysconf
+    except OSError, ValueError, IndexError, AttributeError:  # Wine shows /proc to a Python without sysconf
         return None

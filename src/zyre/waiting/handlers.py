@@ -14,7 +14,7 @@ from collections.abc import Awaitable, Callable, Iterable
 from dataclasses import fields, is_dataclass
 from enum import Enum
 from types import CodeType, FrameType, FunctionType, TracebackType
-from typing import Final, Literal, NamedTuple, TypeVar
+from typing import Final, Literal, NamedTuple
 
 from zyre.errors import InvalidConfig, InvalidPeer, UsageError, require_function
 from zyre.events import Event
@@ -35,7 +35,6 @@ __all__ = [
     "running",
 ]
 
-Handler = TypeVar("Handler", bound=Callable[..., object])
 
 _log = logging.getLogger("zyre")
 
@@ -349,7 +348,7 @@ class Registrar:
         self._in_block = False
         self._undo: list[Callable[[], None]] = []
 
-    def __call__(self, handler: Handler) -> Handler:
+    def __call__[Handler: Callable[..., object]](self, handler: Handler) -> Handler:
         require_function("node.on(...)", handler)
         statement = None if self._in_block else _statement_of(sys._getframe(1), self._peer)
         undo = self._handlers.add(handler, *self._add, first=self._in_block, statement=statement)

@@ -7,13 +7,11 @@ parker blocks, so in a thread the coroutine never suspends, and needs no event l
 from __future__ import annotations
 
 from collections.abc import Callable, Coroutine
-from typing import Any, Protocol, TypeAlias, TypeVar, cast
+from typing import Any, Protocol, TypeAlias, cast
 
 from zyre.core.host import Host, Parker, Waker
 
 __all__ = ["NewParker", "blocking", "in_thread", "run"]
-
-T = TypeVar("T")
 
 
 class _Waiting(Protocol):
@@ -52,7 +50,7 @@ def blocking(host: Host) -> NewParker:
     return lambda: _ThreadParker(host.new_parker())
 
 
-def run(coroutine: Coroutine[Any, Any, T]) -> T:
+def run[T](coroutine: Coroutine[Any, Any, T]) -> T:
     """Run a coroutine in this thread without an event loop, and return its result. The coroutine may wait only with
     parkers from ``in_thread`` or ``blocking``."""
     try:

@@ -6,7 +6,7 @@ import logging
 import threading
 from collections.abc import Callable
 from functools import cache
-from typing import Any, Final, Protocol, TypeVar
+from typing import Any, Final, Protocol
 
 from zyre.core.host import PEER_POLL_INTERVAL, Host, Parker, Place, identify, is_name
 from zyre.core.messaging.outcome import Outcome
@@ -33,7 +33,6 @@ __all__ = [
     "take_in_thread",
 ]
 
-T = TypeVar("T")
 
 #: If a wait without a timeout lasts this many seconds, a warning is logged, because a peer's name may be misspelt.
 SILENCE: Final = 10.0
@@ -149,7 +148,7 @@ def new_async_parker() -> AsyncParker:
         ) from None
 
 
-async def call_in_thread(function: Callable[[], T]) -> T:
+async def call_in_thread[T](function: Callable[[], T]) -> T:
     """Call a function in a new thread, so that only this task waits. If the task is cancelled, the thread goes on."""
     parker = new_async_parker()
     results: list[T] = []
@@ -195,7 +194,7 @@ async def send_when_free(host: Host, peer: PeerId, send: Callable[[], Outcome]) 
             host.sending.start_dropping(peer)
 
 
-def take_in_thread(take: Callable[[], T], place: Place, clock: Timekeeper, timeout: float | None) -> T:
+def take_in_thread[T](take: Callable[[], T], place: Place, clock: Timekeeper, timeout: float | None) -> T:
     """Call ``take`` until it does not raise WouldBlock, and return its result. In between, wait in this thread until
     ``place`` has an item.
 
@@ -216,7 +215,7 @@ def take_in_thread(take: Callable[[], T], place: Place, clock: Timekeeper, timeo
                 place.unpark(parker.wake)
 
 
-async def take_in_task(
+async def take_in_task[T](
     take: Callable[[], T],
     place: Place,
     now: Callable[[], float],

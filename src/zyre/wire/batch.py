@@ -8,7 +8,7 @@ from __future__ import annotations
 import struct
 from collections.abc import Sequence
 from itertools import accumulate
-from typing import Final, NamedTuple, TypeAlias, TypeVar
+from typing import Final, NamedTuple, TypeAlias
 
 from zyre.errors import DecodeError
 from zyre.wire.fields import Cursor, pack_string
@@ -29,7 +29,6 @@ _JOIN_BELOW_BYTES: Final = 65536
 
 #: A message in a batch: its group ("" for a whisper), and its frames.
 Parcel: TypeAlias = tuple[str, tuple[bytes, ...]]
-_Sliceable = TypeVar("_Sliceable", bytes, tuple[bytes, ...])
 
 
 class Batch(NamedTuple):
@@ -125,5 +124,5 @@ def _take_apart(cursor: Cursor, parts: int, contents: Sequence[bytes]) -> list[b
     return _slices(body, sizes)
 
 
-def _slices(whole: _Sliceable, sizes: Sequence[int]) -> list[_Sliceable]:
+def _slices[Sliceable: (bytes, tuple[bytes, ...])](whole: Sliceable, sizes: Sequence[int]) -> list[Sliceable]:
     return [whole[end - size : end] for end, size in zip(accumulate(sizes), sizes, strict=True)]

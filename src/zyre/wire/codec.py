@@ -33,10 +33,8 @@ from typing import (
     Annotated,
     Any,
     Final,
-    Generic,
     NamedTuple,
     TypeAlias,
-    TypeVar,
     Union,
     get_args,
     get_origin,
@@ -64,7 +62,6 @@ __all__ = [
     "raw",
 ]
 
-M = TypeVar("M", bound=tuple[Any, ...])
 
 _COUNT: Final = struct.Struct(">I")
 _TYPES: Final = (
@@ -316,7 +313,7 @@ def _name_of(hint: Any) -> str:
 # -- messages ----------------------------------------------------------------------------------------------------------
 
 
-class Layout(Generic[M]):
+class Layout[M: tuple[Any, ...]]:
     """Encodes and decodes the fields of one NamedTuple, without a leading byte for the kind of message. ``start`` is
     the offset of the first field in a frame. Raises UsageError if a field has a type that cannot be encoded.
     """
@@ -379,7 +376,7 @@ class Layout(Generic[M]):
         return self.message(*values), start
 
 
-class Codec(Generic[M]):
+class Codec[M: tuple[Any, ...]]:
     """Encodes and decodes the messages of one protocol; see the module's docstring for an example.
 
     Messages are numbered by their position in ``messages``. Pass None to reserve the number of a message that is

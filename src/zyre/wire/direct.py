@@ -80,7 +80,7 @@ def decode_link(frame: bytes) -> LinkMessage:
         step, attempt = _BEGIN.unpack_from(frame, HEADER_SIZE)
         step = Step(step)
         messages = _COUNT.unpack(rest)[0] if step in _WITH_COUNT or (step is Step.READING and rest) else 0
-    except (ValueError, struct.error):
+    except ValueError, struct.error:
         raise DecodeError("LINK has an unknown step or the wrong length") from None
     if step is Step.WAYS:
         return LinkMessage(step, attempt, rest)

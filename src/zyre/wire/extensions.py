@@ -17,7 +17,7 @@ from typing import Any, Final
 from zyre.config import BASE_EXTENSIONS
 from zyre.valid_names import RESERVED_PREFIX
 from zyre.version import PROTOCOL
-from zyre.wire.codec import Layout, M
+from zyre.wire.codec import Layout
 from zyre.wire.zre import HEADER_SIZE
 
 __all__ = [
@@ -58,9 +58,10 @@ def encode_extension(message: tuple[Any, ...]) -> bytes:
     return _layout_of(type(message)).encode(message)
 
 
-def decode_extension(message: type[M], frame: bytes) -> M:
+def decode_extension[M: tuple[Any, ...]](message: type[M], frame: bytes) -> M:
     """Decode the fields in the first frame of an extension's message. Raises DecodeError."""
-    decoded: M = _layout_of(message).decode(frame)
+    kind: type = message  # mypy does not know that every class is hashable
+    decoded: M = _layout_of(kind).decode(frame)
     return decoded
 
 

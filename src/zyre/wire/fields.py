@@ -9,13 +9,11 @@ from __future__ import annotations
 
 import struct
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import TypeVar
 
 from zyre.errors import DecodeError
 
 __all__ = ["Cursor", "pack_dictionary", "pack_frames", "pack_longstr", "pack_string", "pack_strings", "short_text"]
 
-T = TypeVar("T")
 
 _U16 = struct.Struct(">H")
 _U32 = struct.Struct(">I")
@@ -103,7 +101,7 @@ class Cursor:
     def number8(self, field: str) -> int:
         return int(_U64.unpack(self.raw(8, field))[0])
 
-    def value(self, take: Callable[[bytes, int], tuple[T, int]]) -> T:
+    def value[T](self, take: Callable[[bytes, int], tuple[T, int]]) -> T:
         """Read one value with ``take``, the decoding function of a ``Form`` from zyre.wire.codec."""
         value, self._position = take(self._data, self._position)
         return value

@@ -168,7 +168,7 @@ class NatsBridge(BrokerBridge):
             bridge = PeerId.parse(fields["bridge"])
             found = [PeerRecord.read(peer["uuid"], peer, bridge, self._admits) for peer in fields["peers"][:MAX_PEERS]]
             guest = str(fields.get("guest", ""))
-        except (ValueError, TypeError, KeyError, RecursionError, ZyreError):
+        except ValueError, TypeError, KeyError, RecursionError, ZyreError:
             return  # any program can publish on a server
         self._meet(guest, bridge)
         self._take_list(bridge, [record for record in found if record is not None])

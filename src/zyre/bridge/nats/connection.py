@@ -68,7 +68,7 @@ class _TolerantClient(Client):
         subject, reply = (text.decode(errors="backslashreplace").encode() for text in (subject, reply))
         try:
             await super()._process_msg(sid, subject, reply, data, headers)
-        except (ValueError, IndexError):
+        except ValueError, IndexError:
             await super()._process_msg(sid, subject, reply, data, b"")
 
 

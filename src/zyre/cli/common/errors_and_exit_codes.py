@@ -94,7 +94,7 @@ def exit_codes() -> Iterator[None]:
     """Run a command in a ``with`` block. Exceptions become an exit code and at most one message."""
     try:
         yield
-    except (KeyboardInterrupt, click.Abort):
+    except KeyboardInterrupt, click.Abort:
         # click raises Abort if the user presses Ctrl-C at a prompt.
         if sys.stderr.isatty():
             warn("")  # start a new line after the ^C that the terminal shows

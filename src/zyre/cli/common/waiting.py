@@ -7,7 +7,6 @@ import sys
 import time
 from collections.abc import Callable, Iterator
 from functools import partial
-from typing import TypeVar
 
 import zyre
 from zyre.cli.common.terminal import warn
@@ -30,7 +29,6 @@ __all__ = [
     "wait_for_all_peers",
 ]
 
-Found = TypeVar("Found")
 
 #: Default timeout, in seconds, for connecting to nodes that peers have told us about.
 _DISCOVERY_TIMEOUT = 5.0
@@ -62,7 +60,7 @@ def check_reader() -> None:
         # We want only errors, but macOS reports none unless we also register for an event.
         poll.register(sys.stdout.fileno(), select.POLLOUT)
         found = poll.poll(0)
-    except (OSError, ValueError):  # standard output is closed, or is no file
+    except OSError, ValueError:  # standard output is closed, or is no file
         return
     if found and found[0][1] & (select.POLLERR | select.POLLHUP):
         raise BrokenPipeError
@@ -109,7 +107,7 @@ def events_to_print(node: zyre.Node, deadline: float | None) -> Iterator[zyre.Ev
         check_reader()
 
 
-def wait_for(node: zyre.Node, find: Callable[[], Found | None], seconds: float) -> Found | None:
+def wait_for[Found](node: zyre.Node, find: Callable[[], Found | None], seconds: float) -> Found | None:
     """Call ``find`` after every event until it returns a result. Returns None after ``seconds``.
 
     The events themselves are lost, so this is for commands that need only the state of the node.

@@ -92,7 +92,7 @@ def dask(
         for update in machine.run(deadline_after(seconds)):
             output.result(update.kind, update.sentence, **update.details)
         _leave(machine, output.hint)
-    except (KeyboardInterrupt, SystemExit):
+    except KeyboardInterrupt, SystemExit:
         _leave(machine, output.hint)
         raise
     finally:

@@ -205,7 +205,7 @@ def _end(process: UserProgram) -> None:
             os.killpg(process.pid, number)
             process.wait(_TERMINATE_TIMEOUT)
             return
-        except (ProcessLookupError, PermissionError):
+        except ProcessLookupError, PermissionError:
             # All processes of the group have ended. macOS reports this as PermissionError.
             return
         except subprocess.TimeoutExpired:

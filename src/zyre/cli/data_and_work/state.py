@@ -257,5 +257,5 @@ def _write(
 def _read_value(text: str) -> Any:
     try:
         return read_json(text)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return text

@@ -37,7 +37,7 @@ def reports_itself(path: Path, name: str) -> bool:
         tail = read_part(path, state_of(about), max(0, about.st_size - _TAIL_BYTES), _TAIL_BYTES).decode(
             errors="replace"
         )
-    except (OSError, Changed):
+    except OSError, Changed:
         return False
     sentences = re.findall(r"(?m)^(?:~|updated:) (.+?)(?:  \(.*\))?\r?$", tail)
     records = re.findall(r'"type": "(?:changed|updated)", "time": "[^"]+", "(?:path|name)": (".+?"), ', tail)

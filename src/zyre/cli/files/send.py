@@ -53,7 +53,7 @@ def send(
             output.hint("--links sends symbolic links")
         try:
             last = follow(transfer, ", ".join(os.path.basename(os.path.abspath(path)) for path in paths), as_json)
-        except (KeyboardInterrupt, SystemExit):  # otherwise the receivers would wait for an hour
+        except KeyboardInterrupt, SystemExit:  # otherwise the receivers would wait for an hour
             transfer.cancel()
             raise
     results = transfer.results | dict.fromkeys(missed, "failed")

@@ -32,7 +32,7 @@ def _moment(context: click.Context, parameter: click.Parameter, text: str | None
     ago = re.fullmatch(r"(\d{1,9}(?:\.\d+)?) ?(s|min|m|h|d)", "1d" if text.lower() == "yesterday" else text.lower())
     try:
         return time.time() - float(ago[1]) * _UNITS[ago[2]] if ago else datetime.fromisoformat(text).timestamp()
-    except (ValueError, OverflowError, OSError):
+    except ValueError, OverflowError, OSError:
         raise click.BadParameter(f"{text!r} is no time, such as yesterday, 2h, 3d or '2026-05-01 14:30'") from None
 
 

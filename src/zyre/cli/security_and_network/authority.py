@@ -103,7 +103,7 @@ def present_name(folder: Path) -> str:
     """The current member name of this machine. Empty if it is not a member, or if its files are damaged."""
     try:
         return zyre.load_certificate(folder / NODE).metadata.get(NAME, "")
-    except (OSError, zyre.ZyreError):
+    except OSError, zyre.ZyreError:
         return ""
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import textwrap
 from collections.abc import Callable, Iterable, Sequence
-from typing import Generic, NamedTuple, TypeAlias, TypeVar
+from typing import NamedTuple, TypeAlias
 
 from rich.cells import cell_len, set_cell_size
 
@@ -12,8 +12,6 @@ from zyre.support.plain_text import safe
 from zyre.support.system.terminal_encoding import as_shown
 
 __all__ = ["Column", "Line", "Piece", "fit", "heading", "layout", "natural", "pad", "paragraph", "row", "sentence"]
-
-T = TypeVar("T")
 
 
 class Piece(NamedTuple):
@@ -26,7 +24,7 @@ class Piece(NamedTuple):
 Line: TypeAlias = tuple[Piece, ...]
 
 
-class Column(NamedTuple, Generic[T]):
+class Column[T](NamedTuple):
     """A column of a table. Columns with the highest ``rank`` are left out first if the terminal is too narrow."""
 
     title: str
@@ -64,7 +62,7 @@ def pad(text: str, width: int, *, is_text: bool = True) -> str:
     return text + space if is_text else space + text
 
 
-def layout(columns: Sequence[Column[T]], width: int) -> list[Column[T]]:
+def layout[T](columns: Sequence[Column[T]], width: int) -> list[Column[T]]:
     """Choose the columns that fit into ``width`` cells, with a space before each. Text columns share the
     spare width.
     """
@@ -81,7 +79,7 @@ def layout(columns: Sequence[Column[T]], width: int) -> list[Column[T]]:
     return shown
 
 
-def natural(columns: Sequence[Column[T]], items: Sequence[T]) -> list[Column[T]]:
+def natural[T](columns: Sequence[Column[T]], items: Sequence[T]) -> list[Column[T]]:
     """Make all columns so wide that nothing is cut, for output that does not go to a terminal."""
     return [
         column._replace(width=max(len(column.title), *(cell_len(safe(column.text(item))) for item in items)))
@@ -89,7 +87,7 @@ def natural(columns: Sequence[Column[T]], items: Sequence[T]) -> list[Column[T]]
     ]
 
 
-def row(columns: Iterable[Column[T]], item: T, style: str = "") -> Line:
+def row[T](columns: Iterable[Column[T]], item: T, style: str = "") -> Line:
     """One line of a table. ``style`` replaces the styles of the columns."""
     return tuple(
         Piece(" " + pad(column.text(item), column.width, is_text=column.is_text), style or column.style(item))
@@ -97,7 +95,7 @@ def row(columns: Iterable[Column[T]], item: T, style: str = "") -> Line:
     )
 
 
-def heading(columns: Iterable[Column[T]], sorted_by: str = "") -> Line:
+def heading[T](columns: Iterable[Column[T]], sorted_by: str = "") -> Line:
     """The titles of a table. The column by which it is sorted is green."""
     return tuple(
         Piece(

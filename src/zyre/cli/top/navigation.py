@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from enum import Enum, auto
-from typing import Final, TypeVar
+from typing import Final
 
 from zyre.cli.top.columns import GROUP_COLUMNS, SORTS, GroupEntry, groups_of, node_columns
 from zyre.cli.top.details import details
@@ -22,7 +22,6 @@ from zyre.support.plain_text import counted
 
 __all__ = ["Overview", "View"]
 
-T = TypeVar("T")
 
 #: Maximum length of the filter text, in characters.
 _MAX_FILTER_CHARS: Final = 60
@@ -248,7 +247,7 @@ class Overview:
         figures = "Counters and totals" if self.sort == "NAME" else "Order and totals"
         return f"{rows}{figures} cover only {nodes}."
 
-    def _table(self, columns: Sequence[Column[T]], items: Sequence[T], width: int, room: int) -> list[Line]:
+    def _table[T](self, columns: Sequence[Column[T]], items: Sequence[T], width: int, room: int) -> list[Line]:
         shown = layout(columns, width)
         self._page = max(1, room - 1)
         index = self._index[self.view]

@@ -28,7 +28,7 @@ def summarize(frame: bytes) -> str | None:
     try:
         header, data = split(memoryview(frame))
         return repr(json.loads(header, object_hook=lambda record: _summarize_object(record, data)))
-    except (ValueError, TypeError, LookupError, OverflowError, RecursionError, struct.error):
+    except ValueError, TypeError, LookupError, OverflowError, RecursionError, struct.error:
         return None
 
 

@@ -79,7 +79,7 @@ class GossipDiscovery(Part):
         try:
             peer = PeerId.parse(key.removeprefix(self._start))
             endpoint = Endpoint.parse(contact) if contact else None
-        except (InvalidPeer, InvalidEndpoint):
+        except InvalidPeer, InvalidEndpoint:
             return
         if endpoint is None:
             self._reported_peers.pop(peer, None)

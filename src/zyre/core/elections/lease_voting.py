@@ -160,7 +160,8 @@ class Leases(Part):
             self._polling().receive(record, frames[1], now)
 
     def timer_handlers(self) -> Mapping[type, ReportHandler]:
-        return {_ClaimTimer: self._on_due, _LeadershipExpiry: self._on_leadership_expiry}
+        handlers: dict[type, ReportHandler] = {_ClaimTimer: self._on_due, _LeadershipExpiry: self._on_leadership_expiry}
+        return handlers
 
     def leading(self, group: str, now: float = -NEVER) -> Leadership | None:
         """The leader of a group by majority vote, or else by libzyre's election. None if no leader is known.

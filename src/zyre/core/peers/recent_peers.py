@@ -4,19 +4,18 @@ peer that it has ever seen."""
 from __future__ import annotations
 
 from collections import OrderedDict
-from typing import Final, TypeVar
+from typing import Final
 
 from zyre.identity import PeerId
 
 __all__ = ["RecentPeers"]
 
-V = TypeVar("V")
 
 #: Number of peers that are remembered: the default of ``Limits.peers``.
 _MAX_PEERS: Final = 4096
 
 
-class RecentPeers(OrderedDict[PeerId, V]):
+class RecentPeers[V](OrderedDict[PeerId, V]):
     """A dict by peer that evicts its oldest entry when it is full. Use it only for values that can be obtained
     again."""
 

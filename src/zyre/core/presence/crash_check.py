@@ -60,7 +60,12 @@ class Verification(Part):
         self._depart, self._on_hello_sent = depart, on_hello_sent
 
     def report_handlers(self) -> Mapping[type, ReportHandler]:
-        return {LinkLost: self._on_lost, LinkRefused: self._on_refused, LinkAnswered: self._on_answered}
+        handlers: dict[type, ReportHandler] = {
+            LinkLost: self._on_lost,
+            LinkRefused: self._on_refused,
+            LinkAnswered: self._on_answered,
+        }
+        return handlers
 
     def timer_handlers(self) -> Mapping[type, ReportHandler]:
         return {Recheck: self._on_recheck}

@@ -70,7 +70,7 @@ def read_ticket(text: object, keys: Iterable[bytes]) -> Ticket:
         body = base64.urlsafe_b64decode(text[:_MAX_TICKET_CHARS] + "==")[:-_PROOF_SIZE]
         if any(hmac.compare_digest(_seal(body, key).encode(), text.encode()) for key in keys):
             return _decode(Cursor(body))
-    except (ValueError, DecodeError):
+    except ValueError, DecodeError:
         pass
     raise KeyRefused(f"the key is incomplete, or belongs to another cluster or to a former secret; {_REMEDY}")
 

@@ -52,7 +52,7 @@ class ByteWriter:
             sent = self._send(data, DONT_WAIT)
             if sent == len(data):
                 return True
-        except (BlockingIOError, InterruptedError):
+        except BlockingIOError, InterruptedError:
             sent = 0
         except OSError:
             self.state, sent = self.state.to(REFUSED), 0
@@ -76,7 +76,7 @@ class ByteWriter:
                 sent = self._stream.sendmsg(pieces[:_MAX_BUFFERS_PER_WRITE], (), DONT_WAIT)
                 if sent == size:
                     return True
-            except (BlockingIOError, InterruptedError):
+            except BlockingIOError, InterruptedError:
                 pass
             except OSError:
                 self.state = self.state.to(REFUSED)
@@ -91,7 +91,7 @@ class ByteWriter:
         while self.unsent:
             try:
                 self._drop_sent(self._stream.sendmsg(self._pieces(), (), DONT_WAIT))
-            except (BlockingIOError, InterruptedError):
+            except BlockingIOError, InterruptedError:
                 return False
             except OSError:
                 self.state = self.state.to(REFUSED)

@@ -61,7 +61,7 @@ class EncryptedReader(MessageReader):
                         break
                 if not has_more or left <= 0:
                     break
-        except (BlockingIOError, InterruptedError):
+        except BlockingIOError, InterruptedError:
             pass
         except Exception as error:
             log_failure("a direct connection", error)

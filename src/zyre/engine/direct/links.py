@@ -544,7 +544,7 @@ class DirectLinks:
             return self._found
         try:
             self._found = call(watcher.poll, seconds, _MAX_READY_CONNECTIONS)
-        except (OSError, ValueError):  # a signal handler has stopped the node during the wait
+        except OSError, ValueError:  # a signal handler has stopped the node during the wait
             if self._watcher is not None:
                 raise
             self._found = []
@@ -575,7 +575,7 @@ class DirectLinks:
                     self._found, self._last_skips = found, 0
                     return True
                 let_others_run()
-        except (OSError, ValueError):  # another thread has just stopped the node, and closed the watcher
+        except OSError, ValueError:  # another thread has just stopped the node, and closed the watcher
             return False
         self._skips = self._last_skips = min(2 * self._last_skips + 1, _MAX_SKIPPED_BUSY_POLLS)
         return False

@@ -155,7 +155,7 @@ class MessageReader:
                     beginning = _MAX_READ_BYTES
                 data = self._receive(self._next_read_bytes, DONT_WAIT)
             self._end(LOST)
-        except (BlockingIOError, InterruptedError):
+        except BlockingIOError, InterruptedError:
             pass
         except Exception as error:
             # After an unexpected error, give up the connection. No message is lost: the peer falls back to ZeroMQ, and
@@ -187,7 +187,7 @@ class MessageReader:
             head = data[_HEADER_SIZE:]
             try:
                 body = receive(size, how)
-            except (BlockingIOError, InterruptedError):
+            except BlockingIOError, InterruptedError:
                 body = b""
             if len(body) == size:
                 messages.append([identity, head, body])
@@ -277,7 +277,7 @@ class MessageReader:
             # LargeMessage.
             try:
                 arrived = self._receive(size, self._body_flags)
-            except (BlockingIOError, InterruptedError):
+            except BlockingIOError, InterruptedError:
                 pass
             if len(arrived) == size:
                 self._finish_large([head, arrived], messages)

@@ -68,7 +68,7 @@ class _Attempt:
         """
         try:
             data = self.socket.recv(size - len(self.arrived))
-        except (BlockingIOError, InterruptedError):
+        except BlockingIOError, InterruptedError:
             return None
         except OSError:
             data = b""

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from enum import Enum, auto
-from typing import Final, TypeVar
+from typing import Final
 
 __all__ = [
     "ACCEPTING", "ACKNOWLEDGE", "ALTERED", "CLOSED", "FREE", "FULL", "INTACT", "LOST", "NOTHING", "PUSHED", "REFUSED",
@@ -18,15 +18,13 @@ __all__ = [
     "Writing",
 ]  # fmt: skip
 
-S = TypeVar("S", bound="State")
-
 
 class State(Enum):
     """Base class of the five enumerations below. It checks their transitions."""
 
     __hash__ = object.__hash__  # faster than ``Enum.__hash__``, which is written in Python
 
-    def to(self, following: S) -> S:
+    def to[S: State](self, following: S) -> S:
         """Return the next state. Raises RuntimeError if it is a change that ``TRANSITIONS`` does not permit."""
         if following is self or following in TRANSITIONS[self]:
             return following

@@ -157,7 +157,7 @@ def read_places(path: Path, now: float) -> Places:
     try:
         with path.open("rb") as file:
             data = file.read(_MAX_FILE_BYTES)
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return {}
     read = [place for entry in _entries_in(data, path) if (place := _read_place(entry, now)) is not None]
     return dict(sorted(read, key=lambda place: -place[1][1])[:_MAX_ADDRESSES])
@@ -193,7 +193,7 @@ def _read_place(entry: Any, now: float) -> tuple[str, tuple[str, float]] | None:
         seen = min(float(seen), now)
         if endpoint.is_tcp and endpoint.is_reachable:
             return str(PeerId.parse(uuid)), (endpoint.contact, seen)
-    except (TypeError, ValueError, InvalidEndpoint, InvalidPeer):
+    except TypeError, ValueError, InvalidEndpoint, InvalidPeer:
         pass
     return None
 

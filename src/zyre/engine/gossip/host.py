@@ -13,7 +13,7 @@ import time
 from collections.abc import Callable
 from dataclasses import asdict
 from functools import partial
-from typing import Final, TypeVar, cast
+from typing import Final, cast
 
 import zmq
 
@@ -41,8 +41,6 @@ __all__ = ["FLUSH_POLL_INTERVAL", "GossipHost"]
 FLUSH_POLL_INTERVAL: Final = 0.01
 
 _log = logging.getLogger("zyre.gossip")
-
-T = TypeVar("T")
 
 
 class GossipHost:
@@ -171,7 +169,7 @@ class GossipHost:
 
     # -- commands ----------------------------------------------------------------------------------------------------
 
-    def step(self, verb: str, action: Callable[[GossipMachine, float], T]) -> T:
+    def step[T](self, verb: str, action: Callable[[GossipMachine, float], T]) -> T:
         """Call ``action`` with the state machine and the current time, under the lock, and return its result. The
         engine's background thread then performs the effects, such as sending messages. ``verb`` names the operation in
         log and error messages."""
@@ -184,7 +182,7 @@ class GossipHost:
         self._engine.call_soon(self._settle)
         return result
 
-    def ask(self, query: Callable[[GossipMachine], T]) -> T:
+    def ask[T](self, query: Callable[[GossipMachine], T]) -> T:
         """Call ``query`` with the state machine, under the lock, and return its result. ``query`` must not change
         anything."""
         with self._lock:

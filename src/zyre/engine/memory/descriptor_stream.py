@@ -48,7 +48,7 @@ class DescriptorStream:
         try:
             numbers = array("i", [descriptor.number for descriptor in descriptors])
             sent = self._socket.sendmsg(pieces, [(socket.SOL_SOCKET, socket.SCM_RIGHTS, numbers)], flags)
-        except (BlockingIOError, InterruptedError, ConnectionError):
+        except BlockingIOError, InterruptedError, ConnectionError:
             raise
         except Exception as error:
             self._on_failure(error)

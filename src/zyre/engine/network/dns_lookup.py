@@ -41,7 +41,7 @@ def look_up(host: str) -> tuple[str, ...]:
     """Return the addresses of a host name, IPv4 first. Empty if the name is unknown. This may block for seconds."""
     try:
         found = socket.getaddrinfo(host, None, type=socket.SOCK_STREAM)
-    except (OSError, UnicodeError):
+    except OSError, UnicodeError:
         return ()
     addresses = dict.fromkeys(_with_interface(*entry[4]) for entry in found)
     return tuple(sorted(addresses, key=lambda address: ":" in address))

@@ -170,5 +170,5 @@ def _ioctl(request: int, name: str, pointer: int = 0) -> bytes:
 
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as any_socket:
             return fcntl.ioctl(any_socket, request, struct.pack("16sP16x", os.fsencode(name)[:15], pointer))
-    except (ImportError, OSError):
+    except ImportError, OSError:
         return b""

@@ -66,5 +66,5 @@ def dropped_by_kernel(receiver: socket.socket) -> int:
         return 0
     try:
         return int(_MEMINFO.unpack(receiver.getsockopt(socket.SOL_SOCKET, _SO_MEMINFO, _MEMINFO.size))[-1])
-    except (OSError, struct.error):
+    except OSError, struct.error:
         return 0

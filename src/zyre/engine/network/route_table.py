@@ -51,6 +51,6 @@ def _decode(message: bytes, wanted: socket.AddressFamily) -> Route | None:
     index = values.get(_RTA_OIF) or values.get(_RTA_MULTIPATH, b"")[4:8]
     try:
         name = socket.if_indextoname(*struct.unpack("=I", index))
-    except (OSError, struct.error):  # the interface is gone, or the route has none
+    except OSError, struct.error:  # the interface is gone, or the route has none
         return None
     return Route(socket.inet_ntop(family, values[_RTA_DST]), prefix, name, protocol)

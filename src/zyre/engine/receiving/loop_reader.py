@@ -207,5 +207,5 @@ def watch_in_running_loop(descriptor: int, read: Callable[[], bool]) -> LoopRead
         return None
     try:
         return _AsyncioReader(loop, descriptor, read)
-    except (RuntimeError, NotImplementedError):  # a closed loop, or the default loop of Windows
+    except RuntimeError, NotImplementedError:  # a closed loop, or the default loop of Windows
         return None

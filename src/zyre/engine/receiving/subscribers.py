@@ -6,7 +6,7 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable
-from typing import Any, TypeVar
+from typing import Any
 
 from zyre.core.driver import Driver
 from zyre.core.host import Interceptor
@@ -16,8 +16,6 @@ from zyre.engine.receiving.event_queue import EventQueue
 from zyre.engine.receiving.inbox_reader import InboxReader
 
 __all__ = ["Subscribers"]
-
-T = TypeVar("T")
 
 
 class Subscribers:
@@ -42,7 +40,7 @@ class Subscribers:
             self._event_queue.interceptor = chained(self._event_queue.interceptor, interceptor)
         self._inbox_reader.share()
 
-    def subscribe(self, subscriber: Subscriber[T], question: Callable[[NodeMachine], T]) -> None:
+    def subscribe[T](self, subscriber: Subscriber[T], question: Callable[[NodeMachine], T]) -> None:
         """Send all events to ``subscriber`` as well as to the program.
 
         Before the first event, the subscriber gets a snapshot: the result of calling ``question`` with the state

@@ -212,7 +212,7 @@ def _has_intact_revocations(folder: Path) -> bool:
     """Whether the list of revoked keys in a directory is signed by the authority that the directory names."""
     try:
         read_revoked(folder, read_authority(folder)[1])
-    except (InvalidConfig, InvalidKey, OSError):
+    except InvalidConfig, InvalidKey, OSError:
         return False
     return True
 

@@ -154,5 +154,5 @@ async def receive(reader: asyncio.StreamReader, max_bytes: int = _MAX_MESSAGE_BY
             return await reader.readexactly(length)
     except TimeoutError:
         raise EnrolmentFailed("the other machine does not answer") from None
-    except (asyncio.IncompleteReadError, OSError):
+    except asyncio.IncompleteReadError, OSError:
         raise EnrolmentFailed("the other machine has ended the exchange") from None

@@ -133,7 +133,7 @@ class Invitation:
         self._open += 1
         try:
             await self._exchange(reader, writer)
-        except (EnrolmentFailed, DecodeError, OSError):
+        except EnrolmentFailed, DecodeError, OSError:
             pass  # any program can connect here, and wrong codes were already counted
         finally:
             self._open -= 1

@@ -238,7 +238,7 @@ class MemberProtection(Protection):
             shown = zre.decode_hello(hello).headers.get(CERTIFICATE_HEADER, "")
             certificate = parse_certificate(shown)
             credential = credential_of(certificate)
-        except (DecodeError, InvalidKey):
+        except DecodeError, InvalidKey:
             return AccessDecision("unknown key", None)
         if certificate.public_key != key:  # connections within this process (inproc) have no key
             return AccessDecision("wrong key", None)

@@ -109,7 +109,7 @@ class RosterSignatures:
             if frames[1][2:3] in _SCREENED:
                 try:
                     frames[1] = self._valid_part(frames[0][IDENTITY_SIZE:].decode(), frames[1], time.time())
-                except (DecodeError, InvalidKey):
+                except DecodeError, InvalidKey:
                     frames[1] = frames[1][:HEADER_SIZE]
 
     def _valid_part(self, sender: str, frame: bytes, now: float) -> bytes:

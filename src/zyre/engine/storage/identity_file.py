@@ -188,6 +188,6 @@ def _read(path: Path) -> tuple[PeerId, int]:
     try:
         uuid = PeerId.parse(settings.get(_UUID))
         last = int(settings.get(_INCARNATION, "0"))
-    except (InvalidPeer, ValueError):
+    except InvalidPeer, ValueError:
         raise InvalidConfig(f"{path}: {_UUID} is to be 32 hexadecimal digits, {_INCARNATION} a number") from None
     return uuid, last

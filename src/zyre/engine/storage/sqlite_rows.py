@@ -125,7 +125,7 @@ class Table:
     def is_intact(self, row: Row) -> bool:
         try:
             return bool(self.checksum(row).to_bytes(4) == row[1][16:])
-        except (struct.error, TypeError):  # SQLite allows any type in any column
+        except struct.error, TypeError:  # SQLite allows any type in any column
             return False
 
 

@@ -132,7 +132,7 @@ class SealedTables:
             self.begin()
         return self.connection.execute(query, values)
 
-    def read(self, table: Table, clauses: str = "", *values: object) -> Generator[Row, None, None]:
+    def read(self, table: Table, clauses: str = "", *values: object) -> Generator[Row]:
         """Yield the rows of a table, and verify the checksum of each. ``clauses`` is SQL to append, such as
         ORDER BY.
         """

@@ -80,7 +80,7 @@ class Connections:
         """
         try:
             descriptor = int(frame.get(_SRCFD))
-        except (zmq.ZMQError, TypeError, ValueError):
+        except zmq.ZMQError, TypeError, ValueError:
             return
         before = self._by_identity.get(identity)
         if descriptor < 0 or before == descriptor:
@@ -139,7 +139,7 @@ class Connections:
         """Remember that the sender of this message has identified itself."""
         try:
             descriptor = int(frame.get(_SRCFD))
-        except (zmq.ZMQError, TypeError, ValueError):
+        except zmq.ZMQError, TypeError, ValueError:
             return
         if self._unidentified is not None and descriptor not in self._unidentified:
             self._identified_early.add(descriptor)

@@ -83,7 +83,7 @@ class Probes:
             return LinkRefused(link) if error in _REFUSED else False
         try:
             return LinkAnswered(link) if probe.recv(1) else LinkRefused(link)
-        except (BlockingIOError, InterruptedError):
+        except BlockingIOError, InterruptedError:
             return True
         except ConnectionResetError:
             return LinkRefused(link)

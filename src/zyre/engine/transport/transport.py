@@ -368,7 +368,7 @@ class ZmqTransport:
             self._on_moved(self._locality)
         try:
             chosen, restricted = choose_within(self._config.scope, self.selection)
-        except (NoInterface, OSError):  # the process may have no file descriptors left
+        except NoInterface, OSError:  # the process may have no file descriptors left
             return
         interfaces = self._follow_routes(chosen)
         if (far_hosts := self._far_hosts(restricted)) != self._locality.far_hosts:

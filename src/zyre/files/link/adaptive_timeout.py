@@ -6,13 +6,12 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable
-from typing import Final, TypeVar
+from typing import Final
 
 from zyre.errors import RequestTimeout
 
 __all__ = ["TIMEOUT_FACTOR", "AdaptiveTimeout"]
 
-T = TypeVar("T")
 
 #: A timeout is this many times the expected reply time, because other traffic may begin to share the link.
 TIMEOUT_FACTOR: Final = 4
@@ -35,7 +34,7 @@ class AdaptiveTimeout:
     def note_reply(self, seconds: float) -> None:
         self._lengthen(TIMEOUT_FACTOR * seconds)
 
-    def request(self, send: Callable[[float], T], least: float, most: float) -> T:
+    def request[T](self, send: Callable[[float], T], least: float, most: float) -> T:
         """Call ``send`` with the current timeout, kept between ``least`` and ``most`` seconds. If the request times
         out, the timeout for the next one is doubled.
         """

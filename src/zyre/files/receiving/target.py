@@ -10,7 +10,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Final
 
 from zyre.errors import DecodeError
 from zyre.files.landing import Landing, is_here
@@ -29,7 +29,6 @@ from zyre.support.system.wide_hash import wide_hash
 
 __all__ = ["HERE", "MISSING", "REFUSED", "SIMILAR", "Target"]
 
-T = TypeVar("T")
 
 #: A transfer leaves this many bytes free for other programs, or 1 % of the disk if that is more. On a small disk, such
 #: as a memory card or a tmpfs, it leaves at most a tenth of the disk free.
@@ -277,7 +276,7 @@ class Target:
                 self.open.add(file)
                 raise
 
-    def _write(self, write: Callable[[], T]) -> T:
+    def _write[T](self, write: Callable[[], T]) -> T:
         """Call ``write``, which writes to the disk, and return its result. While the disk is full, try again every two
         seconds."""
         while True:

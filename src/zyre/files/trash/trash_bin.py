@@ -136,7 +136,7 @@ class TrashBin:
         """
         try:
             about = os.lstat(file)
-        except (FileNotFoundError, NotADirectoryError):
+        except FileNotFoundError, NotADirectoryError:
             return ""
         for is_last in (False, True) if stat.S_ISREG(about.st_mode) else ():
             try:

@@ -94,7 +94,7 @@ def _differs(value: object, original: bytes) -> bool:
     and then seem different. So confirm a difference by comparing the JSON, too."""
     try:
         return not _are_equal(value, _json.decode(original)) and _json.encode(value) != original
-    except (TypeError, ValueError, RuntimeError):
+    except TypeError, ValueError, RuntimeError:
         # The program has added something that JSON cannot encode, such as an array, or another thread is changing the
         # value right now.
         return True

@@ -11,7 +11,7 @@ import logging
 from collections import Counter, defaultdict
 from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from itertools import repeat
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from zyre.core.host import Host, Parker
 from zyre.services.copies.inspection import CONTAINERS, Copy, changed_keys, split_by_use
@@ -19,7 +19,6 @@ from zyre.support.signals import ShieldedLock
 
 __all__ = ["CopyWatcher"]
 
-T = TypeVar("T")
 
 #: Each read of a list or dict creates a copy that we watch. To bound their memory, the reading thread checks the copies
 #: and frees the unused ones, whenever the new copies outnumber the older ones by this many.
@@ -69,7 +68,7 @@ class CopyWatcher:
         self._parker: Parker | None = None
         self._is_over = False
 
-    def watch(self, key: Hashable, value: T, encoded: bytes) -> T:
+    def watch[T](self, key: Hashable, value: T, encoded: bytes) -> T:
         """Remember a value that the program has read or assigned, and return it. ``encoded`` is its JSON."""
         if type(value) in CONTAINERS and not self._is_over:
             # Add the copy before the check. If the program is assigning an object that it has read and changed, the

@@ -21,7 +21,7 @@ import threading
 import time
 from collections.abc import Callable
 from contextlib import suppress
-from typing import Final, TypeVar
+from typing import Final
 
 from zyre.errors import StoreError
 from zyre.process.forks import abandon_in_child
@@ -33,7 +33,6 @@ from zyre.support.disk.textfiles import make_folder_of
 
 __all__ = ["APPEND", "SYNC_INTERVAL", "RecordFile", "is_later_version"]
 
-T = TypeVar("T")
 
 _BINARY: Final = getattr(os, "O_BINARY", 0)
 #: Flags to open a file for ``RecordFile``.
@@ -90,7 +89,7 @@ class RecordFile:
 
     # -- opening -----------------------------------------------------------------------------------------------------
 
-    def _open(self, read: Callable[[], T]) -> T:
+    def _open[T](self, read: Callable[[], T]) -> T:
         """Lock the files, and return the result of ``read``. A missing folder is created. Raises StoreError."""
         try:
             make_folder_of(self._lock_path)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 from functools import partial
-from typing import TYPE_CHECKING, Final, TypeVar
+from typing import TYPE_CHECKING, Final
 
 from zyre.identity import PeerId
 from zyre.services.circles import circles_of
@@ -24,10 +24,8 @@ __all__ = ["BRANCH", "SharedMachine"]
 #: version number, 1.
 BRANCH: Final = b"\0"
 
-C = TypeVar("C", bound=ReplicaProtocol)
 
-
-class SharedMachine(GroupMachine[C]):
+class SharedMachine[C: ReplicaProtocol](GroupMachine[C]):
     """Routes events to the replicas of shared objects. Once the cluster has been large, each replica gets a ``Tree``,
     which receives the membership events instead, and chooses the replica's replication peers.
 

@@ -287,5 +287,5 @@ class IgnoreFile:
 def _is_valid(pattern: str) -> bool:
     try:
         return any(one.include is not None for one in GitIgnoreSpec.from_lines([pattern]).patterns)
-    except (ValueError, re.error):
+    except ValueError, re.error:
         return False

@@ -210,7 +210,7 @@ class SnapshotScheduler:
                 if not _is_repository(unit):
                     return {unit: self._disk.snapshots.take(unit, self._disk.path(unit), is_at_rest=bool(settled))}
                 return self._snapshot_of_repository(unit, known) if settled is None else self._with_pointers(settled)
-            except (Changed, FileNotFoundError):
+            except Changed, FileNotFoundError:
                 if not attempts_left or settled is not None:
                     break
         raise Changed

@@ -113,7 +113,7 @@ def _try_renameat2(source: _Path, target: _Path) -> bool:
         import ctypes
 
         renameat2 = ctypes.CDLL(None).renameat2
-    except (AttributeError, ImportError, OSError):
+    except AttributeError, ImportError, OSError:
         return False
     return bool(renameat2(_AT_FDCWD, os.fsencode(source), _AT_FDCWD, os.fsencode(target), _RENAME_NOREPLACE) == 0)
 

@@ -47,7 +47,7 @@ def inode_space(folder: str | os.PathLike[str]) -> Space | None:
     """Return the inodes of the disk with a writable ``folder``, or None if their number is unknown or has no limit."""
     try:
         disk = os.statvfs(folder)
-    except (AttributeError, OSError):  # Windows has no such call
+    except AttributeError, OSError:  # Windows has no such call
         return None
     # CephFS creates inodes on demand. It reports the existing inodes as the total, and -1 or 0 as free (Ceph pull
     # request 23323). So 0 free inodes may or may not mean that the disk is full, and we find out by creating a file.
@@ -60,7 +60,7 @@ def file_system_id(path: str) -> int:
     """Return a number that identifies the file system with ``path``. Raises OSError."""
     try:
         return os.statvfs(path).f_fsid
-    except (AttributeError, OSError):  # the device number is only a fallback, because it can change after a reboot
+    except AttributeError, OSError:  # the device number is only a fallback, because it can change after a reboot
         return os.stat(path).st_dev
 
 

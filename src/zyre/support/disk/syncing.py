@@ -36,7 +36,7 @@ def sync(descriptor: int) -> None:
         from fcntl import F_FULLFSYNC, fcntl  # type: ignore[attr-defined,unused-ignore]
 
         fcntl(descriptor, F_FULLFSYNC)
-    except (ImportError, OSError):  # another system, or a network drive that does not support it
+    except ImportError, OSError:  # another system, or a network drive that does not support it
         fsync(descriptor)
 
 

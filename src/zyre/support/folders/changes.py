@@ -77,7 +77,7 @@ def read_part(path: str | os.PathLike[str], state: State, offset: int, length: i
     wanted = max(0, min(length, state[0] - offset))
     try:
         descriptor = os.open(path, _READ)
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         raise Changed from None
     try:
         data = bytes(wanted) if _is_hole(descriptor, offset, wanted) else b""

@@ -31,7 +31,7 @@ def is_other_name(path: str | os.PathLike[str]) -> bool:
     try:
         os.lstat(path)
         return composed(name) not in map(composed, os.listdir(folder))
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return False
 
 

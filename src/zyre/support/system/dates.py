@@ -27,7 +27,7 @@ def local_time(seconds: float) -> datetime:
     moment = utc_time(seconds)
     try:
         return moment.astimezone()
-    except (OverflowError, OSError):
+    except OverflowError, OSError:
         return moment.astimezone(datetime.now().astimezone().tzinfo)
 
 

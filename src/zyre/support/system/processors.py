@@ -30,7 +30,7 @@ def usable_processors() -> int:
     """Return the number of processors that this process can keep busy. A limit of 1.5 CPUs counts as 2, as in Dask."""
     try:
         visible = len(os.sched_getaffinity(0))
-    except (AttributeError, OSError):
+    except AttributeError, OSError:
         visible = os.cpu_count() or 1
     return min(visible, container_processors() or visible)
 

@@ -14,14 +14,13 @@ import sys
 from collections.abc import Awaitable, Callable, Coroutine
 from contextlib import suppress
 from functools import partial
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 from weakref import WeakSet
 
 from zyre.support.system.socket_options import tune
 
 __all__ = ["new_windows_loop", "run_server", "stop_accepting"]
 
-_Result = TypeVar("_Result")
 
 #: Errors of Windows for a client that is gone: ERROR_NETNAME_DELETED, ERROR_CONNECTION_ABORTED, WSAENOTCONN.
 #: Wine reports ERROR_UNEXP_NET_ERR for a client that has reset its connection before the ``accept``.
@@ -33,7 +32,7 @@ there, so new connections to these sockets are accepted and closed at once.
 """
 
 
-def run_server(main: Coroutine[Any, Any, _Result]) -> _Result:
+def run_server[Result](main: Coroutine[Any, Any, Result]) -> Result:
     """Like ``asyncio.run``."""
     with asyncio.Runner(loop_factory=new_windows_loop) as runner:
         return runner.run(main)

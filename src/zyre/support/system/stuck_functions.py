@@ -13,11 +13,10 @@ import threading
 from collections.abc import Hashable, Iterable
 from itertools import dropwhile, takewhile
 from types import FrameType
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 __all__ = ["STUCK_AFTER", "Stopwatches", "place_of_task", "place_of_thread"]
 
-K = TypeVar("K", bound=Hashable)
 
 STUCK_AFTER: Final = 5.0
 """A function counts as stuck if it still runs this many seconds after its cancellation."""
@@ -27,7 +26,7 @@ _UNKNOWN: Final = "an unknown line"
 _MAX_DEPTH: Final = 1000
 
 
-class Stopwatches(Generic[K]):
+class Stopwatches[K: Hashable]:
     """Measures how long calls have been running, from the periodic checks of a watchdog. This spares the calls from
     reading the clock."""
 

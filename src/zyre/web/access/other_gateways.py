@@ -138,7 +138,7 @@ class Directory(ServiceMachine):
                     self._on_end(site, neighbour, name)
                 elif name in neighbour.proofs or len(neighbour.proofs) < MAX_LIST_ITEMS:
                     self._on_site(site, neighbour, name, places, record)
-        except (ValueError, TypeError, KeyError, OverflowError, RecursionError):
+        except ValueError, TypeError, KeyError, OverflowError, RecursionError:
             return
 
     def _on_end(self, site: ServedSite, neighbour: Neighbour, name: str) -> None:

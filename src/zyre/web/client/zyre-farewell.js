@@ -36,7 +36,7 @@ export class Farewell {
 
   /** @param {() => boolean} isBusy whether an answer is still to come */
   async wait(isBusy) {
-    for (let isAnswered = true; isAnswered && isBusy(); ) {
+    for (let isAnswered = true; isAnswered && isBusy();) {
       let timer = 0;
       isAnswered = await new Promise((resolve) => {
         timer = setTimeout(resolve, PATIENCE);

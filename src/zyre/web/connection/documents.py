@@ -98,7 +98,7 @@ class _Page:
                 if not self._frames:
                     await self._wake.wait()
             await close_socket(websocket, _TRY_AGAIN_LATER, "too slow")
-        except (WebSocketDisconnect, RuntimeError, OSError):  # the page has disconnected
+        except WebSocketDisconnect, RuntimeError, OSError:  # the page has disconnected
             pass
 
 

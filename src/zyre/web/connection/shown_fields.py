@@ -136,7 +136,7 @@ class ShownFields:
                 values.pop(name, None)
         try:
             text = json_text(values)
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             return False
         if len(text.encode()) > self._limit:
             return False

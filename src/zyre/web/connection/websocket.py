@@ -107,7 +107,7 @@ class _Exchange:
                 await connection.wait(self._direct)
                 frame = self._gateway.next_frame(self._visit, connection)
             await close_socket(self._websocket, connection.code, connection.reason)
-        except (WebSocketDisconnect, RuntimeError, OSError):  # the page has disconnected
+        except WebSocketDisconnect, RuntimeError, OSError:  # the page has disconnected
             pass
 
 
@@ -133,5 +133,5 @@ async def close_socket(websocket: WebSocket, code: int, reason: str) -> None:
     """Close a connection. If the reason is too long for a close frame, it is shortened."""
     try:
         await websocket.close(code, reason.encode()[:_MAX_CLOSE_REASON_BYTES].decode("utf-8", "ignore"))
-    except (WebSocketDisconnect, RuntimeError, OSError):  # the page has disconnected
+    except WebSocketDisconnect, RuntimeError, OSError:  # the page has disconnected
         pass

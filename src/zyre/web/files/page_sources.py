@@ -79,7 +79,7 @@ class Sources:
                 return None
             with path.open("rb") as file:
                 data = file.read(_MAX_SOURCE_BYTES)
-        except (OSError, ValueError):  # an editor replaces it at this moment, or no file can have this name
+        except OSError, ValueError:  # an editor replaces it at this moment, or no file can have this name
             return None
         try:
             text = data.decode(text_encoding(data))

@@ -201,7 +201,7 @@ class SharedFolder:
         try:
             path = place(self.folder, name)
             refuse_short_names(self.folder, path.relative_to(self.folder).as_posix())
-        except (DecodeError, ValueError):
+        except DecodeError, ValueError:
             return None
         return None if is_among(path, self.hidden) else path
 

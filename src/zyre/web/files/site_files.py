@@ -123,7 +123,7 @@ class SiteFiles(LocalFiles):
         """Return the real path of a file that is served, or an empty text."""
         try:
             found, about = self.lookup_path(str(path))
-        except (OSError, ValueError):  # a name that no file can have
+        except OSError, ValueError:  # a name that no file can have
             return ""
         return found if about is not None and os.path.isfile(found) else ""
 
@@ -150,7 +150,7 @@ class SiteFiles(LocalFiles):
         decides through links what visitors see."""
         try:
             folder, about = self.lookup_path(path)
-        except (OSError, ValueError):  # a name that no file can have
+        except OSError, ValueError:  # a name that no file can have
             raise HTTPException(404) from None
         if about is None or not os.path.isdir(folder) or os.path.exists(os.path.join(self._folder, "index.html")):
             raise HTTPException(404)

@@ -24,7 +24,7 @@ def refused(status: int, code: str, sentence: str, /, **values: object) -> Plain
     """Return the answer. ``values`` fill the placeholders of a translation."""
     try:
         header = json.dumps({"code": code, "values": values}, default=str, allow_nan=False)
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         header = ""
     if not 0 < len(header) <= _MAX_HEADER_BYTES:
         header = json.dumps({"code": code})  # the page then finds the values in the sentence

@@ -12,7 +12,7 @@ import asyncio
 import logging
 import threading
 from collections.abc import Callable
-from typing import Final, TypeVar
+from typing import Final
 
 from anyio import CapacityLimiter, to_thread
 
@@ -20,7 +20,6 @@ from zyre.support.system.stuck_functions import STUCK_AFTER, place_of_thread
 
 __all__ = ["CallThreads"]
 
-_Result = TypeVar("_Result")
 
 #: Most calls of one function that run at the same time. Further ones wait.
 _MAX_THREADS: Final = 40
@@ -38,12 +37,12 @@ class CallThreads:
         self._limiter = CapacityLimiter(_MAX_THREADS)
         self._stuck: set[int] = set()
 
-    async def run(self, function: Callable[[], _Result]) -> _Result:
+    async def run[Result](self, function: Callable[[], Result]) -> Result:
         """Call the function in a thread, and return its result."""
         loop = asyncio.get_running_loop()
         thread = 0
 
-        def call() -> _Result:
+        def call() -> Result:
             nonlocal thread
             thread = threading.get_ident()
             return function()

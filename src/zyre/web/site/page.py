@@ -9,7 +9,7 @@ from collections.abc import Callable, Mapping
 from contextlib import AbstractContextManager, ExitStack
 from functools import cached_property
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Literal, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Any, Literal, NamedTuple
 
 from zyre.errors import ZyreError
 from zyre.events import Event
@@ -33,8 +33,6 @@ if TYPE_CHECKING:
 
 __all__ = ["Caller", "Obstacle", "Page", "Refusal", "Stranger", "Surroundings"]
 
-_Function = TypeVar("_Function", bound=Callable[..., Any])
-_Entered = TypeVar("_Entered")
 
 _log = logging.getLogger("zyre")
 
@@ -201,7 +199,7 @@ class Page:
         with runner_of(self.node).use() as machine:
             return machine.strangers(self.ties)
 
-    def call(self, function: _Function) -> _Function:
+    def call[Function: Callable[..., Any]](self, function: Function) -> Function:
         """Decorate a function that pages call by its name: ``await room.call("ring", {times: 2})``.
 
         It gets a ``Caller``, and the fields as arguments. It returns a value for JSON, or the ``Path`` of a file.
@@ -252,7 +250,7 @@ class Page:
         self.on_end(thread.join)
         self.on_end(end.set)
 
-    def keep(self, context: AbstractContextManager[_Entered]) -> _Entered:
+    def keep[Entered](self, context: AbstractContextManager[Entered]) -> Entered:
         """Enter a context as ``with`` does, and leave it at the end."""
         return self._ends.enter_context(context)
 

@@ -65,7 +65,7 @@ def _nmcli(*arguments: str, timeout: float = _QUERY_TIMEOUT) -> list[str]:
             env=os.environ | {"LC_ALL": "C.UTF-8", "LANGUAGE": ""},  # states and values are translated otherwise
             check=False,
         )
-    except (OSError, subprocess.TimeoutExpired):
+    except OSError, subprocess.TimeoutExpired:
         raise NetworkError("NetworkManager does not answer") from None
     if done.returncode:
         said = re.search(r"^Error: (.*)", done.stderr.decode("utf-8", "replace"), re.MULTILINE)

@@ -185,7 +185,7 @@ class StateStore(Store):
             return
         try:
             text = json_text([*item, value])
-        except (ValueError, RecursionError):  # a defective peer has written a number such as 1e999
+        except ValueError, RecursionError:  # a defective peer has written a number such as 1e999
             value, text = None, json_text([*item, None])
         self._edition.check_age(self._group, entry.time / 1e6, self._node)
         self._put(section, key, None if flags & _BYTES else value, text)

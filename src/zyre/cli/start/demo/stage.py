@@ -6,7 +6,6 @@ from __future__ import annotations
 import queue
 import time
 from collections.abc import Callable, Iterable
-from typing import TypeVar
 
 from zyre.cli.start.demo.cast import Actor, Cast
 from zyre.cli.start.demo.chronicle import Chronicle, Report
@@ -15,7 +14,6 @@ from zyre.support.deadline import take_from
 
 __all__ = ["Expectation", "NotSeen", "Stage"]
 
-Seen = TypeVar("Seen")
 
 #: Seconds that a step may take. A slow and busy computer needs that long to start four Python interpreters.
 _STEP_TIMEOUT = 60.0
@@ -76,7 +74,7 @@ class Stage:
         """Wait for all expected events. Raises NotSeen for the first one that is missing."""
         return [self.require(look, sentence) for sentence, look in list(expectations)]
 
-    def require(self, find: Callable[[], Seen | None], sentence: str) -> Seen:
+    def require[Seen](self, find: Callable[[], Seen | None], sentence: str) -> Seen:
         """Process events until ``find`` returns a result, and return that. After the timeout, raise NotSeen with
         ``sentence`` as the description of the missing event."""
         deadline = time.monotonic() + _STEP_TIMEOUT

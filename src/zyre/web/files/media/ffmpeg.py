@@ -183,7 +183,7 @@ def _probe(path: Path, state: tuple[int, ...]) -> Media:
     text, _ = _run("ffprobe", "-loglevel", "error", "-of", "json", "-show_format", "-show_streams", *input_of(path))
     try:
         return _media(path, json.loads(text.decode("utf-8", "replace")))
-    except (ValueError, KeyError):
+    except ValueError, KeyError:
         return Media()
 
 
@@ -255,7 +255,7 @@ def packets(path: Path, intervals: str, streams: str, seconds: float) -> list[Pa
     command = ("ffprobe", "-loglevel", "quiet", "-of", "csv=p=0", *choice, *input_of(path))
     try:
         done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, timeout=seconds, check=False)
-    except (OSError, subprocess.SubprocessError):
+    except OSError, subprocess.SubprocessError:
         return None
     rows = re.findall(rb"(?m)^(-?[\d.]+),(\d+),(K?)", done.stdout)
     return [Packet(float(second), int(offset), bool(key)) for second, offset, key in rows]

@@ -52,5 +52,5 @@ def _works(encoder: str) -> bool:
     picture = bytes(_WIDTH * _HEIGHT * 3 // 2)
     try:
         return subprocess.run(command, input=picture, capture_output=True, timeout=_TRIAL_TIMEOUT).returncode == 0
-    except (OSError, subprocess.TimeoutExpired):
+    except OSError, subprocess.TimeoutExpired:
         return False

@@ -10,14 +10,13 @@ import threading
 import time
 from collections.abc import Callable
 from contextlib import suppress
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from zyre.process.exits import at_exit
 from zyre.support.system.processes import WITHOUT_CTRL_C
 
 __all__ = ["IDLE_SECONDS", "Unreadable", "close_readers", "read_apart"]
 
-_Result = TypeVar("_Result")
 
 #: Seconds for which an idle child process is kept for reuse. Starting one takes longer than reading most files.
 IDLE_SECONDS: Final = 120.0
@@ -49,7 +48,7 @@ class _Reader:
     def is_ready(self) -> bool:
         return self._process.poll() is None and time.monotonic() - self._used_at < IDLE_SECONDS
 
-    def run(self, function: Callable[..., _Result], arguments: tuple[Any, ...], seconds: float) -> _Result:
+    def run[Result](self, function: Callable[..., Result], arguments: tuple[Any, ...], seconds: float) -> Result:
         requests, answers = self._process.stdin, self._process.stdout
         assert requests is not None
         assert answers is not None
@@ -57,8 +56,8 @@ class _Reader:
         try:
             pickle.dump((function, arguments, seconds), requests)
             requests.flush()
-            answer: _Result | Unreadable = pickle.load(answers)
-        except (OSError, EOFError, pickle.UnpicklingError):
+            answer: Result | Unreadable = pickle.load(answers)
+        except OSError, EOFError, pickle.UnpicklingError:
             self.close()
             if time.monotonic() - started_at >= seconds:
                 raise Unreadable(f"it takes more than {seconds:g} s, so it is too large or damaged") from None
@@ -77,7 +76,7 @@ _slots = threading.Semaphore(_MAX_PROCESSES)
 _idle: list[_Reader] = []
 
 
-def read_apart(function: Callable[..., _Result], *arguments: Any, seconds: float = 10.0) -> _Result:
+def read_apart[Result](function: Callable[..., Result], *arguments: Any, seconds: float = 10.0) -> Result:
     """Call a module-level function in a child process, and return its result. Paths among the arguments must be
     absolute.
 

@@ -47,7 +47,7 @@ def shrink(source: Path | io.BytesIO, size: int) -> bytes:
     try:
         with _opened(source) as file, _open_reduced(file, size) as picture:
             return _small_jpeg(picture, file, size)
-    except (Image.DecompressionBombError, MemoryError):
+    except Image.DecompressionBombError, MemoryError:
         raise Unreadable("it is too large, so save it with fewer pixels") from None
     except UnidentifiedImageError:
         cause = _cause_of(source)

@@ -64,7 +64,7 @@ export class Pieces {
     const age = () => sinceQuestion() - taken;
     const view = new DataView(await answer.arrayBuffer());
     const pieces = [];
-    for (let at = 0; at < view.byteLength; ) {
+    for (let at = 0; at < view.byteLength;) {
       const sealed = new Uint8Array(view.buffer, at + HEAD, view.getUint32(at + 4));
       pieces.push({ number: view.getUint32(at), content: unseal(this.#secret, sealed), age });
       at += HEAD + sealed.length;

@@ -35,7 +35,7 @@ class Portal(Closing):
     def __init__(self, interface: str, address: str) -> None:
         try:
             self._listener = listen(address, _HTTP_PORT, interface=interface)
-        except (AddressInUse, NetworkError):
+        except AddressInUse, NetworkError:
             self._listener = listen(address, None, _SPARE_PORT, interface)
         self.port: int = self._listener.getsockname()[1]
         self.url = f"http://{address}" if self.port == _HTTP_PORT else f"http://{address}:{self.port}"

@@ -100,7 +100,7 @@ def as_webvtt(data: bytes, language: str = "", frame_rate: float = 0.0) -> str:
         return re.sub(r"<(?![/\w][^<>\n]*>)", "&lt;", text)
     try:
         subtitles = _parse(text, kind, frame_rate or _CINEMA_RATE)
-    except (ValueError, LookupError, SyntaxError, ArithmeticError, NotImplementedError):
+    except ValueError, LookupError, SyntaxError, ArithmeticError, NotImplementedError:
         raise Unreadable("it is damaged") from None
     if kind not in _WITH_COMMENTS:
         for event in subtitles:

@@ -73,7 +73,7 @@ def _seconds_of(date: str) -> float | None:
         return float(date)
     try:
         return mktime_tz(parts) if (parts := parsedate_tz(date)) else datetime.fromisoformat(date).timestamp()
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         return None
 
 

@@ -51,7 +51,7 @@ def draw_page(path: Path, index: int) -> tuple[PageText, bytes, bytes]:
             text = page.get_textpage().get_text_bounded()
             width, height = page.get_size()
             picture = page.render(scale=min(_LARGE[0] / width, _LARGE[1] / height)).to_pil()
-        except (pypdfium2.PdfiumError, ValueError, ZeroDivisionError):
+        except pypdfium2.PdfiumError, ValueError, ZeroDivisionError:
             raise Unreadable("it is damaged") from None
         large = _jpeg(picture)
         picture.thumbnail(_SMALL)

@@ -173,7 +173,7 @@ def _outcome(code: int, output: bytes, log: bytes) -> Outcome:
     for line in filter(None, log.decode(errors="replace").split("\n")):
         try:
             entry = dict(json.loads(line))
-        except (ValueError, TypeError):
+        except ValueError, TypeError:
             # rclone 1.60 writes its last lines as plain text after a timestamp, instead of as JSON.
             text += " " + line.lstrip("0123456789/: ")
             entry = {"level": "critical", "msg": text}
