@@ -163,11 +163,7 @@ class Engine:
         self.wake()
 
     def abandon(self) -> None:
-        """Close the selector in a forked child process, before its descriptor number can be reused.
-
-        A child doesn't inherit a kqueue, so the next file that it opens may get the same number. Python 3.11 would
-        close that unrelated file when it garbage-collects the selector.
-        """
+        """Close the selector in a forked child process."""
         with suppress(OSError):
             self._selector.close()
 
@@ -272,14 +268,14 @@ class Engine:
             self.urgent = None
         try:
             self._selector.unregister(descriptor)
-        except (KeyError, ValueError):
+        except KeyError, ValueError:
             pass
 
     def poke(self, descriptor: int) -> None:
         """Run the callback of a watched descriptor in the next iteration, even if the descriptor isn't readable."""
         try:
             key = self._selector.get_key(descriptor)
-        except (KeyError, ValueError):
+        except KeyError, ValueError:
             return
         self._ready[descriptor] = key.data
 

@@ -131,7 +131,7 @@ class Inbox:
         try:
             rows = json.loads(path.read_text("utf-8")).items()
             return {name: _Received(int(size), int(mtime_ns), str(digest)) for name, (size, mtime_ns, digest) in rows}
-        except (ValueError, TypeError, AttributeError, OverflowError):
+        except ValueError, TypeError, AttributeError, OverflowError:
             give_up(path, "it is no list of files", loss=_LOSS, remedy=_REMEDY)
             return {}
 
@@ -145,7 +145,7 @@ class Inbox:
         for name, received in self._received.items():
             try:
                 about = (path := self._place(name)).lstat()
-            except (OSError, DecodeError):
+            except OSError, DecodeError:
                 continue
             self._names[folded(str(path))] = name
             # Windows rounds times down to 100 ns, also in a folder that comes from another system.
@@ -337,10 +337,7 @@ class Inbox:
             raise DecodeError(f"the name {name!r} is that of a hidden file")
         if name.count("/") > MAX_FOLDER_DEPTH:
             raise DecodeError(f"it lies in over {MAX_FOLDER_DEPTH} folders")
-        try:
-            return place(self.folder, name, windows=self._forbids)
-        except RuntimeError as error:  # a loop of symbolic links, before Python 3.13
-            raise DecodeError(f"the name {name!r} cannot be used: {error}") from None
+        return place(self.folder, name, windows=self._forbids)
 
     def close(self) -> None:
         """Let another subscription use the folder. An incomplete file keeps its hidden name, and the next subscription

@@ -67,7 +67,7 @@ class Voucher(NamedTuple):
         """Raises DecodeError."""
         try:
             signer, key, signing_key, generation, signature = _VOUCHER.unpack(a2b_base64(text, strict_mode=True))
-        except (ValueError, TypeError, struct.error):
+        except ValueError, TypeError, struct.error:
             raise DecodeError("that is no voucher") from None
         if not any(key):
             raise DecodeError("the voucher has no key")
@@ -203,7 +203,7 @@ class OwnComputers:
         """The reverse of ``encode``; see ``from_record``."""
         try:
             return cls.from_record(me, json.loads(data[:MAX_LIST_BYTES]))
-        except (RecursionError, ValueError):
+        except RecursionError, ValueError:
             raise DecodeError("that is no list of computers") from None
 
     @classmethod
@@ -218,7 +218,7 @@ class OwnComputers:
             }
             names = {key: Name(float(since), text) for key, (since, text) in record["names"].items()}
             _check(removals, names.values())
-        except (AttributeError, KeyError, OverflowError, TypeError, ValueError):
+        except AttributeError, KeyError, OverflowError, TypeError, ValueError:
             raise DecodeError("that is no list of computers") from None
         return cls(me, vouchers, removals, names)
 

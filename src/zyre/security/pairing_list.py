@@ -81,6 +81,6 @@ class PairingList:
             record = json.loads(text)
             me = Computer(record["key"], bytes.fromhex(record["signing_key"]))
             friends = {key: Friend(name, frozenset(only)) for key, (name, only) in record["friends"].items()}
-        except (AttributeError, KeyError, TypeError, ValueError):
+        except AttributeError, KeyError, TypeError, ValueError:
             raise DecodeError("that is no list of pairings") from None
         return cls(OwnComputers.from_record(me, record), friends)

@@ -216,7 +216,7 @@ def _end(process: UserProgram) -> None:
 
 
 def _has_ended(process: UserProgram) -> bool:
-    if not hasattr(os, "waitid"):  # Windows, and macOS before Python 3.13
+    if not hasattr(os, "waitid"):  # Windows
         return process.poll() is not None
     try:
         return os.waitid(os.P_PID, process.pid, os.WEXITED | os.WNOHANG | os.WNOWAIT) is not None
@@ -240,5 +240,5 @@ def _waits_for_terminal(process: UserProgram) -> bool:
 def _signal_group(group: int, number: signal.Signals) -> None:
     try:
         os.killpg(group, number)
-    except (ProcessLookupError, PermissionError):  # all have ended
+    except ProcessLookupError, PermissionError:  # all have ended
         pass

@@ -68,7 +68,7 @@ class _TolerantClient(Client):
         subject, reply = (text.decode(errors="backslashreplace").encode() for text in (subject, reply))
         try:
             await super()._process_msg(sid, subject, reply, data, headers)
-        except (ValueError, IndexError):
+        except ValueError, IndexError:
             await super()._process_msg(sid, subject, reply, data, b"")
 
 
@@ -260,8 +260,7 @@ class Connection:
 
 
 async def _cancel(tasks: Collection[asyncio.Task[Any]]) -> None:
-    """Cancel tasks until they have ended. Once is not enough: the library ignores a cancellation while it flushes, and
-    so does ``asyncio.wait_for`` of Python 3.11 if its result has just arrived."""
+    """Cancel tasks until they have ended. Once is not enough: the library ignores a cancellation while it flushes."""
     while running := [task for task in tasks if task.cancel()]:
         await asyncio.wait(running, timeout=_POLL_INTERVAL)
     await asyncio.gather(*tasks, return_exceptions=True)

@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import sys
 from pathlib import Path
-from typing import TypeVar
 
 import click
 
@@ -36,7 +35,6 @@ from zyre.support.system.server_loop import run_server
 
 __all__ = ["enroll", "invite", "place_of", "port_option", "show_and_wait", "typed_code"]
 
-T = TypeVar("T")
 
 port_option = click.option(
     "--port",
@@ -81,7 +79,7 @@ def invite(
     )
 
 
-async def show_and_wait(
+async def show_and_wait[T](
     invitation: OpenInvitation[T],
     interface: str | None,
     port: int,

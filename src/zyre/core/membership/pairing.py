@@ -14,7 +14,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import replace
-from typing import Final, TypeVar
+from typing import Final
 
 from zyre.core.admission.access import AccessControl
 from zyre.core.admission.hello import IDENTITY_SIZE, ReceivedHello
@@ -32,8 +32,6 @@ from zyre.wire.security.pairing import REFUSAL, encode_redirect
 
 __all__ = ["Pairing", "with_key"]
 
-K = TypeVar("K")
-V = TypeVar("V")
 
 #: After a paired peer was last heard, no other computer may use its UUID for this many seconds. A service that is still
 #: working on the peer's last requests would otherwise send its replies to the impostor.
@@ -117,7 +115,7 @@ class Pairing(Part):
         """Whether the latest HELLO with this identity frame was answered with a redirect."""
         return identity in self._redirected
 
-    def _remember(self, table: dict[K, V], key: K, value: V) -> None:
+    def _remember[K, V](self, table: dict[K, V], key: K, value: V) -> None:
         table.pop(key, None)
         table[key] = value
         if len(table) > self._max_remembered:

@@ -197,7 +197,7 @@ def _read_greeting(fields: Any) -> tuple[Computer, str, frozenset[str]]:
         are_names = isinstance(only, list) and all(one and isinstance(one, str) for one in only)
         if is_key(key) and len(computer.signing_key) == _SIGNING_KEY_BYTES and is_member_name(name) and are_names:
             return computer, name, frozenset(only)
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         pass
     raise DecodeError("the other computer has sent no valid keys or names")
 

@@ -66,7 +66,7 @@ class PairingFolder:
         """Values that change with each change of a file. Empty if it is missing. Raises OSError if that is unknown."""
         try:
             about = os.lstat(self.path_of(name))
-        except (FileNotFoundError, NotADirectoryError):
+        except FileNotFoundError, NotADirectoryError:
             return ()
         return about.st_ino, about.st_size, about.st_mtime_ns, about.st_ctime_ns
 

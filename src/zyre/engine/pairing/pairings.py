@@ -238,7 +238,7 @@ def is_genuine(voucher: Voucher) -> bool:
 
         try:
             return is_signed(voucher.signer, voucher.signature, voucher.signed)
-        except (InvalidConfig, ValueError):
+        except InvalidConfig, ValueError:
             return False
 
 

@@ -11,7 +11,7 @@ import logging
 import os
 import re
 from functools import cache, partial
-from typing import TYPE_CHECKING, Literal, TypeVar
+from typing import TYPE_CHECKING, Literal
 
 from zyre.endpoint import Endpoint
 from zyre.errors import InvalidConfig, InvalidEndpoint, InvalidKey, InvalidType
@@ -60,12 +60,11 @@ SECURITY_VARIABLES = {
 }
 _ASSIGNMENT = r"(export\s+)?ZYRE_SECRET\s*="
 
-T = TypeVar("T")
 
 _log = logging.getLogger("zyre")
 
 
-def chosen_secret(secret: T, is_open: object, *, is_secured: bool) -> T | Literal[False]:
+def chosen_secret[T](secret: T, is_open: object, *, is_secured: bool) -> T | Literal[False]:
     """Return the argument ``secret`` of ``Node``, or False if the whole node is to be open. ``is_secured`` tells
     whether another argument secures the node. Raises InvalidType and InvalidConfig.
 

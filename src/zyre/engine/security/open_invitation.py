@@ -12,7 +12,7 @@ import secrets
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection, Iterable
 from contextlib import suppress
-from typing import Any, Final, Generic, TypeVar
+from typing import Any, Final
 
 from zyre.config import peer_ports
 from zyre.core.own_addresses import Interface
@@ -32,7 +32,6 @@ from zyre.security.invitation_codes import make_code
 
 __all__ = ["ANNOUNCE_INTERVAL", "TRIES", "OpenInvitation"]
 
-T = TypeVar("T")
 
 #: Number of wrong codes after which the invitation ends. With three attempts, an attacker guesses the code of one in
 #: 20000 invitations.
@@ -44,7 +43,7 @@ _MAX_CONNECTIONS: Final = 16
 ANNOUNCE_INTERVAL: Final = 0.5
 
 
-class OpenInvitation(ABC, Generic[T]):
+class OpenInvitation[T](ABC):
     """An invitation for one computer. A subclass says what that computer gets. Raises InvalidConfig if a library is
     missing.
 
@@ -116,7 +115,7 @@ class OpenInvitation(ABC, Generic[T]):
         self._open += 1
         try:
             await self._exchange(reader, writer)
-        except (EnrolmentFailed, DecodeError, OSError):
+        except EnrolmentFailed, DecodeError, OSError:
             pass  # any program can connect here, and wrong codes were already counted
         finally:
             self._open -= 1

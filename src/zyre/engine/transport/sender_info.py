@@ -104,5 +104,5 @@ def proven_key(frame: zmq.Frame) -> bytes:
     try:
         return str(frame.get("User-Id")).encode()
     # Connections within this process (inproc) have no encryption. Without it, the sender can set any bytes here.
-    except (zmq.ZMQError, UnicodeError):
+    except zmq.ZMQError, UnicodeError:
         return b""
