@@ -16,6 +16,7 @@ MAY_LIST = {
     "compute.worker_process": "/proc",
     "devices.keys.marks": "its own files, of which only the names count",
     "engine.network.interface_kinds": "/sys",
+    "engine.security.private_computer": "its own new keys, to give them to their user",
     "engine.transport.descriptor_budget": "/dev/fd",
     "engine.transport.tcp_options": "/proc",
     "eventlog.log_files": "its own numbered files, of which an unreadable one must not be skipped",

@@ -18,6 +18,7 @@ from zyre.support.disk.busy_files import replace_file
 from zyre.support.disk.filelock import lock, unlock
 from zyre.support.disk.textfiles import user_path
 from zyre.support.environment import from_environment
+from zyre.support.folders.changes import file_state
 from zyre.support.system.users import give_to_owner_of, user_home
 
 __all__ = ["KEY", "LIST", "PAIRINGS_VARIABLE", "PRIVATE", "PairingFolder", "folder_of_user"]
@@ -63,12 +64,15 @@ class PairingFolder:
         return os.path.join(self.path, name)
 
     def state_of(self, name: str) -> tuple[int, ...]:
-        """Values that change with each change of a file. Empty if it is missing. Raises OSError if that is unknown."""
+        return file_state(self.path_of(name))
+
+    def has(self, name: str) -> bool:
+        """Whether a file exists. Raises OSError if that is unknown."""
         try:
-            about = os.lstat(self.path_of(name))
+            os.lstat(self.path_of(name))
         except FileNotFoundError, NotADirectoryError:
-            return ()
-        return about.st_ino, about.st_size, about.st_mtime_ns, about.st_ctime_ns
+            return False
+        return True
 
     def read(self, name: str) -> str | None:
         """The text of a file, or None if it is missing. Raises OSError, and ValueError if the file is damaged."""

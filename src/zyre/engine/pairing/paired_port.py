@@ -150,6 +150,7 @@ class PairedPort:
 
     def _poll(self) -> None:
         self.alarm.set(clock.now() + _POLL_INTERVAL)
+        self.spreading.retry()
         self.pairings.refresh()
         if self.pairings.grants is not self._reported:
             self._on_change()

@@ -75,7 +75,7 @@ class Pairings:
             return
         try:
             with _lock:
-                if bool(folder.state_of(PRIVATE)) != self.is_private:
+                if folder.has(PRIVATE) != self.is_private:
                     self.is_private = not self.is_private
                     self.grants = dict(self.grants)
                 if folder.state_of(LIST) != self._state:
@@ -89,7 +89,8 @@ class Pairings:
         """Raises OSError, and ValueError if the list is damaged. The caller holds ``_lock``."""
         state, stored = folder.state_of(LIST), None
         if (text := folder.read(LIST)) is not None:
-            from zyre.security.pairing_list import PairingList  # only here, because many computers have no list
+            with delaying_forks():
+                from zyre.security.pairing_list import PairingList  # only here, because many computers have no list
 
             try:
                 stored = PairingList.decode(text)

@@ -1,6 +1,6 @@
 """Keeps the list of own computers the same on all of them.
 
-A node sends its whole list when it has changed, and when another computer's HELLO has the digest of a different list.
+A node sends its whole list when it has changed, and when another computer shows an older or different one.
 Otherwise it sends nothing. Specified in docs/reference/protocol/wire-pairing-lists.md.
 """
 
@@ -38,9 +38,12 @@ class Spreading:
         """The keys of the computers to which the list must be sent."""
         self._arrived: dict[str, bytes] = {}
         """The newest list of each computer that is not merged yet."""
+        self._answered: dict[str, int] = {}
+        """The hash of the last list of each computer to which this node has replied."""
+        self._is_blocked = False
 
     def send_soon(self, keys: Iterable[str]) -> None:
-        """Send the list to those of these computers that are the user's. The caller holds the node's lock."""
+        """Send the list to those of these computers that are the user's. This never waits."""
         if due := set(filter(self._pairings.is_other_own, keys)):
             with self._lock:
                 was_idle = not self._due
@@ -51,7 +54,14 @@ class Spreading:
     def _send(self) -> None:
         with suppress(NodeStopped, NodeNotStarted):
             if receivers := self._host.ask(self._take_receivers):
-                self._host.sending.tell(receivers, (MARK + bytes((PAIRINGS,)), self._pairings.shared_list))
+                message = MARK + bytes((PAIRINGS,)), self._pairings.shared_list
+                self._is_blocked |= bool(self._host.sending.tell(receivers, message))
+
+    def retry(self) -> None:
+        """Send the list again if a peer's queue was full. A removal must not be lost."""
+        if self._is_blocked:
+            self._is_blocked = False
+            self.send_soon(self._pairings.grants)
 
     def _take_receivers(self, machine: NodeMachine) -> list[PeerId]:
         with self._lock:
@@ -79,4 +89,7 @@ class Spreading:
             arrived, self._arrived = self._arrived, {}
         for key, shared_list in arrived.items():
             self._pairings.take_list(key, shared_list)
+            if shared_list != self._pairings.shared_list and self._answered.get(key) != hash(shared_list):
+                self._answered[key] = hash(shared_list)
+                self.send_soon([key])
         self._on_change()
