@@ -93,7 +93,7 @@ def test_a_scene_is_rendered(folder):
 
 
 @pytest.mark.full
-def test_private_computers_send_share_and_restore(folder, monkeypatch):
+def test_paired_computers_send_share_and_restore(folder, monkeypatch):
     invite, join, receive, send, share_here, share_there, *trash = LINES["own-computers"]
     here, there = folder / "desk/Photos", folder / "laptop/Pictures"
     (here / "wedding").mkdir(parents=True)
@@ -101,7 +101,7 @@ def test_private_computers_send_share_and_restore(folder, monkeypatch):
     files = ("wedding/17.jpg", "plan.txt")
     for name in files:
         (here / name).write_text("first")
-    monkeypatch.delenv("ZYRE_PRIVATE")
+    monkeypatch.delenv("ZYRE_PAIRINGS")
 
     def on(computer, line):
         monkeypatch.setenv("HOME", str(folder / computer))
