@@ -9,6 +9,7 @@ import sys
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from functools import cache
+from types import SimpleNamespace
 
 import pytest
 
@@ -21,6 +22,7 @@ from zyre.engine.security.enrolment import EnrolmentFailed
 from zyre.engine.security.signing import signing_key_of
 from zyre.security.grants import PAIRED, Grant
 from zyre.security.own_computers import Voucher
+from zyre.services.trust import pairing_advice
 
 needs_root = pytest.mark.skipif(not hasattr(os, "geteuid") or os.geteuid() != 0, reason="only root can give files away")
 
@@ -255,6 +257,7 @@ def test_without_a_writable_home_only_this_process_has_the_key(tmp_path, monkeyp
     monkeypatch.setenv("ZYRE_PAIRINGS", str(tmp_path / "file/folder"))
     pairings = shared_pairings()
     assert (pairings is shared_pairings(), len(pairings.grants), "ZYRE_PAIRINGS" in pairings.problem) == (True, 1, True)
+    assert "ZYRE_PAIRINGS" in pairing_advice([SimpleNamespace(name="server")])
     with pytest.raises(zyre.StoreError, match="no key can be kept"):
         pairings.set_private(True)
 

@@ -36,4 +36,7 @@ def pairing_advice(peers: Iterable[Peer]) -> str:
     if not names:
         return ""
     listed = ", ".join(names[:3]) + (f" and {len(names) - 3} more" if len(names) > 3 else "")
-    return f"{listed} {'is' if len(names) == 1 else 'are'} here but not paired; run `zyre pair` on both"
+    from zyre.engine.pairing.pairings import known_problem  # only here, because it loads libzmq
+
+    remedy = known_problem() or "run `zyre pair` on both"
+    return f"{listed} {'is' if len(names) == 1 else 'are'} here but not paired; {remedy}"

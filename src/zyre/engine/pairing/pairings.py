@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from zyre.security.own_computers import OwnComputers, Voucher
     from zyre.security.pairing_list import PairingList
 
-__all__ = ["Pairings", "is_genuine", "shared_pairings"]
+__all__ = ["Pairings", "is_genuine", "known_problem", "shared_pairings"]
 
 _PAIR_AGAIN: Final = "Run 'zyre pair' here and on one of your other computers"
 _OTHER_FOLDER: Final = f"Let {PAIRINGS_VARIABLE} name a folder that this user can write"
@@ -293,6 +293,13 @@ def shared_pairings() -> Pairings:
         shared = _shared[place]
     shared.refresh()
     return shared
+
+
+def known_problem() -> str:
+    """The ``problem`` of the present user's pairings. Empty if no node has read them."""
+    folder = folder_of_user()
+    pairings = _shared.get("" if folder is None else folder.path)
+    return "" if pairings is None else pairings.problem
 
 
 def _after_fork() -> None:
