@@ -9,6 +9,7 @@ import zyre
 from tests.cli.command import Command, run
 from tests.support.computers import meet
 from tests.support.nodes import expect, until
+from zyre.groups.gathering import Gathering
 from zyre.wire import zre
 
 
@@ -56,6 +57,16 @@ def test_running_programs_follow_on_and_off_and_a_pairing(home, computer):
         meet(here, eve)
     home.pairings.change(lambda stored: stored.without(other.pairings.keys.public))
     until(lambda: not here.peers and not eve.peers)
+
+
+def test_a_paired_computer_does_not_name_a_private_node_and_a_stranger_to_each_other(home, computer, stranger):
+    home.pair(laptop := computer())
+    here, there = home.node("here"), laptop.node("there")
+    meet(here, there)
+    home.pairings.set_private(True)
+    until(lambda: "X-PRIVATE-COMPUTER" in there.peers[here.uuid].headers)
+    meet(there, eve := stranger("eve"))
+    assert Gathering(eve, "", 2.0).wait() == Gathering(here, "", 2.0).wait() == []
 
 
 def test_a_new_computer_introduces_itself_to_a_private_one(home, computer):

@@ -72,6 +72,7 @@ from zyre.process.signals import delay_handlers_for
 from zyre.process.users import remove_user
 from zyre.roster import Peer, Roster
 from zyre.statistics import Statistics
+from zyre.wire.security.pairing import PRIVATE_HEADER
 from zyre.wire.services import PAIRINGS
 
 if TYPE_CHECKING:
@@ -453,7 +454,12 @@ class NodeHost(Host):
 
     def _report_pairings(self) -> None:
         if self.paired_port is not None and (change := self.paired_port.take_change()) is not None:
+            was_private = self.machine.trust.is_private
             self._driver.on_report(change)
+            if change.is_private and not was_private:
+                self._driver.set_header(PRIVATE_HEADER, "1")
+            elif was_private and not change.is_private:
+                self._driver.remove_header(PRIVATE_HEADER)
 
     def _follow_pairings(self) -> None:
         with self._lock:

@@ -7,6 +7,7 @@ from ipaddress import ip_address
 from typing import Final
 
 from zyre.core.membership.dialling import Dialling
+from zyre.core.membership.turned_away import may_meet
 from zyre.core.own_addresses import Interface, Locality, is_address, is_link_local, is_loopback
 from zyre.core.part import Component, Shared
 from zyre.core.peers.peer import PeerRecord
@@ -121,13 +122,15 @@ class Rules(Component):
 
         The reasons are ``absent`` (the next node is no neighbour, or the path leads back to the asker), ``hops`` (too
         many relays), ``vpn`` (a cluster without a secret would leave the LAN), and ``unpaired`` (the circuit would join
-        two networks for a stranger).
+        two networks for a stranger, or a stranger and a private node).
         """
         following = self.neighbour(path[0])
         if following is None or asker.peer in path:
             return "absent"
         if len(path) > MAX_RELAYS:
             return "hops"
+        if not may_meet(asker, self._directory.by_id.get(path[-1], following)):
+            return "unpaired"
         is_local = self._is_in_lan(asker, following) and self._is_in_lan(following, asker)
         if not (self.enters_vpns or is_local):
             return "vpn"

@@ -14,6 +14,7 @@ from typing import Final
 
 from zyre.core.beacon import FoundPeer
 from zyre.core.membership.membership import Membership
+from zyre.core.membership.turned_away import may_meet
 from zyre.core.own_addresses import Locality, is_link_local, is_loopback, without_scope
 from zyre.core.part import Handler, Part, ReportHandler, Shared
 from zyre.core.peers.peer import PeerRecord
@@ -168,7 +169,8 @@ class Introductions(Part):
     # -- answering other nodes -----------------------------------------------------------------------------------
 
     def _on_ask(self, record: PeerRecord, frames: Sequence[bytes], now: float) -> None:
-        others = (other for other in self._directory.ready() if other is not record and other.endpoint.is_tcp)
+        peers = (other for other in self._directory.ready() if other is not record and other.endpoint.is_tcp)
+        others = (other for other in peers if may_meet(other, record))
         known = [Introduced(one.peer.octets, contact) for one in others if (contact := self._contact_of(one, record))]
         if len(known) > MAX_INTRODUCED_PEERS:
             start = self._next_answer % len(known)

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Final
 
+from zyre.core.membership.turned_away import may_meet
 from zyre.core.own_addresses import is_loopback
 from zyre.core.part import Handler, Part, Shared
 from zyre.core.peers.peer import PeerRecord
@@ -84,7 +85,7 @@ class RollCalls(Part):
         group = decode_extension(RollCall, frames[1]).group
         if not record.extensions:
             return
-        peers = (one for one in self._directory.ready() if one is not record)
+        peers = (one for one in self._directory.ready() if one is not record and may_meet(one, record))
         # A paired peer may hide its membership from strangers. So unless the group is known to be public, a stranger is
         # told all paired peers, and cannot use roll calls to test its guesses at names.
         is_exact = group in self._views.of(record).groups or self._directory.trust.admits(record, "group", group)

@@ -1,4 +1,4 @@
-"""Remembers the nodes that cannot be peers, because they or this node are private and the two are not paired."""
+"""Nodes that cannot be peers, because one of the two is private and they are not paired."""
 
 from __future__ import annotations
 
@@ -6,15 +6,22 @@ from dataclasses import dataclass
 from typing import Final
 
 from zyre.core.beacon import FoundPeer
+from zyre.core.peers.peer import PeerRecord
 from zyre.core.timers import NEVER
 from zyre.identity import PeerId
+from zyre.wire.security.pairing import PRIVATE_HEADER
 
-__all__ = ["TurnedAway"]
+__all__ = ["TurnedAway", "may_meet"]
 
 #: Seconds for which such a node is not greeted again. Anybody can forge a refusal, so it must not last.
 _PAUSE: Final = 30.0
 #: After a change of the pairings, the nodes that were found within this many seconds are greeted at once.
 _RECENT: Final = 3.0
+
+
+def may_meet(one: PeerRecord, other: PeerRecord) -> bool:
+    """Whether this node may tell two of its peers of each other. If either is private, both must be own computers."""
+    return (one.paired and other.paired) or not (PRIVATE_HEADER in one.headers or PRIVATE_HEADER in other.headers)
 
 
 @dataclass(slots=True)
@@ -26,7 +33,7 @@ class Pause:
 
 
 class TurnedAway:
-    """Keeps at most ``limit`` nodes, and forgets the oldest."""
+    """The nodes that this node does not greet for a while. It keeps at most ``limit``, and forgets the oldest."""
 
     __slots__ = ("_limit", "_pauses")
 

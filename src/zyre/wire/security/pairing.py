@@ -14,6 +14,7 @@ from zyre.endpoint import KEY_AND_PORT
 __all__ = [
     "ENCRYPTED_IDENTITY",
     "PAIRING_HEADER",
+    "PRIVATE_HEADER",
     "REFUSAL",
     "Claim",
     "decode_redirect",
@@ -22,6 +23,8 @@ __all__ = [
 ]
 
 PAIRING_HEADER: Final = "X-ZYRE-PAIRING"
+#: Marks a private node. It is an ordinary header, because it can come and go while the node runs.
+PRIVATE_HEADER: Final = "X-PRIVATE-COMPUTER"
 #: The first byte of a DEALER's identity on the encrypted port; on the plain port it is 01. With different identities,
 #: a plain connection cannot displace an encrypted one.
 ENCRYPTED_IDENTITY: Final = 2
