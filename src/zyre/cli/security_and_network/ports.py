@@ -29,13 +29,17 @@ class Opening(NamedTuple):
         return str(self.first) if self.first == self.last else f"{self.first}{separator}{self.last}"
 
 
-def openings(port: int, tcp_port: int | None = None) -> tuple[Opening, ...]:
-    """The ports that nodes need if their UDP port is ``port``. ``tcp_port`` is for nodes with a fixed TCP port."""
-    among = range(tcp_port, tcp_port + 1) if tcp_port else peer_ports(port)
-    return (
-        Opening("udp", port, port, "discovery: beacons to all nodes on the network"),
-        Opening("tcp", among[0], among[-1], "messages: each node on this host takes the first free port"),
-    )
+def openings(port: int, tcp_port: int | None = None, paired_port: int | None = None) -> tuple[Opening, ...]:
+    """The ports that nodes need if their UDP port is ``port``. The other two are for nodes with fixed TCP ports."""
+    among = peer_ports(port)
+    found = [Opening("udp", port, port, "discovery: beacons to all nodes on the network")]
+    if tcp_port:
+        found.append(Opening("tcp", tcp_port, tcp_port, "messages: the node's fixed port"))
+    else:
+        found.append(Opening("tcp", among[0], among[-1], "messages: each node on this host takes two free ports"))
+    if paired_port:
+        found.append(Opening("tcp", paired_port, paired_port, "paired computers: the node's fixed encrypted port"))
+    return tuple(found)
 
 
 def _ufw(one: Opening) -> str:
@@ -85,18 +89,19 @@ def _present() -> list[str]:
 @click.command()
 @click.option("--port", type=click.IntRange(1, 65535), default=DISCOVERY_PORT, show_default=True, help="UDP port.")
 @click.option("--tcp-port", type=click.IntRange(1, 65535), help="TCP port of nodes with a fixed one.")
+@click.option("--paired-port", type=click.IntRange(1, 65535), help="Their fixed port for paired computers.")
 @click.option(
     "--firewall",
     type=click.Choice([*_FIREWALLS, "all"]),
     help="Print the commands for this firewall.  [default: all that are installed]",
 )
 @json_option
-def ports(port: int, tcp_port: int | None, firewall: str | None, as_json: bool) -> None:
+def ports(port: int, tcp_port: int | None, paired_port: int | None, firewall: str | None, as_json: bool) -> None:
     """Show which ports a firewall must open for the nodes on this host, and the commands that open them.
 
     Changes nothing.
     """
-    wanted = openings(port, tcp_port)
+    wanted = openings(port, tcp_port, paired_port)
     output = make_output(as_json)
     for one in wanted:
         output.result(
@@ -112,4 +117,7 @@ def ports(port: int, tcp_port: int | None, firewall: str | None, as_json: bool) 
         commands = firewall_commands(name, wanted)
         lines = ["", f"{name}:", *(f"    {command}" for command in commands)]
         output.result("firewall", safe_join(lines), firewall=name, commands=commands)
+    if tcp_port and not paired_port:
+        advice = "Paired computers need a second port: set NodeConfig(paired_port=...), and add --paired-port here."
+        output.hint(safe_join(["", advice]))
     output.hint(safe_join(["", "If the firewall blocks outgoing traffic, allow it to the same ports, too."]))
