@@ -135,14 +135,21 @@ COMPLAINTS: Final[Mapping[str, Complaint]] = {
     "peer-one-way": Complaint(
         "error",
         "{subject} has connected to this node, but nothing answers at {address}, the address that it tells: messages "
-        "to it are lost. In a container or behind a NAT, it must publish a port and tell the address for it.",
-        "NodeConfig(endpoint='tcp://*:5680', advertise='tcp://ADDRESS-OF-ITS-HOST:5680')    # there",
+        "to it are lost. In a container or behind a NAT, it must publish its ports and tell the address for them.",
+        "NodeConfig(endpoint='tcp://*:5680', paired_port=5681, advertise='tcp://ADDRESS-OF-ITS-HOST:5680')    # there",
     ),
     "peer-silent": Complaint(
         "error",
         "{subject} accepts connections at {address}, but sends no HELLO: it cannot connect to this computer.",
         "zyre ports    # prints the commands that admit TCP here",
     ),
+    "paired-port-blocked": Complaint(
+        "error",
+        "{subject} answers at {address}, but not at TCP port {port}, where it encrypts for paired computers. A "
+        "firewall or a port mapping lets only its first port through. NodeConfig(paired_port=...) sets the second one.",
+        "zyre ports    # run it there",
+    ),
+    "pairings-unusable": Complaint("warning", "This node cannot use its pairings: {detail}."),
     "certificate-invalid": Complaint(
         "error",
         "The certificate of this machine {detail}, so the other members of its cluster refuse it." + _IF_REMOVED,

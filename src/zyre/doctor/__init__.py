@@ -10,11 +10,12 @@ the two reports:
     survey.py        collects these lists
     computer.py      whether this computer routes, or seems to be behind a NAT
     machine.py       the protocol: requests, replies, and their forwarding by a third node; a state machine
+    proofs.py        how paired computers recognise each other without a connection
     messages.py      the encoding of these messages
     examination.py   which test datagrams an end sends, and what those that arrive mean
     probe_sockets.py the sockets of an examination
     service.py       connects all of this with a node
     consultation.py  the steps of ``zyre doctor``, with and without a peer
 
-Every node with extensions takes part when another one asks. It imports this package on the first request.
+Every node with extensions takes part when a paired one asks. It imports this package on the first request.
 """

@@ -21,14 +21,16 @@ from zyre.doctor.report import EndReport
 from zyre.doctor.sentences import BETWEEN, HERE, WALLS, finding_of, listed
 from zyre.doctor.service import RemoteDiagnosis
 from zyre.doctor.survey import survey
-from zyre.doctor.views import GUARDED, ClusterMap, Obstacle, Path
+from zyre.doctor.views import GUARDED, UNPAIRED, ClusterMap, Obstacle, Path
 from zyre.doctor.walls import with_obstacles
 from zyre.engine.doctor.examination import examine
 from zyre.engine.doctor.extra_check import check_extra
+from zyre.engine.doctor.pairing_check import check_pairing
 from zyre.engine.network.routes import own_address_toward
 from zyre.errors import UsageError
 from zyre.peer_versions import speaks_other_protocol, upgrade_notice, versions_of
 from zyre.roster import Peer
+from zyre.services.trust import pairing_advice
 
 __all__ = ["examine_cluster", "examine_with"]
 
@@ -93,6 +95,8 @@ def examine_with(service: RemoteDiagnosis, peer: str, seconds: float) -> Diagnos
     interfaces += [(link.partition("%")[2], link.partition("%")[0], "used") for link in mine.links]
     roster, theirs = service.host.roster, inquiry.theirs
     examined = [one for one in roster if one.uuid == uuid]
+    if blocked := check_pairing(service.host, {uuid}):
+        findings = (*blocked, *(one for one in findings if one.code != "paths-open"))
     findings = tuple(dict.fromkeys((*_other_versions(examined), *findings, *check_extra())))
     versions = versions_of(examined)
     # the nodes are not connected, so take the version from the other node's report
@@ -105,6 +109,12 @@ def _other_versions(peers: Iterable[Peer]) -> list[Finding]:
     """Return a finding if some of the ``peers`` are connected, but speak another protocol."""
     others = [peer for peer in peers if speaks_other_protocol(peer)]
     return [finding_of("other-version", (), others[0].name, notice=upgrade_notice(others))] if others else []
+
+
+def _unpaired(service: RemoteDiagnosis) -> list[Finding]:
+    """Return a finding if peers run on computers that are not paired with this one."""
+    peers = [peer for peer in service.host.roster.nodes if service.is_unpaired(peer) and not peer.paired_for]
+    return [finding_of("unpaired", (), peers[0].name, advice=pairing_advice(peers))] if peers else []
 
 
 def _begin(service: RemoteDiagnosis) -> None:
@@ -193,7 +203,8 @@ def examine_cluster(service: RemoteDiagnosis, seconds: float) -> Diagnosis:
     _begin(service)
     if service.describe().local or not service.host.machine.extensions:
         own, roster = examine(service.host, seconds), service.host.roster
-        return replace(own, findings=worst_first([*own, *_other_versions(roster)]), versions=versions_of(roster))
+        findings = worst_first([*own, *_other_versions(roster), *_unpaired(service)])
+        return replace(own, findings=findings, versions=versions_of(roster))
     service.station.keep_open(min(seconds, _MAX_NAT_WATCH_SECONDS))
     own = examine(service.host, seconds)
     cluster = survey(service)
@@ -205,7 +216,7 @@ def examine_cluster(service: RemoteDiagnosis, seconds: float) -> Diagnosis:
             found += [*_solitude(cluster), *_peers_apart(service, cluster)]
     found += [one for one in own if one.code != "no-broadcast" or not _has_peers_on(one.subject, cluster)]
     nodes = service.host.roster.nodes
-    findings = worst_first(_without_guesses([*found, *_other_versions(nodes), *_relayed(service)]))
+    findings = worst_first(_without_guesses([*found, *_other_versions(nodes), *_unpaired(service), *_relayed(service)]))
     return replace(own, findings=findings, peers=max(own.peers, len(nodes)), versions=versions_of(nodes))
 
 
@@ -231,7 +242,7 @@ def _missing_nodes(service: RemoteDiagnosis, cluster: ClusterMap) -> Iterator[Fi
 
 
 def _missing_node(service: RemoteDiagnosis, cluster: ClusterMap, uuid: str) -> list[Finding]:
-    is_intended = any(reason in GUARDED for reason, _ in cluster.path(uuid).obstacles)
+    is_intended = any(reason in (*GUARDED, UNPAIRED) for reason, _ in cluster.path(uuid).obstacles)
     if is_intended or not cluster.end(uuid).uuid:
         time.sleep(_SURVEY_INTERVAL)  # the node may just be starting or ending
     elif (inquiry := _inquire(service, uuid, _PATH_SECONDS, cluster.route(uuid))).has_result:

@@ -37,6 +37,7 @@ from zyre.doctor.messages import (
     name_tag,
     read_json,
 )
+from zyre.doctor.proofs import is_proof
 from zyre.doctor.report import EndReport, HostAddress, Reply
 from zyre.endpoint import Endpoint
 from zyre.engine.context import new_socket
@@ -103,7 +104,9 @@ class Inquiry:
         """Whether the user gave an address or the name of a host."""
         self._own: EndReport | None = None
         self._seen_by = ""
-        self._is_secured = self._same_secret = False
+        self._is_secured = self._same_secret = self._is_unpaired = False
+        self._proofs: dict[str, str] = {}
+        """For each address or TCP endpoint at which a paired computer has proved itself: our proof for it."""
         self._tcp = ""
         self._dealers: dict[str, zmq.Socket[bytes]] = {}
         self._sockets: deque[socket.socket] = deque()
@@ -142,6 +145,7 @@ class Inquiry:
             seen_by=self._seen_by,
             secured=self._is_secured,
             same_secret=self._same_secret,
+            unpaired=self._is_unpaired and not self._proofs,
         )
 
     @property
@@ -274,6 +278,7 @@ class Inquiry:
         peer = service.host.roster.get(known) if (known := service.find(self._peer)) is not None else None
         if peer is not None:
             self._able = peer.uuid if peer.extensions else None
+            self._is_unpaired |= service.is_unpaired(peer)
             endpoint = Endpoint.parse(peer.address)
             if endpoint.is_tcp and is_address(endpoint.host):
                 self._addresses[endpoint.host] = endpoint.port
@@ -287,9 +292,23 @@ class Inquiry:
         self._open_socket()
         self._knock(tag)
         for address, cookie in tuple(self._cookies.items()):
-            self._send(encode_letter(self._with_proof({**question, "cookie": cookie.hex()})), address)
+            self._send(encode_letter(self._request_for(address, {**question, "cookie": cookie.hex()})), address)
         if has_time and not self.mine.security and (self.theirs is None or self._is_reached_by_tcp):
             self._ask_by_tcp(question)
+
+    def _request_for(self, place: str, question: dict[str, Any]) -> dict[str, Any]:
+        """Complete a request that travels without a connection. This computer's report is left out until the node at
+        ``place`` has proved that it is paired."""
+        proofs, proof = self._service.proofs, self._proofs.get(place, "")
+        if proofs is None:
+            return self._with_proof(question)
+        request = {**question, "key": proofs.key, "proof": proof}
+        if not self._is_trusted(place):
+            del request["end"]
+        return request
+
+    def _is_trusted(self, place: str) -> bool:
+        return self._service.proofs is None or self._service.host.machine.trust.is_open or place in self._proofs
 
     def _with_proof(self, message: dict[str, Any]) -> dict[str, Any]:
         """Add to a message the proof that this node has the secret of its cluster."""
@@ -358,7 +377,7 @@ class Inquiry:
                     dealer.linger, dealer.sndhwm, dealer.ipv6 = 0, 2, ":" in address
                     dealer.connect(place)
                 try:
-                    dealer.send_multipart((QUESTION, encode_json(question)), zmq.DONTWAIT)
+                    dealer.send_multipart((QUESTION, encode_json(self._request_for(place, question))), zmq.DONTWAIT)
                 except zmq.ZMQError:  # not connected yet
                     pass
 
@@ -371,20 +390,34 @@ class Inquiry:
         for data, source in self._received():
             try:
                 if (letter := decode_letter(data)) is not None:
-                    answers.append(letter)
+                    self._on_letter(letter, source[0])
                 elif isinstance(cookie := decode_small(data), Cookie) and cookie.examination == self._id:
                     self._on_cookie(cookie, source)
             except DecodeError:
                 continue
-        for dealer in self._dealers.values():
+        for place, dealer in self._dealers.items():
             try:
-                answers.append(read_json(dealer.recv_multipart(zmq.DONTWAIT)[-1]))
+                self._on_letter(read_json(dealer.recv_multipart(zmq.DONTWAIT)[-1]), place)
             except zmq.ZMQError, DecodeError:
                 continue
             self._is_reached_by_tcp = True
         for answer in answers:
             if answer.get("answer") == self._id.hex():
                 self._on_answer(answer)
+
+    def _on_letter(self, answer: dict[str, Any], place: str) -> None:
+        """Handle a reply that has come without a connection, from an address or a TCP endpoint."""
+        proofs, key, state = self._service.proofs, answer.get("key"), answer.get("state")
+        if answer.get("answer") != self._id.hex():
+            return
+        if state == "closed" or (state != "unpaired" and self._is_trusted(place)):
+            self._on_answer(answer)
+        elif proofs is not None and is_proof(answer.get("proof"), proofs.prove(key, b"answer", self._id)):
+            with suppress(ValueError):
+                cookie = bytes.fromhex(str(answer.get("cookie")))
+                self._proofs[place] = proofs.prove(key, b"question", self._id + cookie)
+        else:
+            self._is_unpaired = True
 
     def _received(self) -> Iterator[tuple[bytes, tuple[str, int]]]:
         for one in self._sockets:

@@ -50,6 +50,8 @@ class Contact:
     secured: bool = False
     """Whether the other node has replied that it is secured. A secured node reveals nothing else to outsiders."""
     same_secret: bool = False
+    unpaired: bool = False
+    """Whether the other node is there, but one of the two computers has not paired the other."""
     path: Path = field(default_factory=Path)
 
 
@@ -395,12 +397,17 @@ def judge_alone(mine: EndReport, contact: Contact) -> tuple[Finding, ...]:
     is_stranger = mine.security == "secret" and not contact.same_secret
     if contact.secured and (is_stranger or not mine.security):
         found.append(finding_of("wrong-secret" if is_stranger else "secured-peer", (HERE, THERE), peer, **details))
+    if contact.unpaired and mine.security:
+        found.append(finding_of("open-peer", (HERE, THERE), peer, **details))
     if mine.send_error == _FIREWALL:
         what = f"UDP port {mine.port}"
         found.append(finding_of("outgoing-blocked", (HERE,), here.label, what=what, other=peer, **names))
     elif mine.hears_itself is False:
         what, cause = f"UDP port {mine.port}", cause_of((HERE,), here.label)
         found.append(finding_of("incoming-blocked", (HERE,), here.label, what=what, other=peer, cause=cause, **names))
+    if contact.unpaired and not mine.security:
+        state = "connected" if contact.connected else "not connected"
+        found.append(finding_of("not-paired", (HERE, THERE), peer, state=state, **details))
     if found:
         return tuple(found)
     secured = (finding_of("secured-alike", (), peer, **details),) if contact.secured else ()

@@ -19,7 +19,13 @@ All these messages can be source-routed over several nodes. ``route`` then lists
 hops so far, which the reply takes in reverse. A node with address rules or a scope forwards nothing. If a survey
 reaches it over several hops, it replies only that it has this restriction.
 
-A secured node takes part only for members of its cluster. Other nodes learn only that it is secured.
+A node takes part, asks and forwards only for the peers that it admits. A secured node tells other nodes only that it is
+secured. Any other node that is not open replies to a request without a connection only that it is there:
+
+    {"answer": id, "state": "unpaired"}
+
+If the request names a paired ``key``, that reply also has the node's own ``key``, a ``proof`` and a ``cookie``. The
+requester checks the proof, and only then adds its report and its own proof to the request.
 """
 
 from __future__ import annotations
@@ -43,6 +49,7 @@ from zyre.doctor.messages import (
     name_tag,
     read_json,
 )
+from zyre.doctor.proofs import PairedProofs, is_proof
 from zyre.doctor.report import EndReport, read_texts
 from zyre.doctor.views import GUARDED, View
 from zyre.errors import DecodeError, InvalidPeer
@@ -114,7 +121,8 @@ class DiagnosisMachine(ServiceMachine):
 
     ``find`` looks up a connected peer by its name, UUID or address. ``describe`` returns this node's current report
     about itself. ``key`` is the HMAC key for cookies. ``view`` returns the list of this node's peers; its argument is
-    the neighbour through which the survey arrived.
+    the neighbour through which the survey arrived. A node that is neither ``secured`` nor ``is_open`` needs ``proofs``
+    to take part with a node that is not connected.
     """
 
     service = DIAGNOSIS
@@ -130,6 +138,8 @@ class DiagnosisMachine(ServiceMachine):
         *,
         secured: bool = False,
         prove: Prover | None = None,
+        proofs: PairedProofs | None = None,
+        is_open: bool = True,
     ) -> None:
         super().__init__()
         self.tasks: list[Task] = []
@@ -152,6 +162,7 @@ class DiagnosisMachine(ServiceMachine):
         """Why this node currently neither relays nor uses relays; see ``EndReport.abstention``. Empty if it does."""
         self._tags = (ANYONE, name_tag(name), name_tag(str(identity)))
         self._secured, self._prove = secured, prove
+        self._proofs, self._is_open = proofs, is_open
         self._peers: set[PeerId] = set()
         self._jobs: dict[bytes, _Job] = {}
         self._messages = Allowance(_MAX_MESSAGES_PER_SECOND, 1.0)
@@ -160,7 +171,7 @@ class DiagnosisMachine(ServiceMachine):
     # -- connected peers ---------------------------------------------------------------------------------------------
 
     def follow(self, peers: Iterable[PeerId]) -> None:
-        """Set the list of connected peers that can take part in examinations, or forward requests."""
+        """Set the connected peers that can and may take part in examinations. Messages of others are ignored."""
         self._peers = set(peers)
 
     def ask(self, question: dict[str, Any], target: str) -> None:
@@ -177,6 +188,8 @@ class DiagnosisMachine(ServiceMachine):
         self._forward(PeerId.parse(route[0]), {**message, "route": route[1:]})
 
     def receive(self, peer: PeerId, frames: Frames, now: float) -> None:
+        if peer not in self._peers:
+            return
         is_allowed = self._messages.take(now)
         if not is_allowed and not self.answers:
             return
@@ -292,7 +305,7 @@ class DiagnosisMachine(ServiceMachine):
             elif "result" in letter:
                 self._on_result(letter)
             elif self._messages.take(now) and self._is_cookie(bytes.fromhex(str(letter["cookie"])), source, now):
-                self.datagrams.append((encode_letter(self.answer_stranger(letter, now)), source))
+                self.datagrams.append((encode_letter(self.answer_stranger(letter, now, source)), source))
         except DecodeError, KeyError, ValueError:
             pass
 
@@ -325,20 +338,39 @@ class DiagnosisMachine(ServiceMachine):
     def _is_cookie(self, cookie: bytes, source: Source, now: float) -> bool:
         return any(hmac.compare_digest(cookie, self._cookie(source, at)) for at in (now, now - _COOKIE_PERIOD))
 
-    def answer_stranger(self, question: dict[str, Any], now: float) -> dict[str, Any]:
+    def answer_stranger(self, question: dict[str, Any], now: float, source: Source = ("", 0)) -> dict[str, Any]:
         """Return the reply to a request that did not arrive over a connection between peers. Raises DecodeError.
 
         A secured node takes part only if the request proves that the sender knows the cluster's secret. Even then it
-        leaves its name, UUID and computer id out, because the reply is not encrypted.
+        leaves its name, UUID and computer id out, because the reply is not encrypted. ``source`` is the address of a
+        datagram.
         """
         if not self._is_mine(question):
             raise DecodeError("the question is for another node")
         examination = _examination(question.get("ask"))
         if not self._is_proven(question, examination):
             return {"answer": examination.hex(), "state": "closed"}
+        is_served = self._secured or (self._is_open and "end" in question) or self._is_paired(question, source, now)
+        if not is_served:
+            return self._unpaired(question, source, now)
         answer = self.answer(question, now)
         for name in ("name", "uuid", "computer") if self._secured else ():
             answer.get("end", {}).pop(name, None)
+        return answer
+
+    def _is_paired(self, question: dict[str, Any], source: Source, now: float) -> bool:
+        """Whether a request proves that it comes from a paired computer. The proof covers a cookie, so it expires."""
+        examination, key, given = _examination(question["ask"]), question.get("key"), question.get("proof")
+        return self._proofs is not None and any(
+            is_proof(given, self._proofs.prove(key, b"question", examination + self._cookie(source, at)))
+            for at in (now, now - _COOKIE_PERIOD)
+        )
+
+    def _unpaired(self, question: dict[str, Any], source: Source, now: float) -> dict[str, Any]:
+        examination = _examination(question["ask"])
+        answer = {"answer": examination.hex(), "state": "unpaired"}
+        if self._proofs is not None and (proof := self._proofs.prove(question.get("key"), b"answer", examination)):
+            answer |= {"key": self._proofs.key, "proof": proof, "cookie": self._cookie(source, now).hex()}
         return answer
 
     def _is_proven(self, message: dict[str, Any], examination: bytes) -> bool:
@@ -350,8 +382,7 @@ class DiagnosisMachine(ServiceMachine):
             return True
         proven = b"question" + examination + str(message.get("cookie", "")).encode("ascii", "replace")
         wanted = "" if self._prove is None else self._prove(proven).hex()
-        given = str(message.get("proof"))
-        return bool(wanted) and given.isascii() and hmac.compare_digest(wanted, given)
+        return is_proof(message.get("proof"), wanted)
 
 
 def _examination(text: object) -> bytes:

@@ -24,6 +24,7 @@ _JOIN: Final = "export ZYRE_JOIN={address}    # here; then restart the nodes"
 _JOIN_ME: Final = "export ZYRE_JOIN={me} ZYRE_RELAY=auto    # on both computers; then restart the nodes"
 _OPEN_RELAY: Final = "zyre ports    # run it on the nodes in between: a relay needs one more of these ports"
 _RELAY_ON: Final = "export ZYRE_RELAY=on    # on {names}; then restart the nodes"
+_PAIR: Final = "zyre pair    # on both computers"
 _BRIDGE: Final = "zyre bridge --help    # a bridge connects groups without relays"
 
 #: Codes of the findings about the network's topology ("walls"), such as a NAT or a missing route. Neither computer is
@@ -51,6 +52,11 @@ OBSTACLES: Final[Mapping[str, Complaint]] = {
         "There is no answer from {names}: relays work only between nodes with the same major version of zyre.",
         _BRIDGE,
     ),
+    "unpaired": Complaint(
+        "note",
+        "Only paired computers are relayed between two networks by {names}.",
+        "zyre pair    # on the computers at both ends and in between; or export ZYRE_RELAY=on on all of them",
+    ),
     "limit": Complaint(
         "note",
         "The limit of relayed pairs is reached on {names}: raise Limits.relayed_pairs, or add a relay.",
@@ -58,7 +64,7 @@ OBSTACLES: Final[Mapping[str, Complaint]] = {
     ),
     "vpn": Complaint(
         "note",
-        "The cluster is open, so {names} will not relay into a VPN, or across a router, unless told to.",
+        "The cluster has no secret, so {names} will not relay into a VPN, or across a router, unless told to.",
         _RELAY_ON,
     ),
     "interface": Complaint(
@@ -69,6 +75,7 @@ OBSTACLES: Final[Mapping[str, Complaint]] = {
         "Relaying is off on {names}, by ZYRE_RELAY or relay=False.",
         "export ZYRE_RELAY=auto    # on {names}; then restart the nodes",
     ),
+    "stranger": Complaint("note", "The computer of {names} is not paired, so it answers no questions.", _PAIR),
 }
 
 SENTENCES: Final[Mapping[str, Complaint]] = {
@@ -287,6 +294,13 @@ SENTENCES: Final[Mapping[str, Complaint]] = {
         "{peer} accepts connections, but answers no questions: it is another implementation, a node without "
         "extensions, or a program that is stopped or hangs. So only this end was examined.",
     ),
+    "not-paired": Complaint(
+        "warning",
+        "{peer} is here but not paired, so it only exchanges messages with this computer, and takes no part in the "
+        "examination. The nodes are {state}.",
+        _PAIR,
+    ),
+    "unpaired": Complaint("note", "{advice}. Until then, only messages pass.", _PAIR),
     "other-version": Complaint("warning", "{notice}."),
 }
 

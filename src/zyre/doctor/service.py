@@ -20,8 +20,9 @@ from zyre.doctor.examination import Examination
 from zyre.doctor.machine import DiagnosisMachine
 from zyre.doctor.messages import encode_json, name_tag, read_json
 from zyre.doctor.probe_sockets import Station
+from zyre.doctor.proofs import PairedProofs
 from zyre.doctor.report import EndReport, HostAddress
-from zyre.doctor.views import MAX_LINKS, Link, View
+from zyre.doctor.views import MAX_LINKS, UNPAIRED, Link, View
 from zyre.endpoint import Endpoint
 from zyre.engine.discovery.beacon_sockets import Datagram
 from zyre.engine.doctor.join_check import host_to_join
@@ -62,6 +63,7 @@ class RemoteDiagnosis:
             prove = getattr(runtime_of(node).protection, "prove", None)
             self._security = "certificate" if prove is None else "secret"
         self.prove = prove
+        self.proofs = None if host.paired_port is None else PairedProofs(host.paired_port.pairings)
         self.port = host.transport.beacon_port
         self.station = Station(self.port, self._on_datagram, host.forward_beacon, lambda: host.lifecycle.over)
         # All nodes on this computer share the UDP port, so one node may receive a cookie that another has issued. That
@@ -76,6 +78,8 @@ class RemoteDiagnosis:
             self.view,
             secured=bool(self._security),
             prove=prove,
+            proofs=self.proofs,
+            is_open=host.machine.trust.is_open,
         )
         self._lock = threading.Lock()
         """Protects the state machine ``_machine``. A thread that needs both this lock and the node's lock must take
@@ -126,13 +130,22 @@ class RemoteDiagnosis:
         """Return this node's report and the list of its peers, for a survey that has arrived through ``neighbour``."""
         end, peers = self.describe(), tuple(self.host.roster.nodes)[:MAX_LINKS]
         refusals = self.host.ask(lambda machine: [machine.circuits.refusal(neighbour, peer.uuid) for peer in peers])
-        links = {str(peer.uuid): _link(peer, refusal) for peer, refusal in zip(peers, refusals, strict=True)}
+        links = {str(peer.uuid): self._link(peer, refusal) for peer, refusal in zip(peers, refusals, strict=True)}
         joins = tuple(map(host_to_join, self.host.seed_addresses))
         return View(replace(end, joins=joins, hidden=self.host.ask(_nats_of_hidden_nodes)), links)
 
+    def _link(self, peer: Peer, refusal: str) -> Link:
+        host, standing = Endpoint.parse(peer.address).host[:_MAX_NAME_CHARS], UNPAIRED * self.is_unpaired(peer)
+        return Link(str(peer.uuid), name_tag(peer.name).hex(), host, str(peer.relay or ""), refusal, standing)
+
     def able_peers(self) -> Iterator[PeerId]:
-        """The peers that understand messages of services."""
-        return (peer.uuid for peer in self.host.roster.nodes if peer.extensions)
+        """The admitted peers that understand messages of services."""
+        admitted = filter(self.host.machine.trust.admits, self.host.roster.nodes)
+        return (peer.uuid for peer in admitted if peer.extensions)
+
+    def is_unpaired(self, peer: Peer) -> bool:
+        """Whether a peer would take part in examinations if its computer were paired with this one."""
+        return bool(peer.extensions) and not self.host.machine.trust.admits(peer)
 
     def has_network(self, addresses: Iterable[str]) -> bool:
         """Whether this computer has a working link over which the other node could be reached.
@@ -245,11 +258,6 @@ class RemoteDiagnosis:
 def _nats_of_hidden_nodes(machine: NodeMachine) -> tuple[str, ...]:
     pending = (one for one in machine.directory if one.state is PENDING)
     return tuple(f"{one.peer} {one.translated_from}" for one in pending if one.translated_from)
-
-
-def _link(peer: Peer, refusal: str) -> Link:
-    host = Endpoint.parse(peer.address).host[:_MAX_NAME_CHARS]
-    return Link(str(peer.uuid), name_tag(peer.name).hex(), host, str(peer.relay or ""), refusal)
 
 
 def diagnosis_of(node: ServiceNode) -> RemoteDiagnosis:

@@ -43,7 +43,7 @@ def survey(service: RemoteDiagnosis, wanted: str = "") -> ClusterMap:
     for _ in range(MAX_ROUTE_HOPS):
         views = _ask(service, found, ring)
         willing_first = sorted(views, key=lambda uuid: (bool(views[uuid].end.abstention), uuid))
-        beyond = [new for uuid in willing_first for new in found.add(uuid, views[uuid])]
+        beyond = [new for uuid in willing_first for new in found.add(uuid, views[uuid]) if not found.is_stranger(new)]
         first = found.find(wanted) if wanted else ""
         ring = sorted(beyond, key=first.__ne__)[:_MAX_QUERIED_PER_HOP]
     return found

@@ -17,13 +17,15 @@ from zyre.errors import DecodeError, InvalidPeer
 from zyre.identity import PeerId
 from zyre.wire.circuits import MAX_RELAYS
 
-__all__ = ["GUARDED", "MAX_LINKS", "ClusterMap", "Link", "Obstacle", "Path", "View"]
+__all__ = ["GUARDED", "MAX_LINKS", "UNPAIRED", "ClusterMap", "Link", "Obstacle", "Path", "View"]
 
 #: Maximum number of peers in one node's list. A longer list would not fit into a message.
 MAX_LINKS: Final = 256
 #: The values of ``EndReport.abstention`` which mean that a node restricts its peers on purpose, by address rules or a
 #: scope. Such a node forwards nothing for the doctor.
 GUARDED: Final = ("rules", "scope")
+#: As ``Link.standing``, and as ``Link.refusal``: the reporting node has not paired a computer.
+UNPAIRED: Final = "unpaired"
 
 
 class Link(NamedTuple):
@@ -38,6 +40,8 @@ class Link(NamedTuple):
     """The UUID of the node that relays this connection. Empty for a direct connection."""
     refusal: str = ""
     """Why the reporting node would not relay between this peer and the neighbour through which the survey arrived."""
+    standing: str = ""
+    """``UNPAIRED`` if the reporting node passes no questions to this peer for that reason. Otherwise empty."""
 
 
 class View(NamedTuple):
@@ -108,6 +112,10 @@ class ClusterMap:
         """The nodes that a message to ``uuid`` visits."""
         return [link.uuid for link in self.routes.get(uuid, ())]
 
+    def is_stranger(self, uuid: str) -> bool:
+        """Whether the last node on the way to ``uuid`` has not paired its computer."""
+        return uuid in self.routes and self.routes[uuid][-1].standing == UNPAIRED
+
     def label(self, uuid: str) -> str:
         """The name of a node in findings."""
         return self.end(uuid).name or f"the node {uuid[:6]}"
@@ -160,9 +168,9 @@ class ClusterMap:
     def _reasons(self, uuid: str, via: list[str]) -> dict[str, str]:
         reasons = {one: self.end(one).abstention for one in (*self.lacking(uuid), *via, uuid)}
         if uuid not in self.views and not any(reason in GUARDED for reason in reasons.values()):
-            reasons[uuid] = "plain"
+            reasons[uuid] = "stranger" if self.is_stranger(uuid) else "plain"
         for relay, onward in pairwise(self.routes[uuid]):
-            if onward.refusal in ("vpn", "limit") and not reasons.get(relay.uuid):
+            if onward.refusal in ("vpn", "limit", UNPAIRED) and not reasons.get(relay.uuid):
                 reasons[relay.uuid] = onward.refusal
         for near in self.lacking(uuid) if self.end(uuid).addresses else ():
             ends = ((near, uuid), (uuid, near))

@@ -86,6 +86,8 @@ def peer_record(peer: Peer, relay: str) -> Record:
         "link": peer.link,
         "relay": None if peer.relay is None else str(peer.relay),
         "relay_name": relay or None,
+        "paired": peer.paired,
+        "paired_for": sorted(peer.paired_for),
     }
 
 

@@ -19,6 +19,8 @@ from zyre.cli.common.output import JsonOutput
 from zyre.cli.common.terminal import say, warn
 from zyre.cli.common.waiting import deadline_after, events_until, let_others_answer, skip_events, wait_for_all_peers
 from zyre.peer_versions import upgrade_notice, version_lines, version_of, versions_of
+from zyre.services.runtime import runtime_of
+from zyre.services.trust import pairing_advice
 from zyre.support.event_json import peer_record, relay_name
 from zyre.support.plain_text import safe, safe_join
 
@@ -41,7 +43,7 @@ _MIN_COLUMN_WIDTH: Final = 16
 @seconds_option("--wait", default=1.5, help="How long to listen; nodes send one beacon per second.")
 @node_options
 def peers(settings: NodeSettings, group: str | None, wanted: str, versions: bool, wait: float, as_json: bool) -> None:
-    """List the nodes on the network: name, uuid, address, groups, headers, version, and how each was found.
+    """List the nodes on the network: name, uuid, address, pairing, groups, headers, version, and how each was found.
 
     In a large cluster, it listens until no more nodes appear. Exit code 1 if there are none.
     """
@@ -49,7 +51,7 @@ def peers(settings: NodeSettings, group: str | None, wanted: str, versions: bool
         refused = [event for event in events_until(node, deadline_after(wait)) if isinstance(event, zyre.Refused)]
         let_others_answer(node, settle=0)
         wait_for_all_peers(node, partial(skip_events, node))
-        roster = node.peers
+        roster, trust = node.peers, runtime_of(node).host.machine.trust
         members = sorted(roster if group is None else node.peers_in(group), key=lambda peer: peer.name)
     total = len(roster)
     here = [peer for peer in members if _matches(peer, wanted.strip().lower())]
@@ -67,6 +69,11 @@ def peers(settings: NodeSettings, group: str | None, wanted: str, versions: bool
             warn(f"{total:,} nodes" if len(here) == total else f"{len(here):,} of {total:,} nodes")
     if notice := upgrade_notice(here):
         warn(f"zyre: {notice}")
+    unpaired = (peer for peer in here if peer.extensions and peer.via is None and not trust.admits_to_any(peer))
+    if advice := pairing_advice(unpaired):
+        warn(f"zyre: {advice}")
+    if here and (other := next((event for event in refused if event.code == "wrong secret"), None)):
+        warn(f"zyre: the node at {other.address} was refused. {other.explanation}")
     if members and not here:
         raise NoResult(f"no node has {wanted!r} in its name, address, groups or headers")
     if not here:
@@ -89,6 +96,7 @@ def _print_table(here: list[zyre.Peer], roster: zyre.Roster, versions: bool) -> 
             "name": peer.name,
             "uuid": peer.uuid.short,
             "address": peer.address,
+            "paired": "yes" if peer.paired else ", ".join(sorted(peer.paired_for)) or "no",
             "groups": ", ".join(sorted(peer.groups)),
             "headers": ", ".join(header_texts(peer.headers)),
             "found by": peer.found_by,

@@ -92,6 +92,10 @@ class Handshake(Part):
         second HELLO from the same sender would pass unchecked.
         """
 
+    def contacted(self) -> list[PeerRecord]:
+        """All peers to which this node has sent HELLO, including those that have not answered."""
+        return list(self._membership.everyone())
+
     def report_handlers(self) -> Mapping[type, ReportHandler]:
         return {HelloFrom: self._on_hello_from, PeerJudged: self._on_judged}
 

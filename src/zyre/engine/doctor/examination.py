@@ -14,6 +14,7 @@ from zyre.engine.doctor.doctor import NetworkFacts, Reach, listen, reach, used
 from zyre.engine.doctor.extra_check import check_extra
 from zyre.engine.doctor.findings import NodeFacts, PeerFacts, judge
 from zyre.engine.doctor.join_check import SeedLookUp, judge_seeds
+from zyre.engine.doctor.pairing_check import check_pairing
 from zyre.engine.network.interfaces import (
     Selection,
     consider_interfaces,
@@ -70,11 +71,13 @@ def examine(host: NodeHost, seconds: float) -> Diagnosis:
     opened_at, opened_on = transport.opened
     statistics = host.statistics()
     own = {without_scope(one.interface.address) for one in facts.considered if not one.interface.is_loopback}
+    pairing = check_pairing(host)
+    blocked = {finding.subject for finding in pairing}
     return judge(
         facts,
         NodeFacts(
             uuid=host.machine.identity.octets,
-            peers=peers,
+            peers=tuple(one for one in peers if one.ready or one.label not in blocked),
             violations=dict(statistics.violations),
             failures=dict(statistics.failures),
             clock_step=(time.time() - opened_on) - (clock.now() - opened_at),
@@ -87,6 +90,7 @@ def examine(host: NodeHost, seconds: float) -> Diagnosis:
         (
             *judge_seeds(look_up.result(), peers, own, transport.beacon_port, facts.heard),
             *check_extra(),
+            *pairing,
         ),
     )
 
