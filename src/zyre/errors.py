@@ -84,6 +84,7 @@ __all__ = [
     "RequestTimeout",
     "PeerGone",
     "NoSuchFunction",
+    "NotPaired",
     "NoSuchService",
     "ServiceBusy",
     "ServiceError",
@@ -442,6 +443,22 @@ class NoSuchFunction(NoSuchService):
         return f"there is no function {self.service!r} {self.why}"
 
 
+class NotPaired(NoSuchFunction):
+    """A function or service was not called, because the computers are not paired. ``peer`` has refused the request; it
+    is None if no request was sent, because only strangers could offer the function.
+    """
+
+    def __init__(self, service: str, why: str, peer: object = None) -> None:
+        super().__init__(service, why)
+        self.args = (service, why, peer)
+        self.peer = peer
+
+    def __str__(self) -> str:
+        if self.peer is None:
+            return f"No paired computer offers {self.service!r}. {self.why}"
+        return f"{self.peer} has refused {self.service!r}. {self.why}"
+
+
 class ServiceBusy(CallError):
     """``peer`` refused the request, because it has reached a limit, which ``why`` names. Nothing was executed, so try
     again later, or call ``node.request`` with ``retry=True``.
@@ -487,7 +504,7 @@ class InvalidArguments(ServiceError, TypeError):
 
 class NoQuorum(CallError):
     """A request to ``group`` got too few replies: ``quorum`` is the number that was required, and ``replies`` the
-    number that arrived. ``advice`` names the members on which zyre must be upgraded.
+    number that arrived. ``advice`` names the members that must be upgraded or paired.
     """
 
     def __init__(self, service: str, group: str, quorum: int, replies: int, advice: str = "") -> None:

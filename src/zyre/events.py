@@ -12,7 +12,7 @@ Each change is reported once. Events about a peer come after its Enter and befor
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import ClassVar, Literal, TypeAlias
 
 from zyre.identity import PeerId
@@ -69,6 +69,9 @@ class Enter(FromPeer):
     """The peer's headers; read-only."""
     groups: frozenset[str] = frozenset()
     """The groups that the peer had already joined."""
+    admitted: bool = field(default=True, compare=False, repr=False, kw_only=True)
+    """Whether the peer may use this node's services, because it is paired or this node is open. Unlike
+    ``Peer.paired``, this can still be read after the peer has left."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -419,13 +422,14 @@ class _NewEnter(FromPeer):
     __slots__ = Enter.__slots__
 
     def __init__(
-        self, peer: PeerId, name: str, address: str, headers: Mapping[str, str], groups: frozenset[str]
+        self, peer: PeerId, name: str, address: str, headers: Mapping[str, str], groups: frozenset[str], admitted: bool
     ) -> None:
         self.peer = peer
         self.name = name
         self.address = address
         self.headers = headers
         self.groups = groups
+        self.admitted = admitted
         self.__class__ = Enter  # type: ignore[assignment]
 
 
@@ -442,7 +446,7 @@ class _NewJoin(FromPeer):
 
 
 #: Creates an Enter event faster than the class itself.
-new_enter: Callable[[PeerId, str, str, Mapping[str, str], frozenset[str]], Enter] = _NewEnter  # type: ignore[assignment]
+new_enter: Callable[[PeerId, str, str, Mapping[str, str], frozenset[str], bool], Enter] = _NewEnter  # type: ignore[assignment]
 #: Creates a Join event faster than the class itself.
 new_join: Callable[[PeerId, str, str], Join] = _NewJoin  # type: ignore[assignment]
 #: Creates a Whisper event faster than the class itself.

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
@@ -11,7 +11,7 @@ from zyre.errors import InvalidPeer
 from zyre.identity import PeerId, is_same_peer
 from zyre.support.plain_text import safe
 
-__all__ = ["SHARED_MEMORY", "Leadership", "Peer", "Roster"]
+__all__ = ["SHARED_MEMORY", "Leadership", "Peer", "Roster", "preferred"]
 
 
 #: Largest number of peer names in an error message.
@@ -92,6 +92,13 @@ class Peer:
 
     def _compared(self) -> tuple[object, ...]:
         return self.uuid, self.name, self.address, self.headers, self.groups, self.found_by, self.extensions
+
+
+def preferred(namesakes: Iterable[Peer]) -> tuple[Peer, ...]:
+    """Those peers of one name that the name stands for. Anybody can take any name, so paired peers come first, then
+    friends, and strangers only if there is nobody else."""
+    peers = tuple(namesakes)
+    return tuple(one for one in peers if one.paired) or tuple(one for one in peers if one.paired_for) or peers
 
 
 class Leadership(NamedTuple):
@@ -191,14 +198,15 @@ class Roster(Collection[Peer]):
 
     def identify(self, peer: object) -> PeerId:
         """Return the identity of a peer. ``peer`` may be the name of a present peer, an event, a Peer, or an identity
-        in any form. Raises InvalidPeer if it does not identify exactly one peer.
+        in any form. Raises InvalidPeer if it does not identify exactly one peer. If a paired peer and a stranger
+        have the name, it stands for the paired peer.
         """
         try:
             return PeerId.parse(peer)
         except InvalidPeer:
             if not isinstance(peer, str):
                 raise
-        named = self.named(peer)
+        named = preferred(self.named(peer))
         if len(named) == 1:
             self._identified[named[0].name] = named[0].uuid
             return named[0].uuid

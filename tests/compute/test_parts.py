@@ -319,7 +319,7 @@ def test_without_the_extra_the_error_says_how_to_install_it(monkeypatch: pytest.
 
 @pytest.mark.slow
 def test_an_open_cluster_is_refused_with_the_commands_that_protect_it() -> None:
-    code, lines, error = run("dask", "--interface", "lo")
+    code, lines, error = run("dask", "--interface", "lo", "--open")
     assert (code, lines) == (2, [])
-    assert "zyre keys secret ~/.zyre-secret" in error
+    assert "zyre pair" in error
     assert "zyre dask --scope host" in error

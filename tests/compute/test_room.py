@@ -299,7 +299,7 @@ def test_the_example_of_the_manual_runs_on_one_computer_without_a_secret(monkeyp
     monkeypatch.setenv("ZYRE_SCOPE", "host")
     with Machine("one") as one:
         address = one.wait_for("scheduling")["address"]
-        assert address.startswith("tcp://127.0.0.1:57"), "a port of the range that 'zyre ports' shows"
+        assert address.startswith("tls://127.0.0.1:57"), "a port of the range that 'zyre ports' shows"
         assert run_program(EXAMPLE) == "17984 primes\n"
         assert one.end() == 130
 

@@ -24,7 +24,7 @@ def answer_without_certificate(address):
 
 
 def test_each_port_of_dask_in_the_network_demands_a_certificate(port):
-    with Machine("one", "--port", str(port), ZYRE_INTERFACE="va", ZYRE_SECRET="a secret of this room") as machine:
+    with Machine("one", "--port", str(port), ZYRE_INTERFACE="va") as machine:
         machine.wait_for("working")
         ports = [
             connection.laddr.port

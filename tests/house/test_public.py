@@ -41,7 +41,7 @@ PUBLIC = {
     "IdentityInUse", "PeerTimeout", "BarrierBroken", "GroupTimeout", "LockTimeout", "DecodeError", "GossipClosed",
     "InternalError", "ForkedNodeError", "ObjectClosed", "PlainPeer", "StoreError",
     "CallError", "RequestTimeout", "PeerGone", "NoSuchService", "ServiceBusy", "ServiceError", "NoQuorum",
-    "NoSuchFunction", "InvalidArguments",
+    "NoSuchFunction", "NotPaired", "InvalidArguments",
     "JobFailed", "JobCancelled", "JobTimeout", "StateError", "MapClosed", "NoMajority",
     "AccessRefused", "AddressNotAvailable", "ContextTerminated", "EndpointNotFound", "HostUnreachable",
     "InvalidMessage", "InvalidOption", "NoIOThread", "NoSuchInterface", "NotSupported", "PathNotUsable", "SocketClosed",

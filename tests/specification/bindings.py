@@ -13,6 +13,7 @@ from typing import NamedTuple, get_args, get_origin, get_type_hints
 
 from zyre.core.newest import wire as newest
 from zyre.core.ways import wire as ways
+from zyre.functions import wire as functions
 from zyre.identity import PeerId
 from zyre.requests import wire as calls
 from zyre.security import credential
@@ -366,6 +367,9 @@ BINDINGS = {
     ),
     "NEWEST-NOTICE": extension(newest.NOTICE, newest.Notice),
     "GOT": extension(newest.GOT, newest.Got),
+    # wire-functions.md
+    "FUNCTIONS-QUESTION": Binding(lambda _: functions.QUESTION, list, tuple),
+    "FUNCTIONS-REFUSAL": Binding(lambda _: functions.REFUSAL, list, tuple),
     # wire-services.md
     "GUESTS": with_content(guest(guests.Guests), 2),
     "GUEST": frame(of(guests.GuestState), guests.GUEST.encode, guests.GUEST.decode),

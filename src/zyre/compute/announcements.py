@@ -15,7 +15,8 @@ from zyre.config import DISCOVERY_PORT
 from zyre.endpoint import Endpoint
 from zyre.errors import InvalidConfig, InvalidEndpoint
 from zyre.identity import PeerId
-from zyre.roster import Peer
+from zyre.roster import Peer, Roster
+from zyre.services.runtime import ServiceNode, runtime_of
 from zyre.support.installation import how_to_install
 from zyre.support.system.command_lines import quote
 from zyre.valid_names import check_cluster
@@ -31,6 +32,7 @@ __all__ = [
     "Scheduler",
     "Versions",
     "choose",
+    "members_of",
     "new_identity",
     "schedulers",
 ]
@@ -129,6 +131,12 @@ class Scheduler(NamedTuple):
     """The address at which this machine reaches the scheduler, such as ``tls://192.168.1.7:5701``."""
     versions: Versions
     dashboard: str = ""
+
+
+def members_of(node: ServiceNode) -> Roster:
+    """The other members of the Dask cluster. Its tasks can do anything, so friends and strangers do not count."""
+    admits = runtime_of(node).host.machine.trust.admits
+    return Roster({peer.uuid: peer for peer in node.peers.in_group(GROUP) if admits(peer)})
 
 
 def schedulers(peers: Iterable[Peer]) -> list[Scheduler]:

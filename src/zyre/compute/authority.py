@@ -1,7 +1,7 @@
 """TLS certificates for Dask's processes, signed by a certificate authority (CA) that all machines of a cluster share.
 
-If the cluster has a secret, each node derives the CA's key from it, so no key is exchanged. In other secured clusters,
-the scheduler's node has a random key, and gives it to its peers over their encrypted connection.
+If the cluster has a secret, each node derives the CA's key from it, so no key is exchanged. Otherwise, the
+scheduler's node has a random key, and gives it to its paired peers over their encrypted connection.
 """
 
 from __future__ import annotations

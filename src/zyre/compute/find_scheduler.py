@@ -7,7 +7,7 @@ from collections.abc import AsyncIterator
 from dataclasses import dataclass
 from typing import Any, Final
 
-from zyre.compute.announcements import GROUP, Place, Scheduler, choose, schedulers
+from zyre.compute.announcements import GROUP, Place, Scheduler, choose, members_of, schedulers
 from zyre.compute.authority import KEY_SIZE, Authority, secrets_given
 from zyre.config import DISCOVERY_PORT
 from zyre.errors import RecvTimeout
@@ -15,6 +15,7 @@ from zyre.events import Refused
 from zyre.node.async_node import AsyncNode
 from zyre.peer_versions import upgrade_advice
 from zyre.services.runtime import runtime_of
+from zyre.services.trust import pairing_advice
 from zyre.support.system.command_lines import quote
 
 __all__ = ["KEY_SERVICE", "Access", "Finder"]
@@ -38,8 +39,8 @@ class Access:
     timeout: float | None = None
 
     def make_node(self) -> AsyncNode:
-        """Create a node that can find the scheduler. Without security, only schedulers on this computer can be used, so
-        the node looks for no others.
+        """Create a node that can find the scheduler. An open node would trust every scheduler, so it looks only on this
+        computer.
         """
         arguments: dict[str, Any] = {
             "port": self.place.port,
@@ -51,7 +52,7 @@ class Access:
         }
         name = f"client@{socket.gethostname()}"
         node = AsyncNode(name, **arguments)
-        if not node.public_key:
+        if runtime_of(node).host.machine.trust.is_open:
             node = AsyncNode(name, scope="host", **arguments)
         runtime_of(node).host.allow_namesakes()
         return node
@@ -84,7 +85,7 @@ class Finder:
         connect may succeed later. Waits while there is no scheduler. The caller ends the loop.
         """
         while True:
-            scheduler = choose(schedulers(self._node.peers_in(GROUP)))
+            scheduler = choose(schedulers(members_of(self._node)))
             if scheduler is not None:
                 yield scheduler
             try:
@@ -117,14 +118,17 @@ class Finder:
             return f"a node at {self._refused.address} was refused: {self._refused.explanation}"
         if advice := upgrade_advice(self._node.peers_in(GROUP)):
             return f"found no scheduler{advice}"
+        members = members_of(self._node)
+        if advice := pairing_advice(peer for peer in self._node.peers_in(GROUP) if peer.uuid not in members):
+            return f"no paired computer runs a scheduler. {advice}"
         place, command = self._access.place, "zyre dask"
         if place.cluster:
             command += f" --cluster {quote(place.cluster)}"
         if place.port != DISCOVERY_PORT:
             command += f" --port {place.port}"
-        if self._node.public_key:
+        if not runtime_of(self._node).host.machine.trust.is_open:
             return f"found no scheduler. On the machines that are to compute, run: {command}"
         return (
-            f"found no scheduler on this computer. Run: {command} --scope host (to use other computers, give this "
-            "program their secret, too: export ZYRE_SECRET_FILE=...)"
+            f"found no scheduler on this computer. Run: {command} --scope host (to use other computers, unset "
+            "ZYRE_OPEN, and pair them with `zyre pair`)"
         )

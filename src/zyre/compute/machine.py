@@ -29,6 +29,7 @@ from zyre.compute.announcements import (
     Scheduler,
     Versions,
     choose,
+    members_of,
     schedulers,
 )
 from zyre.compute.authority import KEY_SIZE, Authority
@@ -40,13 +41,14 @@ from zyre.core.own_addresses import is_address
 from zyre.endpoint import Endpoint
 from zyre.engine.network.interfaces import has_carrier, list_interfaces, selected
 from zyre.errors import CallError, NetworkError, NodeStopped
-from zyre.events import Exit, NetworkChanged, Refused
+from zyre.events import Exit, NetworkChanged, Refused, Updated
 from zyre.identity import PeerId
 from zyre.node import Node
 from zyre.peer_versions import speaks_other_protocol, upgrade_notice
 from zyre.requests.values import Request
 from zyre.roster import Roster
 from zyre.services.runtime import runtime_of
+from zyre.services.trust import pairing_advice
 from zyre.support.deadline import take_from
 from zyre.support.plain_text import counted
 from zyre.support.system.processors import container_memory, usable_processors
@@ -57,6 +59,8 @@ __all__ = ["Machine", "News", "Settings", "cores_for_work", "divide", "memory_sh
 _CANDIDACY_DELAY: Final = 1.0
 #: Seconds until we retry, if the scheduler's node has not given us the key of the certificate authority.
 _KEY_RETRY_INTERVAL: Final = 1.0
+#: Seconds between two checks whether the user has removed a paired computer.
+_PAIRINGS_POLL_INTERVAL: Final = 1.0
 #: When the scheduler has to shut down, running tasks get this many seconds to finish.
 _FINISH_TIMEOUT: Final = 30.0
 #: Time limit in seconds for a process to end.
@@ -133,12 +137,15 @@ class Machine:
 
     def __init__(self, node: Node, settings: Settings, authority: Authority | None) -> None:
         """``node`` must not be started yet. ``authority`` is the certificate authority derived from the cluster's
-        secret. Pass None if there is no secret: in an encrypted cluster, the machines then share a random key.
+        secret. Pass None if there is no secret: unless the node is open, the machines then share a random key.
         """
         self._node = node
         self._settings = settings
         self._derived = authority
-        self._random = Authority(os.urandom(KEY_SIZE)) if node.public_key and authority is None else None
+        self._trust = runtime_of(node).host.machine.trust
+        self._random = Authority(os.urandom(KEY_SIZE)) if authority is None and not self._trust.is_open else None
+        self._paired: set[str] = set()
+        """The keys of the computers that may know ``_random``."""
         self._security: tuple[Authority | None, dict[str, Any]] = (None, {})
         self._name = node.name.removeprefix("dask@")
         self._versions = Versions.here()
@@ -174,7 +181,7 @@ class Machine:
     @property
     def schedules_for_others(self) -> bool:
         """Whether this machine runs the scheduler that other machines use."""
-        return self._own is not None and any(VERSIONS_HEADER in peer.headers for peer in self._node.peers_in(GROUP))
+        return self._own is not None and any(VERSIONS_HEADER in peer.headers for peer in members_of(self._node))
 
     # -- start and stop --------------------------------------------------------------------------------------------
 
@@ -197,6 +204,8 @@ class Machine:
             yield from self._next(deadline)
 
     def _enter(self) -> None:
+        for name in (VERSIONS_HEADER, SCHEDULER_HEADER, DASHBOARD_HEADER):
+            runtime_of(self._node).host.restrict_header(name)
         self._node.headers[VERSIONS_HEADER] = str(self._versions)
         if self._random is not None:
             self._node.service(KEY_SERVICE)(self._give_key)
@@ -215,8 +224,9 @@ class Machine:
     def _next(self, deadline: float | None) -> Iterator[News]:
         """Wait for one event or for the timer, handle the event, and yield the resulting status updates."""
         times = [moment for moment in (deadline, self._wake_at) if moment is not None]
+        wait = min([_PAIRINGS_POLL_INTERVAL, *(moment - time.monotonic() for moment in times)])
         try:
-            source, report = take_from(self._events, min(times) - time.monotonic() if times else None)
+            source, report = take_from(self._events, wait)
         except queue.Empty:
             if self._wake_at is not None and self._wake_at <= time.monotonic():
                 self._wake_at = None
@@ -225,6 +235,10 @@ class Machine:
                 self._on_report(source, report)
             elif isinstance(source, Exit) and self._own is not None and self._scheduler is not None:
                 self._scheduler.order("gone", node=_tag(source.peer))
+            elif isinstance(source, Updated) and SCHEDULER_HEADER in source.removed:
+                # The next scheduler may already be there, at the same address but with another authority.
+                if self._chosen is not None and self._chosen.node == source.peer and self._follow(None):
+                    self._chosen = None
             elif isinstance(source, NetworkChanged):
                 self._follow_address()
             elif isinstance(source, Refused):
@@ -325,11 +339,12 @@ class Machine:
         """Start or end processes, and send workers to another scheduler, as the present members and the present leader
         of the group require.
         """
-        peers = self._node.peers_in(GROUP)
+        self._follow_pairings()
+        peers, everybody = members_of(self._node), self._node.peers_in(GROUP)
         announced = schedulers(peers)
         if not self._stands and self._settings.may_schedule:
             self._stand(announced)
-        self._schedule(self._leads(peers, announced))
+        self._schedule(self._leads(everybody, announced))
         self._keep_spare(sum(VERSIONS_HEADER in peer.headers and peer.uuid < self._node.uuid for peer in peers))
         chosen = choose([*announced, *([self._own] if self._own else [])], self._chosen)
         if chosen != self._chosen and self._follow(chosen):
@@ -337,7 +352,18 @@ class Machine:
         if chosen is None and not self._settings.may_schedule and self._wake_at is None and not self._waits:
             self._notify("waiting", "waits for a machine that schedules; run zyre dask there without --no-scheduler")
         self._waits = chosen is None and self._wake_at is None
-        self._judge_versions(peers)
+        self._judge_members(everybody)
+
+    def _follow_pairings(self) -> None:
+        """Replace the random authority after a computer was removed, because that computer may know its key."""
+        if self._scheduler is not None and self._own is None:
+            return  # wait until the scheduler has started, because its end would look like a failure to start
+        before, self._paired = self._paired, {key for key, grant in self._trust.grants.items() if grant.everything}
+        if self._random is not None and before - self._paired:
+            self._random = Authority(os.urandom(KEY_SIZE))
+            if self._scheduler is not None:
+                self._notify("restarted", "the scheduler starts again with a new key, because a pairing has ended")
+                self._scheduler.kill()
 
     def _follow_address(self) -> None:
         """After a network change, move the scheduler and restart the workers if this machine has lost their IP address.
@@ -462,7 +488,7 @@ class Machine:
         """
         return [*peer_ports(self._settings.port)[_PORTS_FOR_NODES:], 0]
 
-    # -- the authority of an encrypted cluster without a secret -----------------------------------------------------
+    # -- the authority of a cluster without a secret ----------------------------------------------------------------
 
     def _authority_of(self, scheduler: Scheduler) -> Authority | None:
         if self._random is not None and scheduler.node != self._node.uuid:
@@ -484,7 +510,7 @@ class Machine:
         """Return the key of the certificate authority to a member of the group. Other peers are refused, because the
         cluster's access rules may forbid them to join the group.
         """
-        if self._node.peers_in(GROUP).get(request.peer) is None or self._random is None:
+        if members_of(self._node).get(request.peer) is None or self._random is None:
             raise PermissionError(f"{request.name} is not in the group {GROUP}")
         return self._random.keys
 
@@ -492,7 +518,7 @@ class Machine:
 
     def _announce(self, host: str, port: int, dashboard: int | None) -> None:
         shown = f"[{host}]" if ":" in host else host
-        address = f"{'tls' if self._node.public_key else 'tcp'}://{shown}:{port}"
+        address = f"{'tls' if self._derived or self._random else 'tcp'}://{shown}:{port}"
         link = f"http://{shown if self._settings.open_dashboard else '127.0.0.1'}:{dashboard}" if dashboard else ""
         self._own = Scheduler(self._node.uuid, self._node.name, address, self._versions, link)
         self._node.headers[SCHEDULER_HEADER] = address
@@ -524,13 +550,15 @@ class Machine:
             sentence += f", and the disk of {self._scratch.folder.parent} has only {shown['free']} left"
         self._notify("paused", f"{sentence}. It continues when programs release results", **details)
 
-    def _judge_versions(self, peers: Any) -> None:
+    def _judge_members(self, peers: Roster) -> None:
         """Notify the user if this machine cannot work because its Python or Dask version differs from the scheduler's.
         If the scheduler runs here, also report the other machines that are left out for this reason. Every
-        machine reports the members with another protocol, because these get no tasks from us.
+        machine reports the members that are not paired or have another protocol, because these get no tasks from us.
         """
         reasons: dict[object, tuple[str, str]] = {
-            peer.uuid: (peer.name, notice) for peer in peers if (notice := upgrade_notice([peer]))
+            peer.uuid: (peer.name, upgrade_notice([peer]) or pairing_advice([peer]))
+            for peer in peers
+            if speaks_other_protocol(peer) or not self._trust.admits(peer)
         }
         if self._chosen is not None and (reason := self._versions.reason_against(self._chosen.versions)):
             reasons[self._node.uuid] = ("this machine", reason)

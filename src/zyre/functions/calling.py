@@ -16,6 +16,7 @@ from zyre.errors import (
     CallError,
     InvalidArguments,
     NoSuchService,
+    NotPaired,
     PayloadError,
     PeerGone,
     RequestTimeout,
@@ -141,6 +142,7 @@ class Remote:
                 return await balancer.ask(peer, wanted.name, content, deadline - now(), new_parker, accepts_stream=True)
             except (ServiceBusy, NoSuchService) as error:  # the function has not run
                 is_final = isinstance(error, NoSuchService) and wanted.peer is not None
+                is_final |= isinstance(error, NotPaired) and len(present) == 1
                 if is_final or now() + next_backoff(pause or calls.first_backoff()) >= deadline:
                     raise
             except (PeerGone, RequestTimeout) as error:

@@ -7,22 +7,29 @@ from zyre.core.host import Host
 from zyre.functions.wire import DESCRIBE, HEADER, Offer
 from zyre.identity import PeerId
 from zyre.peer_versions import speaks_other_protocol
+from zyre.requests.admission import choosable
 from zyre.requests.outgoing_requests import request
 from zyre.roster import Peer, Roster
 from zyre.services.runtime import ServiceNode, runtime_of
 from zyre.wire.guests import NO_NODE_HEADER
 
-__all__ = ["describe", "offered", "providers_in"]
+__all__ = ["announced_in", "describe", "offered", "providers_in"]
 
 
 def offered(node: ServiceNode) -> dict[str, list[Peer]]:
-    """Return the names of the functions that the present peers offer, each with its providers. This sends nothing."""
+    """Return the names of the functions that admitted peers offer, each with its providers. This sends nothing."""
     host = runtime_of(node).host
     return providers_in(host.roster, host)
 
 
 def providers_in(peers: Roster, host: Host) -> dict[str, list[Peer]]:
-    """Like ``offered``, for some peers of a node. A node with another protocol is no provider."""
+    """Like ``offered``, for some peers of a node."""
+    admitted = {name: choosable(host, found, name) for name, found in announced_in(peers, host).items()}
+    return {name: found for name, found in admitted.items() if found}
+
+
+def announced_in(peers: Roster, host: Host) -> dict[str, list[Peer]]:
+    """Like ``providers_in``, but with the open functions of strangers. A node with another protocol is no provider."""
     found: dict[str, list[Peer]] = {}
     for peer in peers:
         if HEADER in peer.headers and _is_node(peer, host) and not speaks_other_protocol(peer):

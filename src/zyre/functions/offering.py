@@ -13,9 +13,12 @@ from typing import Any, Final
 
 from zyre.conversion import from_frames, to_frames
 from zyre.errors import InvalidConfig, InvalidType, PayloadError, UsageError
+from zyre.functions.knocking import knocking_of
 from zyre.functions.parameters import Parameters
 from zyre.functions.wire import DESCRIBE, HEADER, WRONG_ARGUMENTS, Description, check_function, unpack_arguments
+from zyre.requests.admission import CLOSED
 from zyre.requests.values import Failure, Request
+from zyre.roster import Peer
 from zyre.services.runtime import Runtime
 from zyre.support.plain_text import text_of
 from zyre.support.system.definitions import Definition
@@ -31,6 +34,8 @@ _EARLY_STOP_SECONDS: Final = 1.0
 _DRAIN_DELAY: Final = 0.1
 #: A stopping node drains its calls in this way only if a peer has called it within this many seconds.
 _RECENT_CALL_SECONDS: Final = 1.0
+#: The kind of item that an open function is.
+_KIND: Final = "function"
 
 _log = logging.getLogger("zyre")
 
@@ -139,7 +144,9 @@ class Offers:
         self._offered_at = 0.0
         self._was_called = False
         self._last_call_of_peer = float("-inf")
-        runtime.calls.offer(DESCRIBE, self._describe, codec="json", replace=True)
+        runtime.calls.offer(DESCRIBE, self._describe, codec="json", replace=True, checks_callers=True)
+        self._host.restrict_header(HEADER, _KIND, None)
+        knocking_of(runtime).hides_functions = self._hides_functions
         runtime.last_messages.add(self._before_stop)
 
     def add(
@@ -151,6 +158,7 @@ class Offers:
         at_once: int | None,
         sends_traceback: bool,
         replace: bool,
+        is_open: bool,
     ) -> None:
         """Offer a function. ``announce`` sets a header of the node. ``Node.function`` explains the rest."""
         new = _Function(self, function, check_function(name), sends_traceback=sends_traceback)
@@ -166,7 +174,8 @@ class Offers:
             if not replace:
                 self._require_free(new)
             serve = new.serve_in_task if new.is_async else new.serve
-            self.runtime.calls.offer(name, serve, at_once=at_once, in_loop=new.is_async, replace=True)
+            kind = _KIND if is_open else CLOSED
+            self.runtime.calls.offer(name, serve, at_once=at_once, in_loop=new.is_async, replace=True, open_as=kind)
             self._functions[name] = new
             self._offered_at = self._host.now()
             announce(HEADER, " ".join(self._functions))
@@ -198,9 +207,16 @@ class Offers:
         if request.peer != self._host.machine.identity:
             self._last_call_of_peer = self._host.now()
 
+    def _hides_functions(self, caller: Peer) -> bool:
+        return not all(self.runtime.calls.serves(caller, name) for name in list(self._functions))
+
     def _describe(self, request: Request) -> dict[str, object]:
-        functions, hides_texts = dict(self._functions), self.runtime.hides_texts
-        services = [name for name in self.runtime.calls.service_names() if name not in functions]
+        """List the functions and services that the caller may call."""
+        calls, caller = self.runtime.calls, self._host.roster.get(request.peer)
+        is_own, hides_texts = request.peer == calls.identity, self.runtime.hides_texts
+        names = [name for name in calls.service_names() if is_own or (caller and calls.serves(caller, name))]
+        functions = {name: one for name, one in dict(self._functions).items() if name in names}
+        services = [name for name in names if name not in functions]
         return {
             "functions": [one.describe(hides_texts=hides_texts)._asdict() for one in functions.values()],
             "services": [name for name in services if not name.startswith("zyre.")],

@@ -8,14 +8,18 @@ from collections.abc import Collection, Sequence
 from typing import Final, NamedTuple
 
 from zyre.core.host import Lifecycle, is_name, why_not
-from zyre.errors import InvalidPeer, NoSuchFunction
-from zyre.functions.directory import providers_in
+from zyre.errors import InvalidPeer, NoSuchFunction, NotPaired
+from zyre.functions.directory import announced_in, providers_in
+from zyre.functions.knocking import knocking_of
 from zyre.functions.wire import HEADER
 from zyre.identity import PeerId
 from zyre.peer_versions import speaks_other_protocol, upgrade_advice
+from zyre.requests.admission import choosable
 from zyre.requests.balancing import Balancer
-from zyre.roster import Peer, Roster
+from zyre.roster import Peer, Roster, preferred
+from zyre.services.meeting.absence import why_absent
 from zyre.services.runtime import ServiceNode, runtime_of
+from zyre.services.trust import pairing_advice
 from zyre.support.spelling import closest
 from zyre.waiting.parkers import NewParker
 
@@ -26,6 +30,11 @@ _POLL_INTERVAL: Final = 0.02
 #: If no provider has appeared after this many seconds, and a function with a similar name is offered, the name is
 #: considered misspelt. The delay gives a provider that started together with the caller time to appear.
 _SPELLING_TIMEOUT: Final = 1.5
+#: Seconds after which a call without a provider asks the strangers whether they have functions. It asks again whenever
+#: the wait has doubled, because they may still be starting.
+_KNOCK_DELAY: Final = 0.4
+#: If a stranger has functions, and no paired provider has appeared after this many seconds, the call fails.
+_PAIRING_TIMEOUT: Final = 1.2
 #: How similar the differing words of the two names must be, from 0 to 1. "mvoe" and "move" just reach this.
 _MIN_SIMILARITY: Final = 0.75
 #: Maximum number of function or provider names that an error message lists.
@@ -44,6 +53,10 @@ class Wanted(NamedTuple):
     may_be_misspelt: bool = True
     """False if the name was taken from a Python function, or if the program has given its own timeout. A suspected
     misspelling is then only logged, instead of ending the call."""
+    is_open: bool = False
+    """Whether strangers may run it."""
+    has_timeout: bool = False
+    """Whether the program has given its own timeout. The call then waits for so long, even if strangers are here."""
 
 
 class _Index(NamedTuple):
@@ -52,33 +65,41 @@ class _Index(NamedTuple):
     roster: Roster | None
     own_header: str
     providers: dict[str, list[Peer]]
+    with_strangers: dict[str, list[Peer]]
 
 
 class Providers:
     """The providers that one node knows. Threads share this object without a lock."""
 
     def __init__(self, node: ServiceNode) -> None:
-        self._host = runtime_of(node).host
-        self._index = _Index(None, "", {})
+        self._runtime, self._host = runtime_of(node), runtime_of(node).host
+        self._index = _Index(None, "", {}, {})
         self.balancer = Balancer(runtime_of(node).calls)
         self.called: set[str] = set()
         """The names for which a call has found a provider."""
 
-    def _all(self) -> dict[str, list[Peer]]:
+    def _all(self, with_strangers: bool = False) -> dict[str, list[Peer]]:
         machine, roster, index = self._host.machine, self._host.roster, self._index
         own_header = machine.headers.get(HEADER, "")
         if roster is not index.roster or own_header != index.own_header:
-            providers = providers_in(roster, self._host)
+            tables = providers_in(roster, self._host), announced_in(roster, self._host)
             for name in own_header.split():
-                providers.setdefault(name, []).append(Peer(machine.identity, machine.name, "", {}, frozenset(), ""))
-            index = self._index = _Index(roster, own_header, providers)
-        return index.providers
+                for table in tables:
+                    table.setdefault(name, []).append(self._own())
+            index = self._index = _Index(roster, own_header, *tables)
+        return index.with_strangers if with_strangers else index.providers
+
+    def _own(self) -> Peer:
+        return Peer(self._host.machine.identity, self._host.machine.name, "", {}, frozenset(), "", paired=True)
 
     def present(self, wanted: Wanted) -> Sequence[Peer]:
         """The providers that are present now. Raises InvalidPeer if several have the wanted name."""
-        found: Sequence[Peer] = self._all().get(wanted.name, ())
+        found: Sequence[Peer] = self._all(wanted.is_open or wanted.peer is not None).get(wanted.name, ())
         if wanted.peer is not None:
             found = [one for one in found if _is_meant(one, wanted.peer)] or self._guests(wanted.peer)
+            if not all(one.paired for one in found):
+                meant = self._meant_by(wanted.peer)
+                found = [one for one in found if one.paired or one in meant]
             if len(found) > 1:  # after a restart, the crashed process may still be listed under the same name
                 found = [one for one in found if not self.balancer.seems_gone(one.uuid)] or found
             if len(found) > 1:
@@ -87,6 +108,11 @@ class Providers:
         if wanted.group is not None:
             found = [one for one in found if wanted.group in self._groups_of(one)]
         return found
+
+    def _meant_by(self, peer: str) -> Sequence[Peer]:
+        """The peers that the program means with a name or identity, whether or not they offer the function."""
+        own = [self._own()] if self._host.machine.headers.get(HEADER) else []
+        return preferred(one for one in (*self._host.roster, *own) if _is_meant(one, peer))
 
     def _guests(self, peer: str) -> list[Peer]:
         """Return the guests (peers without a node of their own) that ``peer`` names. They count as providers although
@@ -101,19 +127,55 @@ class Providers:
     async def wait(self, wanted: Wanted, deadline: float, new_parker: NewParker) -> Sequence[Peer]:
         """Wait until there is a provider, and return all that are present. Raises NoSuchFunction, NodeStopped."""
         host = self._host
-        began, has_checked_spelling = host.now(), False
+        began, has_checked_spelling, has_warned, knock_at = host.now(), False, False, _KNOCK_DELAY
         while not (found := self.present(wanted)):
             if host.lifecycle is not Lifecycle.RUNNING:
                 raise why_not(host.lifecycle, "call")
             waited = host.now() - began
             if host.now() >= deadline or self._needs_upgrade(wanted, waited):
-                raise NoSuchFunction(wanted.name, self._why_none(wanted, waited))
+                raise self._not_paired(wanted) or NoSuchFunction(wanted.name, self._why_none(wanted, waited))
+            if waited >= knock_at:
+                knock_at = 2 * waited
+                knocking_of(self._runtime).ask(self._strangers(wanted))
+            # If the function has had a provider before, that one may be restarting.
+            is_due = waited >= _PAIRING_TIMEOUT and not has_warned and wanted.name not in self.called
+            if is_due and (error := self._not_paired(wanted)) is not None:
+                if not wanted.has_timeout:
+                    raise error
+                has_warned = True
+                _log.warning("a call still waits for a provider: %s", error)
             if waited >= _SPELLING_TIMEOUT and not has_checked_spelling:
                 has_checked_spelling = True
                 self._check_spelling(wanted, waited)
             host.attend()
             await new_parker().park(min(_POLL_INTERVAL, max(0.0, deadline - host.now())))
         return found
+
+    def _strangers(self, wanted: Wanted) -> list[Peer]:
+        """The peers that the call could be meant for, but that are not paired for its function."""
+        peers = self._host.roster if wanted.peer is None else self._meant_by(wanted.peer)
+        return [
+            one
+            for one in peers
+            if not (one.paired or wanted.name in one.paired_for or speaks_other_protocol(one))
+            and (wanted.group is None or wanted.group in one.groups)
+        ]
+
+    def _not_paired(self, wanted: Wanted) -> NotPaired | None:
+        """The error for a call, if a stranger may have its function. None if a better explanation is likely."""
+        strangers = self._strangers(wanted)
+        if not strangers:
+            return None
+        announcing = self._all(with_strangers=True).get(wanted.name, ())
+        if offering := [one for one in strangers if one in announcing]:
+            remedy = (
+                f"It offers {wanted.name!r} to everybody; to call it without pairing, use node.remote(..., open=True)"
+            )
+            return NotPaired(wanted.name, f"{pairing_advice(offering)}. {remedy}")
+        refusing = list(filter(knocking_of(self._runtime).has_refused, strangers))
+        if not refusing or any(_is_misspelling(wanted.name, name) for name in self._all() if name != wanted.name):
+            return None
+        return NotPaired(wanted.name, pairing_advice(refusing))
 
     def _other_protocols(self, wanted: Wanted) -> list[Peer]:
         """The nodes that could be meant as providers, but speak another protocol."""
@@ -149,10 +211,11 @@ class Providers:
         advice = upgrade_advice(self._other_protocols(wanted))
         if self._needs_upgrade(wanted, waited):
             return f"that this node can call{advice}"
-        return self._describe_search(wanted, waited) + advice
+        refusal = why_absent(self._host.statistics().violations)
+        return self._describe_search(wanted, waited) + advice + (refusal and f"; {refusal}")
 
     def _describe_search(self, wanted: Wanted, waited: float) -> str:
-        names, roster = self._all(), self._host.roster
+        names, roster = self._all(wanted.is_open), self._host.roster
         longer = f"If its provider starts later, wait longer than {waited:.2g} s with node.remote(..., timeout=60)"
         if wanted.peer is None and any(map(_is_unlisted_guest, roster)):
             longer = f"If a device or a page offers it, name that guest with node.remote(..., peer=NAME). {longer}"
@@ -167,6 +230,9 @@ class Providers:
             return f"in the network; did you mean {nearest!r}? {longer}"
         if names:
             return f"in the network, which has {', '.join(map(repr, sorted(names)[:_MAX_NAMES]))}. {longer}"
+        nodes = [one for one in roster if "services" in one.extensions]
+        if nodes and not choosable(self._host, nodes, wanted.name, wanted.is_open):
+            return f"at a paired computer; {pairing_advice(nodes)}. {longer}"
         if roster:
             return f"at any of the {len(roster)} peers; a program offers it with @node.function. {longer}"
         return f"here, and this node has no peers ('zyre doctor' finds out why). {longer}"

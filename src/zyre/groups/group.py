@@ -240,10 +240,11 @@ class Group(BaseGroup):
         quorum: int | None = None,
         timeout: float | None = None,
         codec: str | Codec | None = None,
+        open: bool = False,
     ) -> Answers:
-        """Send a request to all other members, and return their answers as they arrive. ``Node.ask`` explains the
+        """Send a request to all paired members, and return their answers as they arrive. ``Node.ask`` explains the
         arguments."""
-        return self._node.ask(self.name, service, *frames, quorum=quorum, timeout=timeout, codec=codec)
+        return self._node.ask(self.name, service, *frames, quorum=quorum, timeout=timeout, codec=codec, open=open)
 
     def changes(self) -> Changes:
         """Follow the members of the group: ``for change in group.changes():``."""
@@ -322,10 +323,11 @@ class AsyncGroup(BaseGroup):
         quorum: int | None = None,
         timeout: float | None = None,
         codec: str | Codec | None = None,
+        open: bool = False,
     ) -> AsyncAnswers:
-        """Send a request to all other members, and return their answers for ``async for``. ``Node.ask`` explains the
+        """Send a request to all paired members, and return their answers for ``async for``. ``Node.ask`` explains the
         arguments."""
-        return self._node.ask(self.name, service, *frames, quorum=quorum, timeout=timeout, codec=codec)
+        return self._node.ask(self.name, service, *frames, quorum=quorum, timeout=timeout, codec=codec, open=open)
 
     def changes(self) -> AsyncChanges:
         """Follow the members of the group: ``async for change in group.changes():``."""

@@ -44,8 +44,8 @@ class Surroundings:
     def is_sparse(self) -> bool:
         return False
 
-    def join(self, group: str) -> bool:
-        """Join a group. Returns False if the node is already in too many groups."""
+    def join(self, role: str, group: str) -> bool:
+        """Join the group that announces a role in ``group``. Returns False if the node is in too many groups."""
         return True
 
     def check_capacity(self, members: int) -> str:
@@ -185,5 +185,5 @@ class Contacts:
     def _announce_role(self, role: str) -> None:
         self._announced_roles.add(role)
         self._raise_descriptor_limit()
-        if not self._node.join(role):
+        if not self._node.join(role, self._issuer.group):
             _log.warning("the jobs of a large group need the group %r: leave others, or raise Limits.groups", role)

@@ -40,11 +40,11 @@ class OwnNode(Surroundings):
     def is_sparse(self) -> bool:
         return self._host.machine.is_sparse()
 
-    def join(self, group: str) -> bool:
+    def join(self, role: str, group: str) -> bool:
         with suppress(NodeStopped):
-            if len(self._host.ask(lambda machine: machine.own_groups | {group})) > self._limits.groups:
+            if len(self._host.ask(lambda machine: machine.own_groups | {role})) > self._limits.groups:
                 return False
-            self._host.join(group, "jobs")
+            self._host.join(role, "jobs", item=("jobs", group))
         return True
 
     def large_messages(self, peer: PeerId) -> tuple[bool, int]:

@@ -14,8 +14,8 @@ from zyre.core.host import Lifecycle, why_not
 from zyre.engine.node_host import NodeHost
 from zyre.engine.transport.silent_processes import CHECK_INTERVAL, ProcessChecks
 from zyre.errors import NodeStopped, RecvTimeout, StoreError, WouldBlock
+from zyre.jobs.left_out import LeftOut
 from zyre.jobs.machine import JobsMachine, Section
-from zyre.jobs.other_protocols import OtherProtocols
 from zyre.jobs.own_node import OwnNode
 from zyre.jobs.store import MAX_MEMORY_BYTES, JobStore, State, Syncing
 from zyre.jobs.tables import LOST
@@ -31,6 +31,7 @@ from zyre.services.handles import Handle
 from zyre.services.meeting.absence import why_absent
 from zyre.services.runner import Runner
 from zyre.services.runtime import ServiceNode, runtime_of
+from zyre.services.trust import strangers_advice
 from zyre.waiting.parkers import NewParker
 from zyre.waiting.waits import take_in_task
 from zyre.waiting.watchdog import CHECK_INTERVAL as WATCHDOG_INTERVAL
@@ -77,7 +78,7 @@ class JobsService:
         except BaseException:  # the node has just stopped
             self.book.close()
             raise
-        self._other_protocols = OtherProtocols(host)
+        self._left_out = LeftOut(host)
         self._syncing = None if path is None else Syncing(path)
         self._last_messages = runtime_of(node).last_messages
         self._last_messages.add(self._report_unfinished)
@@ -106,7 +107,7 @@ class JobsService:
             if found is None:
                 section = machine.open(group, self.host.unadjusted_time())
                 found = self._groups[group] = GroupJobs(self, section)
-        self._other_protocols.watch(group)
+        self._left_out.watch(group)
         return found
 
     def _address_of(self, peer: PeerId) -> str | None:
@@ -342,15 +343,16 @@ class GroupJobs:
         with self._use():
             stuck = self._section.issuer.describe_stuck()
         start = f"start a worker: node.jobs({self.group!r}).work(function)"
+        strangers = strangers_advice(self._host, self._host.roster, "jobs", self.group)
         if members := self._host.roster.in_group(self.group):
             why = f"it is {info.state}" + (f", after a failure: {info.reason}" if info.reason else "")
             if not self.has_workers:
-                return f"{why}, and no member of the group works on jobs; {start}{upgrade_advice(members)}"
+                return f"{why}, and no member of the group works on jobs; {start}{upgrade_advice(members)}{strangers}"
             return "; ".join((why, *stuck)) + upgrade_advice(members)
         if stuck:  # no other node is in the group, so the stuck worker is our own program
             return "; ".join((f"it is {info.state}", *stuck))
         why = why_absent(self._host.statistics().violations)
-        return f"no other node is in the group {self.group!r}; {why or start}"
+        return f"no other node is in the group {self.group!r}; {why or start}{strangers}"
 
     def begin(self, number: int) -> Task | None:
         """Begin a job of this node in its own program, although the program has not asked for one. Returns None if a

@@ -13,6 +13,7 @@ from zyre.core.host import Host, Lifecycle, identify, why_not
 from zyre.errors import InvalidPeer, InvalidType, RequestTimeout, UsageError, require_function
 from zyre.identity import NOBODY, PeerId
 from zyre.payload import Codec, encode_content
+from zyre.requests.admission import CLOSED, require_flag
 from zyre.requests.readable import readable
 from zyre.services.runtime import Runtime, ServiceNode, service_of
 from zyre.statistics import Statistics
@@ -85,9 +86,15 @@ class Offering:
         return timeout
 
     def service[Service: Callable[..., object]](
-        self, name: str, *, codec: str | Codec | None = None, at_once: int | None = None, replace: bool = False
+        self,
+        name: str,
+        *,
+        codec: str | Codec | None = None,
+        at_once: int | None = None,
+        replace: bool = False,
+        open: bool = False,
     ) -> Callable[[Service], Service]:
-        """Offer a function to peers, which call it with ``node.request`` or ``node.ask``.
+        """Offer a function to paired peers, which call it with ``node.request`` or ``node.ask``.
 
             @node.service("add", codec="json")
             def add(request): return sum(request.json())
@@ -98,7 +105,7 @@ class Offering:
 
         Each plain function runs in up to ``Limits.service_threads`` threads, a coroutine function (AsyncNode only) in
         the event loop. ``at_once`` sets how many calls of this service run at the same time. Services can be added
-        before the node has started.
+        before the node has started. With ``open=True``, every peer may call the service, whether paired or not.
 
         If a notebook's cell or a reloaded module defines the same function again, the new definition replaces the old
         one. To replace a service with a different function, pass ``replace=True``.
@@ -111,6 +118,7 @@ class Offering:
         if callable(name):
             function_name = getattr(name, "__name__", "name")
             raise UsageError(f"the service needs a name: write @node.service({function_name!r}) above the function")
+        kind = "service" if require_flag(open) else CLOSED
 
         def register(function: Service) -> Service:
             require_function(f"node.service({name!r})", function)
@@ -118,8 +126,8 @@ class Offering:
             if in_loop and not self._has_loop:
                 raise UsageError(f"{function!r} is a coroutine function: use zyre.AsyncNode to run it")
             calls = self._node_runtime.calls
-            calls.offer(name, function, codec=codec, at_once=at_once, in_loop=in_loop, replace=replace)
-            self._note(lambda node: node.service(name, codec=codec, at_once=at_once, replace=True)(function))
+            calls.offer(name, function, codec=codec, at_once=at_once, in_loop=in_loop, replace=replace, open_as=kind)
+            self._note(lambda node: node.service(name, codec=codec, at_once=at_once, replace=True, open=open)(function))
             return function
 
         return register
@@ -153,6 +161,7 @@ class _Requesting[Replying](Offering):
         one: Literal[True],
         timeout: float | None = None,
         codec: str | Codec | None = None,
+        open: bool = False,
     ) -> Replying: ...
 
     def request(
@@ -165,6 +174,7 @@ class _Requesting[Replying](Offering):
         timeout: float | None = None,
         codec: str | Codec | None = None,
         retry: bool = False,
+        open: bool = False,
     ) -> Replying:
         """Send a request to a peer, and wait for its reply for up to ``timeout`` seconds (default: ``Timing.request``).
 
@@ -178,19 +188,21 @@ class _Requesting[Replying](Offering):
         If the peer has too many requests already, it refuses this one, and ServiceBusy is raised at once. With
         ``retry=True``, a refused request is retried until the peer accepts it or the timeout expires.
 
-        With ``group`` and ``one=True``, any one member of the group is asked. If it has no such service, is busy or is
-        gone, the next member is asked, until one answers or the time is over.
+        With ``group`` and ``one=True``, any one paired member of the group is asked. If it has no such service, is busy
+        or is gone, the next member is asked, until one answers or the time is over. With ``open=True``, members that
+        are not paired may be asked, too. A peer that you name is asked in any case.
 
         With AsyncNode, write ``await``. If the task is cancelled, the peer is told to stop.
 
         Raises:
             RequestTimeout, PeerGone, NoSuchService, ServiceBusy, ServiceError: if there is no reply. All are subclasses
                 of CallError.
+            NotPaired: if the peer serves only paired computers. It is a NoSuchService.
             NoQuorum: if no member of the group could answer. It is a CallError, too.
             InvalidPeer, InvalidName, InvalidFrame, InvalidPayload: if an argument is not valid.
             NodeNotStarted, NodeStopped: if this node is not running.
         """
-        return self._request(retry, peer, service, frames, group, one, timeout, codec)
+        return self._request(retry, open, peer, service, frames, group, one, timeout, codec)
 
     _is_early: bool
 
@@ -198,7 +210,7 @@ class _Requesting[Replying](Offering):
 
         def _early(self, peer: object) -> EarlySends | None: ...
 
-    def _request(self, retry: bool, *arguments: Any) -> Replying:
+    def _request(self, retry: bool, is_open: bool, *arguments: Any) -> Replying:
         """Check the other arguments with ``_prepare``, and send the request."""
         raise NotImplementedError
 
@@ -211,8 +223,9 @@ class _Requesting[Replying](Offering):
         return service_of(cast("ServiceNode", self), (Balancer, group, service), lambda node: Balancer(calls))
 
     def _names_own_service(self, service: object) -> bool:
-        """Whether a request to this node's name is meant for this node, and not for a peer with the same name."""
-        return self._node_runtime.calls.offers(service) and not self._host.roster.named(self._host.machine.name)
+        """Whether a request to this node's name is meant for this node, and not for a paired peer of that name."""
+        namesakes = self._host.roster.named(self._host.machine.name)
+        return self._node_runtime.calls.offers(service) and not any(peer.paired for peer in namesakes)
 
     def _early_for(self, peer: object, group: str | None) -> EarlySends | None:
         """Like ``_early``, for a request to ``group`` or, without one, to ``peer``. Raises InvalidName."""
@@ -250,7 +263,7 @@ class Caller(_Requesting["Reply"]):
         if (early := self._early_for(peer, group)) is not None:
             early.wait(NOBODY if group else peer, group or "")
 
-    def _request(self, retry: bool, *arguments: Any) -> Reply:
+    def _request(self, retry: bool, is_open: bool, *arguments: Any) -> Reply:
         if self._is_early:
             self._discover_receivers(arguments[0], arguments[3])
         target, group, service, content, seconds = self._prepare(*arguments)
@@ -259,7 +272,8 @@ class Caller(_Requesting["Reply"]):
         new_parker = in_thread(self._host)
         if target is not None:
             return run(ask_peer(self._node_runtime.calls, target, service, content, seconds, new_parker, retry=retry))
-        return run(self._balancer(group, service).ask_any(group, service, content, seconds, new_parker))
+        balancer = self._balancer(group, service)
+        return run(balancer.ask_any(group, service, content, seconds, new_parker, require_flag(is_open)))
 
     def ask(
         self,
@@ -269,11 +283,14 @@ class Caller(_Requesting["Reply"]):
         quorum: int | None = None,
         timeout: float | None = None,
         codec: str | Codec | None = None,
+        open: bool = False,
     ) -> Answers:
-        """Send a request to all other members of a group, and return their replies as they arrive; see Answers.
+        """Send a request to all paired members of a group, and return their replies as they arrive; see Answers.
 
             for reply in node.ask("WORKERS", "load", timeout=5):
                 print(reply.name, reply.json())
+
+        With ``open=True``, the members that are not paired are asked, too.
 
         ``quorum`` is the number of replies needed. The iteration ends when this number has arrived. It raises NoQuorum
         if that takes longer than ``timeout`` seconds (default: ``Timing.request``). Also raises InvalidName,
@@ -293,6 +310,7 @@ class Caller(_Requesting["Reply"]):
             content,
             quorum,
             self._request_timeout(timeout),
+            require_flag(open),
         )
 
 
@@ -327,7 +345,7 @@ class AsyncCaller(_Requesting[Coroutine[Any, Any, "Reply"]]):
         async def request(self, *arguments: Any, **options: Any) -> Reply:
             return await super().request(*arguments, **options)
 
-    async def _request(self, retry: bool, *arguments: Any) -> Reply:
+    async def _request(self, retry: bool, is_open: bool, *arguments: Any) -> Reply:
         self._follow_loop()
         if self._is_early and (early := self._early_for(arguments[0], arguments[3])) is not None:
             await early.wait_in_task(NOBODY if arguments[3] else arguments[0], arguments[3] or "")
@@ -346,7 +364,8 @@ class AsyncCaller(_Requesting[Coroutine[Any, Any, "Reply"]]):
                 return await _load_ask_peer_in_task()(calls, target, service, content, seconds, retry=retry)
             from zyre.waiting.waits import new_async_parker
 
-            return await self._balancer(group, service).ask_any(group, service, content, seconds, new_async_parker)
+            balancer = self._balancer(group, service)
+            return await balancer.ask_any(group, service, content, seconds, new_async_parker, require_flag(is_open))
         except RequestTimeout:
             await checkpoint()  # with a timeout near 0, the task may not have waited at all
             raise
@@ -359,20 +378,22 @@ class AsyncCaller(_Requesting[Coroutine[Any, Any, "Reply"]]):
         quorum: int | None = None,
         timeout: float | None = None,
         codec: str | Codec | None = None,
+        open: bool = False,
     ) -> AsyncAnswers:
-        """Send a request to all other members of a group, and return their replies for ``async for``. ``Node.ask``
+        """Send a request to all paired members of a group, and return their replies for ``async for``. ``Node.ask``
         explains the arguments."""
         from zyre.requests.async_requests import AsyncAnswers
 
         self._require_running("ask")
         content = readable(self._host, frames, encode_content(frames, codec), None, check_group(group))
         seconds = self._request_timeout(timeout)
+        require_flag(open)
         if self._is_early and (early := self._early(NOBODY)) is not None:
             from zyre.requests.deferred_answers import DeferredAnswers
 
             calls, keep = self._node_runtime.calls, early.keep_request
-            return DeferredAnswers(calls, group, check_service(service), content, quorum, seconds, keep=keep)
+            return DeferredAnswers(calls, group, check_service(service), content, quorum, seconds, open, keep=keep)
         self._node_runtime.last_messages.before_sending(group)
         return AsyncAnswers(
-            self._node_runtime.calls, check_group(group), check_service(service), content, quorum, seconds
+            self._node_runtime.calls, check_group(group), check_service(service), content, quorum, seconds, open
         )

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, Literal, TypedDict, Unpack, cast, overloa
 from zyre.core.host import is_name
 from zyre.errors import InvalidType, UsageError, require_function
 from zyre.identity import PeerId
+from zyre.requests.admission import require_flag
 from zyre.support.deadline import require_seconds
 from zyre.valid_names import check_group
 
@@ -24,6 +25,7 @@ if TYPE_CHECKING:
         group: str | None
         timeout: float | None
         retry: bool
+        open: bool
 
 
 __all__ = ["AsyncFunctions", "Functions"]
@@ -44,6 +46,7 @@ class _Offering:
         at_once: int | None = None,
         traceback: bool = False,
         replace: bool = False,
+        open: bool = False,
     ) -> F: ...
 
     @overload
@@ -56,6 +59,7 @@ class _Offering:
         at_once: int | None = None,
         traceback: bool = False,
         replace: bool = False,
+        open: bool = False,
     ) -> Callable[[F], F]: ...
 
     def function(
@@ -67,8 +71,9 @@ class _Offering:
         at_once: int | None = None,
         traceback: bool = False,
         replace: bool = False,
+        open: bool = False,
     ) -> Any:
-        """Offer a function to other nodes, which can then call it with ``node.call`` or ``node.remote``.
+        """Offer a function to paired nodes, which can then call it with ``node.call`` or ``node.remote``.
 
             @node.function
             def add(x: int, y: int) -> int:
@@ -88,6 +93,7 @@ class _Offering:
             traceback: whether callers get the traceback of an exception, and not only its class and text.
             replace: whether it may replace another function with this name. If a notebook's cell defines the same
                 function again, that is not needed.
+            open: whether every peer may call it, whether paired or not.
 
         Raises InvalidName, InvalidConfig if the name is in use, and UsageError for ``async def`` on a zyre.Node.
         """
@@ -96,13 +102,19 @@ class _Offering:
 
         def offer[F: Callable[..., object]](function: F) -> F:
             require_function("node.function", function)
-            self._offer(function, _name_of(function, name), at_once, traceback, replace)
+            self._offer(function, _name_of(function, name), at_once, traceback, replace, require_flag(open))
             return function
 
         return offer if function is None else offer(function)
 
     def _offer(
-        self, function: Callable[..., object], name: str, at_once: int | None, traceback: bool, replace: bool
+        self,
+        function: Callable[..., object],
+        name: str,
+        at_once: int | None,
+        traceback: bool,
+        replace: bool,
+        is_open: bool,
     ) -> None:
         from zyre.functions.offering import Offers
 
@@ -111,8 +123,16 @@ class _Offering:
         with runtime._services_guard:
             if self._offers is None or self._offers.runtime is not runtime:  # a forked process has a new runtime
                 self._offers = Offers(runtime)
-        self._offers.add(function, name, node.set_header, at_once=at_once, sends_traceback=traceback, replace=replace)
-        node._note(lambda copy: cast("_Offering", copy)._offer(function, name, at_once, traceback, True))
+        self._offers.add(
+            function,
+            name,
+            node.set_header,
+            at_once=at_once,
+            sends_traceback=traceback,
+            replace=replace,
+            is_open=is_open,
+        )
+        node._note(lambda copy: cast("_Offering", copy)._offer(function, name, at_once, traceback, True, is_open))
 
     def _remote(
         self,
@@ -123,6 +143,7 @@ class _Offering:
         timeout: float | None = None,
         retry: bool = False,
         to_all: bool = False,
+        is_open: bool = False,
     ) -> Remote:
         from zyre.functions.parameters import Parameters
         from zyre.functions.providers import Wanted
@@ -144,6 +165,8 @@ class _Offering:
             peer=peer if peer is None or is_name(peer) else PeerId.parse(peer),
             group=None if group is None else check_group(group),
             may_be_misspelt=parameters is None and timeout is None,
+            is_open=require_flag(is_open),
+            has_timeout=timeout is not None,
         )
         return self._new_remote(self, wanted, parameters, timeout, retry, to_all)
 
@@ -164,7 +187,7 @@ class Functions(_Offering):
     """The methods of Node that offer functions to peers, and call theirs."""
 
     def call(self, function: str | Callable[..., object], /, *args: Any, **kwargs: Any) -> Any:
-        """Call a function that a node offers with ``@node.function``, and return its result (RPC).
+        """Call a function that a paired node offers with ``@node.function``, and return its result (RPC).
 
             total = node.call("add", 1, y=2)
             for line in node.call("tail", "syslog"):    # tail is a generator
@@ -178,6 +201,7 @@ class Functions(_Offering):
 
         Raises:
             NoSuchFunction: if no node offers the function. The message suggests a similar name.
+            NotPaired: if only computers that are not paired could offer it. It is a NoSuchFunction.
             InvalidArguments: if the arguments do not fit the function, which has not run.
             ServiceError: if the function has raised an exception.
             RequestTimeout, PeerGone, ServiceBusy: if there is no result. Like those above, they are CallErrors.
@@ -228,6 +252,7 @@ class Functions(_Offering):
         timeout: float | None = None,
         retry: bool = False,
         all: bool = False,
+        open: bool = False,
     ) -> Callable[..., Any]:
         """Return a proxy for a remote function, with options such as a timeout or the node to call.
 
@@ -249,8 +274,9 @@ class Functions(_Offering):
             retry: True if the function may run twice. If its provider dies or does not answer in time, the call then
                 goes to another one.
             all: True calls all providers at the same time, and returns a dict of their names and results.
+            open: True if a computer that is not paired may run it. It then gets the arguments, and you get its result.
         """
-        return self._remote(function, name, peer, group, timeout, retry, all)
+        return self._remote(function, name, peer, group, timeout, retry, all, open)
 
     def _new_remote(self, *arguments: Any) -> Remote:
         from zyre.functions.calling import Remote
@@ -262,7 +288,7 @@ class AsyncFunctions(_Offering):
     """The methods of AsyncNode that offer functions to peers, and call theirs."""
 
     def call(self, function: str | Callable[..., object], /, *args: Any, **kwargs: Any) -> AsyncCall:
-        """Call a function that any node offers with ``@node.function``; see ``Node.call``.
+        """Call a function that a paired node offers with ``@node.function``; see ``Node.call``.
 
             total = await node.call("add", 1, y=2)
             async for line in node.call("tail", "syslog"): ...
@@ -315,10 +341,11 @@ class AsyncFunctions(_Offering):
         timeout: float | None = None,
         retry: bool = False,
         all: bool = False,
+        open: bool = False,
     ) -> Callable[..., Any]:
         """Return a local function that calls a function of the network. Use its calls with ``await``, or with ``async
         for`` if it is a generator. ``Node.remote`` explains the arguments."""
-        return self._remote(function, name, peer, group, timeout, retry, all)
+        return self._remote(function, name, peer, group, timeout, retry, all, open)
 
     def _new_remote(self, *arguments: Any) -> Remote:
         from zyre.functions.async_call import AsyncRemote

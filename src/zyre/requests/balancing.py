@@ -10,7 +10,7 @@ from zyre.core.states import ALIVE
 from zyre.core.timers import NEVER
 from zyre.errors import CallError, NoQuorum, NoSuchService, PeerGone, RequestTimeout, ServiceBusy
 from zyre.identity import PeerId
-from zyre.peer_versions import upgrade_advice
+from zyre.requests.admission import advice_on, choosable
 from zyre.requests.dispatcher import Calls, next_backoff
 from zyre.requests.outgoing_requests import ask_peer
 from zyre.requests.values import Reply
@@ -97,10 +97,16 @@ class Balancer:
         self._avoided_until = others | {peer: now + seconds}
 
     async def ask_any(
-        self, group: str, service: str, content: tuple[bytes, ...], timeout: float, new_parker: NewParker
+        self,
+        group: str,
+        service: str,
+        content: tuple[bytes, ...],
+        timeout: float,
+        new_parker: NewParker,
+        is_open: bool = False,
     ) -> Reply:
-        """Ask the members of a group one after the other, until one of them replies. If none can reply, but some were
-        busy, start again after a backoff delay.
+        """Ask the admitted members of a group one after the other, until one of them replies. If none can reply, but
+        some were busy, start again after a backoff delay. ``is_open`` admits all members.
 
         The ``__cause__`` of NoQuorum is the error of the last member, or ServiceBusy if any member was at its limits.
         """
@@ -109,7 +115,7 @@ class Balancer:
         while True:
             reason: CallError | None = None
             members = self._host.roster.in_group(group)
-            left = list(members)
+            left = choosable(self._host, members, service, is_open)
             while left and now() < deadline:
                 # Members without extensions are asked last, because most of them never answer a request.
                 peer = self.choose(group, [one for one in left if one.extensions] or left, ())
@@ -122,6 +128,6 @@ class Balancer:
                 left = [one for one in left if one.uuid != peer]
             # A retry is useless if no member was busy.
             if not isinstance(reason, ServiceBusy) or now() + backoff >= deadline:
-                raise NoQuorum(service, group, 1, 0, upgrade_advice(members)) from reason
+                raise NoQuorum(service, group, 1, 0, advice_on(self._host, members, service, is_open)) from reason
             await new_parker().park(backoff)
             backoff = next_backoff(backoff)

@@ -30,11 +30,12 @@ class DeferredAnswers(AsyncAnswers):
         content: tuple[bytes, ...],
         quorum: int | None,
         timeout: float,
+        is_open: bool,
         *,
         keep: Callable[[str, int, Callable[[], object]], None],
     ) -> None:
         self._keep, self._departure = keep, Receipt(calls.host)
-        super().__init__(calls, group, service, content, quorum, timeout)
+        super().__init__(calls, group, service, content, quorum, timeout, is_open)
 
     def _send(self, timeout: float, content: tuple[bytes, ...]) -> None:
         self._keep(self._group, sum(map(len, content)), partial(self._send_now, timeout, content))

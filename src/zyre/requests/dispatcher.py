@@ -32,6 +32,7 @@ from zyre.identity import NamedPeer, PeerId
 from zyre.large_content import frames_of
 from zyre.payload import Codec, codec_of, encode_frames, encode_objects
 from zyre.peer_versions import speaks_other_protocol, upgrade_advice
+from zyre.requests.admission import CLOSED, choosable
 from zyre.requests.incoming_requests import Job, Service, Serving
 from zyre.requests.nested_requests import current_call, headers_of_nested_request, take_call_ids
 from zyre.requests.open_streams import Streams
@@ -44,6 +45,7 @@ from zyre.requests.tracing import begin_request, serving
 from zyre.requests.values import Failure, Request, StreamReply
 from zyre.requests.wire import (
     MAGIC,
+    NOT_PAIRED,
     Answer,
     Ask,
     Cancel,
@@ -60,7 +62,9 @@ from zyre.requests.wire import (
     pack_ask,
     without_middle,
 )
-from zyre.roster import Peer
+from zyre.roster import Peer, Roster
+from zyre.services.refusal_log import RefusalLog
+from zyre.services.trust import open_item
 from zyre.support.plain_text import text_of
 from zyre.support.system.definitions import Definition
 from zyre.valid_names import check_service
@@ -101,6 +105,8 @@ _MAX_RELIABLE_FRAMES: Final = 65535
 _STOPPING: Final = "is stopping"
 #: The ``kind`` of the ServiceError that a caller with another protocol gets.
 _OTHER_PROTOCOL: Final = "OtherProtocol"
+#: The text of the error for a caller that is not admitted. Only callers in other languages show it.
+_PAIRING_NEEDED: Final = "not paired; run `zyre pair` on both computers, or offer the service with open=True"
 _MAGIC_SIZE: Final = len(MAGIC)
 
 _log = logging.getLogger("zyre")
@@ -128,6 +134,7 @@ class Calls:
         self.runner = runner
         self.counts: Counter[str] = Counter()
         self._limits = limits
+        self._refusal_log = RefusalLog(host.call_soon)
         self._mutex = threading.Lock()
         self._asking = Asking()
         self._silent = SilentPeers(host, self._awaits, self._on_gone)
@@ -175,11 +182,18 @@ class Calls:
         at_once: int | None = None,
         in_loop: bool = False,
         replace: bool = False,
+        open_as: str = CLOSED,
+        checks_callers: bool = False,
     ) -> None:
-        """Let peers call ``function`` as the service ``name``. Raises InvalidName, InvalidConfig."""
+        """Let the admitted peers call ``function`` as the service ``name``. Raises InvalidName, InvalidConfig.
+
+        ``open_as`` opens the service to strangers, as an item of that kind. With ``checks_callers``, the function gets
+        the requests of all peers, and must ask ``Trust.admits`` itself.
+        """
         if at_once is not None:
             require_count("at_once", at_once, "calls that may run")
-        service = Service(check_service(name), function, None if codec is None else codec_of(codec), at_once, in_loop)
+        codec = None if codec is None else codec_of(codec)
+        service = Service(check_service(name), function, codec, at_once, in_loop, None if checks_callers else open_as)
         definition = Definition(function)
         with self._mutex:
             earlier = None if replace else self._definitions.get(name)
@@ -193,6 +207,8 @@ class Calls:
             self._has_thread_services |= not in_loop
             has_waiting = bool(self._serving.queues[name].waiting)
             self._call_worker_if_needed()
+        if open_as:
+            open_item(self.host, open_as, name)
         if has_waiting and in_loop and self.runner is not None:
             self.runner.launch(self)
         if earlier is not None and not definition.is_distinct:
@@ -210,6 +226,22 @@ class Calls:
     def service_names(self) -> list[str]:
         """The names of this node's services."""
         return list(self._definitions)
+
+    def serves(self, caller: Peer, name: str) -> bool:
+        """Whether a peer may call the service of this name, if there is one."""
+        queue = self._serving.queues.get(name)
+        kind = CLOSED if queue is None else queue.service.kind
+        return kind is None or self.host.machine.trust.admits(caller, kind, name)
+
+    def log_refusal(self, caller: Peer) -> None:
+        """Log that a caller is not paired, once for each computer. Called with the node's lock held."""
+        self._refusal_log.note(caller.name, caller.address, "a call")
+
+    def find_caller(self, peer: PeerId) -> Peer | None:
+        """A connected node or a guest. Unlike ``host.roster``, this can be used with the node's lock held."""
+        machine = self.host.machine
+        record = machine.directory.by_id.get(peer) or machine.guests.table.by_id.get(peer)
+        return None if record is None else record.to_public()
 
     def is_exclusive(self, job: Job) -> bool:
         """Whether a running call keeps its slot while it waits for the reply to a nested request. If so, other requests
@@ -242,28 +274,42 @@ class Calls:
         were refused together are not all retried at the same time."""
         return _FIRST_RETRY_DELAY * (1 + self.counts["asked"] % 32 / 32)
 
-    def ask_group(self, inquiry: Inquiry, group: str, left: float, content: tuple[bytes, ...]) -> None:
-        """Send a request to all members of a group. For members with full queues or another protocol, an error is
-        recorded."""
-        members, sending = self.host.roster.in_group(group), self.host.sending
+    def ask_group(
+        self, inquiry: Inquiry, group: str, left: float, content: tuple[bytes, ...], is_open: bool = False
+    ) -> None:
+        """Send a request to the admitted members of a group; with ``is_open``, to all. For members with full queues or
+        another protocol, an error is recorded."""
+        host, members = self.host, self.host.roster.in_group(group)
         message = (_encode_request(inquiry, left), *content)
         others = list(filter(speaks_other_protocol, members))
+        asked = [peer for peer in choosable(host, members, inquiry.service, is_open) if not speaks_other_protocol(peer)]
         with self._mutex:
-            inquiry.expect([(peer.uuid, peer.name) for peer in members])
-            self.counts["asked"] += len(members) - len(others)
+            inquiry.expect([(peer.uuid, peer.name) for peer in (*asked, *others)])
+            self.counts["asked"] += len(asked)
             for other in others:
                 inquiry.fail(other.uuid, _unable(inquiry, other))
         blocked: Sequence[PeerId]
-        if not others:
-            _, blocked = sending.shout_nowait(group, message)
+        receivers = host.receivers(group)  # unlike the members, these include the peers that subscribe by pattern
+        if not others and len(choosable(host, receivers, inquiry.service, is_open)) == len(receivers):
+            _, blocked = host.sending.shout_nowait(group, message)
         else:
-            # A shout would also reach the members with another protocol, and these would run the service. So send it to
-            # each of the other members, or to the node that represents it.
-            nodes = dict.fromkeys(peer.via or peer.uuid for peer in members if not speaks_other_protocol(peer))
-            blocked = [node for node in nodes if sending.shout_to_nowait(node, group, message) is Outcome.BLOCKED]
+            blocked = self._ask_each(asked, receivers, group, message)
         with self._mutex:
             for peer in blocked:
                 inquiry.refuse(peer, "reads too slowly: its queue is full")
+
+    def _ask_each(self, asked: list[Peer], receivers: Roster, group: str, message: tuple[bytes, ...]) -> list[PeerId]:
+        """Send a request to ``asked``, and to no other receiver of the group's shouts. Returns the peers with full
+        queues."""
+        sending, wanted = self.host.sending, {peer.uuid for peer in asked}
+        # A shout to a node also reaches its guests. If that would be too many, whisper instead.
+        mixed = {peer.via or peer.uuid for peer in receivers if peer.uuid not in wanted}
+        nodes = dict.fromkeys(peer.via or peer.uuid for peer in asked if (peer.via or peer.uuid) not in mixed)
+        outcomes = {node: sending.shout_to_nowait(node, group, message) for node in nodes}
+        for peer in asked:
+            if (peer.via or peer.uuid) in mixed:
+                outcomes[peer.uuid] = sending.whisper_nowait(peer.uuid, message)
+        return [peer for peer, outcome in outcomes.items() if outcome is Outcome.BLOCKED]
 
     def ask_peer(self, inquiry: Inquiry, peer: PeerId, left: float, content: tuple[bytes, ...]) -> Outcome:
         """Send a request to one peer without blocking. The result says whether it was sent, or why not, such as a full
@@ -400,7 +446,7 @@ class Calls:
         group = event.group if isinstance(event, Shout) else None
         content = event.content[1:]
         request = Request(event.peer, event.name, ask.service, group, content, now() + ask.left, now)
-        refusal = self._refusal_of_protocol(event.peer, ask)
+        refusal = self._refusal_of_caller(event.peer, ask)
         with self._mutex:
             job = refusal or self._serving.on_ask(request, ask)
             if isinstance(job, Job):
@@ -412,14 +458,18 @@ class Calls:
         if isinstance(job, Job) and job.service.in_loop and self.runner is not None:
             self.runner.launch(self)
 
-    def _refusal_of_protocol(self, peer: PeerId, ask: Ask) -> Fault | None:
-        """The error for a request, if its sender speaks another protocol. We report it as an exception of the service,
-        because a caller shows the text of that at once, whereas it would retry a request that was refused as busy."""
-        machine = self.host.machine
-        record = machine.directory.by_id.get(peer) or machine.guests.table.by_id.get(peer)  # None for this node
-        if record is None or not speaks_other_protocol(sender := record.to_public()):
+    def _refusal_of_caller(self, peer: PeerId, ask: Ask) -> Fault | None:
+        """The error for a request, if its sender speaks another protocol or is not admitted to the service."""
+        caller = self.find_caller(peer)
+        if caller is not None and speaks_other_protocol(caller):
+            # We report this as an exception of the service, because a caller shows the text of that at once, whereas it
+            # would retry a request that was refused as busy.
+            return Fault(ask.id, Reason.RAISED, _OTHER_PROTOCOL, f"nothing was executed{upgrade_advice([caller])}")
+        if peer == self.identity if caller is None else self.serves(caller, ask.service):
             return None
-        return Fault(ask.id, Reason.RAISED, _OTHER_PROTOCOL, f"nothing was executed{upgrade_advice([sender])}")
+        if caller is not None:
+            self.log_refusal(caller)
+        return Fault(ask.id, Reason.UNKNOWN, NOT_PAIRED, _PAIRING_NEEDED)
 
     def _admit(self, job: Job) -> Job | Fault:
         """Accept a newly queued request, wake a worker thread if it needs one, and return ``job``.

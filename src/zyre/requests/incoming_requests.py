@@ -18,6 +18,7 @@ from typing import Any, Final, NamedTuple
 from zyre.config import Limits
 from zyre.identity import PeerId
 from zyre.payload import Codec
+from zyre.requests.admission import CLOSED
 from zyre.requests.values import Request
 from zyre.requests.wire import Ask, Fault, Reason
 
@@ -38,6 +39,8 @@ class Service(NamedTuple):
     """Maximum number of calls of this service that run at the same time; None means no such limit."""
     in_loop: bool
     """Whether the function is a coroutine function, which must run in an event loop."""
+    kind: str | None = CLOSED
+    """The kind of item to which a caller must be admitted; None if the function itself checks its callers."""
 
 
 class ServiceQueue:

@@ -12,7 +12,7 @@ from typing import Final
 from zyre.core.messaging.outcome import Outcome
 from zyre.errors import CallError, NoQuorum, PeerGone, RequestTimeout, ServiceBusy
 from zyre.identity import PeerId
-from zyre.peer_versions import upgrade_advice
+from zyre.requests.admission import advice_on
 from zyre.requests.dispatcher import Calls, next_backoff, require_count
 from zyre.requests.nested_requests import current_call
 from zyre.requests.pending import Inquiry
@@ -143,13 +143,20 @@ class BaseAnswers:
     not replied."""
 
     def __init__(
-        self, calls: Calls, group: str, service: str, content: tuple[bytes, ...], quorum: int | None, timeout: float
+        self,
+        calls: Calls,
+        group: str,
+        service: str,
+        content: tuple[bytes, ...],
+        quorum: int | None,
+        timeout: float,
+        is_open: bool = False,
     ) -> None:
         self._kept_node = calls.host.owner()
         if quorum is not None:
             require_count("quorum", quorum, "replies needed")
         self._calls = calls
-        self._group = group
+        self._group, self._is_open = group, is_open
         self._deadline = calls.host.now() + timeout
         self._given = 0
         self._giving = threading.Lock()
@@ -167,7 +174,7 @@ class BaseAnswers:
             raise
 
     def _send(self, timeout: float, content: tuple[bytes, ...]) -> None:
-        self._calls.ask_group(self._inquiry, self._group, timeout, content)
+        self._calls.ask_group(self._inquiry, self._group, timeout, content, self._is_open)
 
     @property
     def replies(self) -> tuple[Reply, ...]:
@@ -241,7 +248,8 @@ class BaseAnswers:
         if inquiry.stopped:
             raise self._calls.ending("ask")
         if inquiry.quorum is not None and len(inquiry.replies) < inquiry.quorum:
-            advice = upgrade_advice(self._calls.host.roster.in_group(self._group))
+            host = self._calls.host
+            advice = advice_on(host, host.roster.in_group(self._group), inquiry.service, self._is_open)
             raise NoQuorum(inquiry.service, self._group, inquiry.quorum, len(inquiry.replies), advice)
 
     def __repr__(self) -> str:

@@ -11,11 +11,11 @@ from collections.abc import Callable, Iterable, Mapping
 from functools import partial
 from weakref import ref
 
-from zyre.errors import CallError, NoSuchService, PeerGone, RequestTimeout, ServiceBusy, ServiceError
+from zyre.errors import CallError, NoSuchService, NotPaired, PeerGone, RequestTimeout, ServiceBusy, ServiceError
 from zyre.identity import NamedPeer, PeerId
 from zyre.requests.tracing import RequestSpan
 from zyre.requests.values import Reply, StreamReply
-from zyre.requests.wire import Answer, Fault, Reason
+from zyre.requests.wire import NOT_PAIRED, Answer, Fault, Reason
 
 __all__ = ["Asking", "Inquiry", "error_of"]
 
@@ -82,10 +82,6 @@ class Inquiry:
     def expect(self, peers: Iterable[tuple[PeerId, str]]) -> None:
         """Set the peers to which the request is sent."""
         self.waiting = dict(peers)
-        for reply in self.replies:
-            self.waiting.pop(reply.peer, None)
-        for peer in self.errors:
-            self.waiting.pop(peer, None)
         for peer in self.departed & self.waiting.keys() if self.departed else ():
             self.fail(peer, PeerGone(self.service, self.named(peer)))
 
@@ -116,20 +112,11 @@ class Inquiry:
             self.fail(peer, RequestTimeout(self.service, self.named(peer), 0.0))
         return is_awaited
 
-    def _takes(self, peer: PeerId) -> bool:
-        """Whether to accept a reply from a peer. For a request to a group, one reply is also accepted from an
-        unexpected peer, because a member that has just joined may have received the request, too."""
-        if self.waiting is not None and peer in self.waiting:
-            return True
-        has_replied = peer in self.errors or any(reply.peer == peer for reply in self.replies)
-        return self.group is not None and not has_replied
-
     def on_answer(self, peer: PeerId, name: str, content: tuple[bytes, ...]) -> bool:
         """Record a reply. Returns False if the peer was not asked, or has already replied."""
-        if self.waiting and peer in self.waiting:
-            del self.waiting[peer]
-        elif not self._takes(peer):
+        if not self.waiting or peer not in self.waiting:
             return False
+        del self.waiting[peer]
         self.replies.append(Reply(peer, name, content))
         return True
 
@@ -141,7 +128,7 @@ class Inquiry:
     def on_fault(self, peer: PeerId, fault: Fault) -> bool:
         """Record that a peer has refused the request or failed. Returns False if the peer was not asked, or has already
         replied."""
-        if not self._takes(peer):
+        if peer not in (self.waiting or ()):
             return False
         self.fail(peer, error_of(self.named(peer), self.service, fault))
         return True
@@ -159,6 +146,8 @@ class Inquiry:
 
 def error_of(peer: PeerId, service: str, fault: Fault) -> CallError:
     """The exception for a FAULT."""
+    if fault.reason is Reason.UNKNOWN and fault.kind == NOT_PAIRED:
+        return NotPaired(service, "It is here but not paired; run `zyre pair` on both", peer)
     if fault.reason is Reason.UNKNOWN:
         return NoSuchService(service, peer)
     if fault.reason is Reason.BUSY:

@@ -17,6 +17,7 @@ from zyre.wire.fields import Cursor, pack_dictionary, pack_longstr, pack_string
 
 __all__ = [
     "MAGIC",
+    "NOT_PAIRED",
     "Answer",
     "Ask",
     "Cancel",
@@ -41,6 +42,9 @@ __all__ = [
 ]
 
 MAGIC: Final = b"ZYC\x01"
+#: The ``kind`` of a FAULT with the reason UNKNOWN, if the caller is not admitted to the service. The caller does not
+#: learn whether the service exists.
+NOT_PAIRED: Final = "not paired"
 _HEADER = struct.Struct(">4sBQ")
 #: The header of a request, and its time limit in milliseconds.
 _ASK_HEADER = struct.Struct(">4sBQI")
@@ -63,7 +67,7 @@ class Reason(IntEnum):
     """Why a request has no reply."""
 
     UNKNOWN = 1
-    """The node offers no service with this name."""
+    """The node offers no service with this name to the caller."""
     BUSY = 2
     """Too many requests are waiting or running."""
     RAISED = 3

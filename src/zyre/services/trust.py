@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from zyre.identity import PeerId
     from zyre.roster import Peer
 
-__all__ = ["admits", "open_item", "pairing_advice"]
+__all__ = ["admits", "open_item", "pairing_advice", "strangers_advice"]
 
 
 def admits(host: Host, peer: PeerId, kind: str = "", name: str = "") -> bool:
@@ -40,3 +40,11 @@ def pairing_advice(peers: Iterable[Peer]) -> str:
 
     remedy = known_problem() or "run `zyre pair` on both"
     return f"{listed} {'is' if len(names) == 1 else 'are'} here but not paired; {remedy}"
+
+
+def strangers_advice(host: Host, peers: Iterable[Peer], kind: str = "", name: str = "") -> str:
+    """The end of an error about an item that nobody has. It names those ``peers`` that could have the item, but are not
+    admitted to it, and is empty or begins with a semicolon."""
+    trust = host.machine.trust
+    advice = pairing_advice(one for one in peers if "services" in one.extensions and not trust.admits(one, kind, name))
+    return advice and f"; {advice}"

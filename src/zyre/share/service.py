@@ -32,7 +32,7 @@ class Shares(ServiceMachine):
         super().__init__()
         self.folders: dict[str, SharedFolder] = {}
         self._compressor = Compressor()
-        node.service(SERVICE)(self._serve)
+        runtime_of(node).calls.offer(SERVICE, self._serve, checks_callers=True)
         self.other_versions = Runner(runtime_of(node).host, self).other_versions
         runtime_of(node).last_messages.after_stop.append(self._await_release)
 

@@ -12,6 +12,7 @@ from typing import IO, Any, Final
 from zyre.errors import InvalidConfig
 from zyre.events import Enter, Evasive, Event, Exit, Leave, Silent
 from zyre.identity import PeerId
+from zyre.requests.admission import require_flag
 from zyre.support.closing import Closing
 from zyre.support.deadline import require_seconds
 from zyre.support.environment import MAY_STAY, TRIGGER_HEADER
@@ -20,6 +21,7 @@ from zyre.support.system.stuck_functions import STUCK_AFTER, place_of_thread
 from zyre.triggers.machine import Batch, TriggerMachine
 from zyre.triggers.program import Program, Run
 from zyre.triggers.rule import Rule
+from zyre.triggers.strangers import Strangers
 
 __all__ = ["Trigger"]
 
@@ -45,6 +47,7 @@ class Trigger(Closing):
         timeout: seconds after which the program is ended, with its children.
         on_run: called after each run, in the thread of the trigger.
         stdout: file for the output of the program; by default, that of this process.
+        open: whether the events of strangers count, too. Otherwise they count only if the node is open.
 
     Raises InvalidConfig if the program cannot be run, and TypeError if ``timeout`` is no number.
 
@@ -60,10 +63,12 @@ class Trigger(Closing):
         timeout: float = 30.0,
         on_run: Callable[[Run], object] | None = None,
         stdout: IO[Any] | None = None,
+        open: bool = False,
     ) -> None:
         require_seconds(timeout)
         if not isinstance(rule, Rule):
             raise InvalidConfig(f"rule is {rule!r}; it must be a Rule, such as Rule('exit')")
+        self._strangers = None if require_flag(open) else Strangers(rule)
         self.runs = 0
         """Number of runs so far."""
         self.failures = 0
@@ -87,6 +92,8 @@ class Trigger(Closing):
 
     def take(self, event: Event) -> None:
         """Handle an event of the node. This never waits for the program."""
+        if self._strangers is not None and self._strangers.take(event):
+            return
         with self._changed:
             now = time.monotonic()
             if self._machine.take(event, _encode, now, is_own=self._is_own(event, now)):

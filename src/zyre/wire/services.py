@@ -21,6 +21,7 @@ __all__ = [
     "FILES",
     "FIRSTS",
     "FOR_STRANGERS",
+    "FUNCTIONS",
     "JOBS",
     "KNOCK",
     "LOGS",
@@ -60,8 +61,9 @@ SHARE: Final = 16
 FIRSTS: Final = 17
 RETAINED: Final = 18
 PAIRINGS: Final = 19
-#: The services that only carry published messages. Strangers may use them, although nothing is open.
-FOR_STRANGERS: Final = frozenset({RELAY, RETAINED})
+FUNCTIONS: Final = 20  # only tells a stranger that it must pair; calls are requests
+#: The services that only carry published messages, or a refusal. Strangers may use them, although nothing is open.
+FOR_STRANGERS: Final = frozenset({RELAY, RETAINED, FUNCTIONS})
 
 
 def is_service_message(content: Sequence[bytes | memoryview]) -> bool:

@@ -16,6 +16,7 @@ from zyre.wire import services
 
 #: The kinds of service messages that ``uses`` does not cause, each with the reason.
 ELSEWHERE = {
+    "FUNCTIONS": "tests/strangers/test_calls.py: it only tells a stranger to pair",
     "BRIDGE": "test_bridges.py",
     "FIRSTS": "only between nodes that see each other across a bridge; test_bridges.py",
     "DIAGNOSIS": "test_errors.py",

@@ -59,7 +59,7 @@ def test_libzyre_calls_a_function_of_python(running, node, tmp_path):
         pytest.skip("needs libzyre: pip install ingescape")
     source = EXAMPLES / "libzyre_call.c"
     program = compile_c(tmp_path / "call.so", "-shared", "-fPIC", source, include=HERE / "libzyre")
-    node("calculator", interface="va").function(name="add")(lambda a, b: a + b)
+    node("calculator", interface="va").function(name="add", open=True)(lambda a, b: a + b)
     caller = running(Process("env", "ZSYS_INTERFACE=va", sys.executable, "-c", RUN_MAIN, libzyre, program))
     assert caller.process.wait(PATIENCE) == 0
     until(lambda: "5" in caller.lines)

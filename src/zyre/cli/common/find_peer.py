@@ -7,6 +7,7 @@ import re
 import zyre
 from zyre.cli.common.errors_and_exit_codes import NoResult
 from zyre.core.host import wait_for_discovery
+from zyre.roster import preferred
 from zyre.services.runtime import runtime_of
 
 __all__ = ["find_only_peer", "find_peer"]
@@ -30,7 +31,7 @@ def find_only_peer(node: zyre.Node, wanted: str) -> zyre.Peer | None:
 def find_peer(here: zyre.Roster, wanted: str) -> zyre.Peer | None:
     """The peer with this name, uuid or abbreviated uuid; None if there is none. Raises NoResult if several peers
     match."""
-    found = here.named(wanted)
+    found = preferred(here.named(wanted))
     if not found and _PREFIX.match(wanted.upper()):
         digits = wanted.upper().replace("-", "")
         found = tuple(peer for peer in here if peer.uuid.startswith(digits))

@@ -13,15 +13,15 @@ from zyre.compute.announcements import GROUP, Versions, new_identity
 from zyre.compute.authority import Authority, secrets_given
 from zyre.compute.machine import Machine, Settings, cores_for_work, divide
 from zyre.config import NodeConfig, Timing, chosen_scope
+from zyre.services.runtime import runtime_of
 from zyre.support.environment import from_environment
 
 __all__ = ["dask"]
 
 _OPEN = """\
 programs of this cluster could run on this machine, and the cluster is open to everyone on the network.
-Either protect it with a secret, the same file on all machines:
-    zyre keys secret ~/.zyre-secret
-    export ZYRE_SECRET_FILE=~/.zyre-secret
+Either leave out --open, ZYRE_OPEN and --access '*', and run on each machine:
+    zyre pair
 or use only the cores of this machine:
     zyre dask --scope host"""
 
@@ -62,13 +62,14 @@ def dask(
     client = zyre.compute.client()                    a dask.distributed.Client
     DASK_SCHEDULER_ADDRESS=zyre:// python program.py  if the program calls Client()
 
-    The cluster needs a secret or a membership, because its programs can do anything on this machine.
+    Only paired computers take part, because their programs can do anything on this machine.
     """
-    # Check for missing packages first, so that users don't create a secret for a command that cannot run anyway.
+    # Check for missing packages first, so that users don't pair computers for a command that cannot run anyway.
     Versions.here()
     scope = chosen_scope(settings.scope, NodeConfig()).scope
     node = settings.node("dask", [GROUP], NodeConfig(timing=Timing(alone=1.0)), uuid=new_identity())
-    if scope != "host" and (not node.public_key or settings.access == "*"):
+    is_open = runtime_of(node).host.machine.trust.is_open
+    if scope != "host" and (is_open or settings.access == "*"):
         raise click.UsageError(_OPEN)
     secrets = secrets_given(None, settings.certificate, settings.access, settings.membership)
     wanted = Settings(
@@ -81,7 +82,7 @@ def dask(
         open_dashboard=open_dashboard,
     )
     output = make_output(as_json)
-    if not node.public_key:
+    if is_open:
         output.hint("all users of this computer can run code in this cluster")
     output.hint("starting; press Ctrl-C to stop")
     machine = Machine(node, wanted, Authority.of_secrets(secrets) if secrets else None)

@@ -33,6 +33,7 @@ from zyre.jobs import JobFailed, JobInfo, Jobs
 from zyre.jobs.values import STATES, parse_id
 from zyre.peer_versions import upgrade_advice
 from zyre.services.runtime import runtime_of
+from zyre.services.trust import strangers_advice
 from zyre.support.event_json import content_record, timestamp
 from zyre.support.folders.left_out import LeftOut, reason_of
 from zyre.support.system.command_lines import quote
@@ -63,6 +64,8 @@ def jobs() -> None:
     zyre jobs put RENDER scene-1 scene-2    on any machine: put two jobs, and wait for their results
     zyre jobs list RENDER                   all jobs, with states and workers
     zyre jobs cancel RENDER ID              take a job back
+
+    Only paired computers take part; see `zyre pair`.
     """
 
 
@@ -270,6 +273,7 @@ class _Waiting:
             group = self._queue.group
             raise NoResult(
                 f"{what} not ended in time; workers of {group} run: zyre jobs work {quote(group)} -- PROGRAM"
+                + ("" if self._queue._group.has_workers else _strangers(self._node))
             )
         self.pause()
 
@@ -308,7 +312,8 @@ class _Waiting:
         self._missed_at = None
         group = self._queue.group
         if not self._queue._group.has_workers:
-            warn(f"no worker is in {group} yet; to start one: zyre jobs work {quote(group)} -- PROGRAM")
+            start = f"to start one: zyre jobs work {quote(group)} -- PROGRAM"
+            warn(f"no worker is in {group} yet; {start}{_strangers(self._node)}")
 
     def _print(self, info: JobInfo, path: str | None = None) -> None:
         """Print a job that has ended. Save its result at ``path``, by default in a new file."""
@@ -326,6 +331,10 @@ class _Waiting:
             self._output.result("job", _sentence(info, what), **_record(info), **content_record(result.content))
         else:
             self._output.result("job", _sentence(info, info.reason), **_record(info))
+
+
+def _strangers(node: zyre.Node) -> str:
+    return strangers_advice(runtime_of(node).host, node.peers)
 
 
 def _sentence(info: JobInfo, what: str) -> str:
@@ -424,7 +433,7 @@ def _find_members(node: zyre.Node, queue: Jobs, timeout: float, store: str | Non
         )
         and store is None
     ):
-        why = f"no program with jobs is in the group {queue.group!r}; waited {timeout:g} s"
+        why = f"no program with jobs is in the group {queue.group!r}; waited {timeout:g} s{_strangers(node)}"
         raise NoResult(with_refusal(node, why + upgrade_advice(node.peers_in(queue.group))))
     known = len(node.peers_in(queue.group))
     let_others_answer(node, queue.group, timeout, settle=0)

@@ -25,12 +25,14 @@ from zyre.cli.common.terminal import say, warn
 from zyre.cli.common.waiting import let_others_answer, skip_events, wait_for, wait_for_all_peers
 from zyre.cli.messages.call_arguments import read_arguments
 from zyre.cli.messages.call_offers import description_of, print_offers, services_of
+from zyre.config import OPEN
 from zyre.conversion import to_frames
-from zyre.functions.directory import offered
+from zyre.functions.directory import announced_in, offered
 from zyre.functions.providers import Providers, Wanted
 from zyre.groups.gathering import SETTLE
 from zyre.peer_versions import upgrade_advice
 from zyre.services.runtime import runtime_of
+from zyre.services.trust import strangers_advice
 from zyre.support.event_json import content_record
 from zyre.waiting.parkers import in_thread, run
 
@@ -84,7 +86,7 @@ def call(
     timeout: float | None,
     as_json: bool,
 ) -> None:
-    """Call a function that a node offers, and print its result. Without FUNCTION, list all functions and services.
+    """Call a function that a paired node offers, and print its result. Without FUNCTION, list functions and services.
 
     \b
     zyre call                                    what is there?
@@ -126,7 +128,8 @@ def _list(node: zyre.Node, choice: _Choice, as_json: bool) -> None:
     _discover_all(node)
     if not print_offers(node, partial(choice.allows, node), as_json):
         which = "the chosen nodes" if choice.peer or choice.group else counted(len(node.peers), "node")
-        advice = upgrade_advice(filter(partial(choice.allows, node), node.peers))
+        chosen = list(filter(partial(choice.allows, node), node.peers))
+        advice = upgrade_advice(chosen) + strangers_advice(runtime_of(node).host, chosen)
         raise NoResult(f"no function or service at {which}{advice or '; a program offers one with @node.function'}")
     make_output(as_json).hint("call one with: zyre call FUNCTION ARGUMENT NAME=ARGUMENT")
 
@@ -135,14 +138,24 @@ def _providers_of_service(node: zyre.Node, name: str, choice: _Choice) -> list[z
     """Return the peers that offer a plain request service called ``name``. The list is empty if a function has this
     name, because functions take precedence."""
 
+    host = runtime_of(node).host
+
     def find_function() -> bool | None:
-        return any(choice.allows(node, one) for one in offered(node).get(name, ())) or None
+        providers = offered(node) if choice.peer is None else announced_in(host.roster, host)
+        return any(choice.allows(node, one) for one in providers.get(name, ())) or None
 
     if choice.to_all or not wait_for(node, find_function, SETTLE):
         _discover_all(node)
     if find_function():
         return []
-    return services_of(node, [one for one in node.peers if choice.allows(node, one)]).get(name, [])
+    chosen = [one for one in node.peers if choice.allows(node, one)]
+    if choice.peer is not None and any(_hides_services(one) for one in chosen):
+        return chosen  # it does not tell us its services, so we simply send the request
+    return services_of(node, chosen).get(name, [])
+
+
+def _hides_services(peer: zyre.Peer) -> bool:
+    return "services" in peer.extensions and not peer.paired and OPEN not in peer.extensions
 
 
 def _call(node: zyre.Node, name: str, words: Sequence[str], choice: _Choice, as_json: bool) -> None:
@@ -157,7 +170,9 @@ def _call(node: zyre.Node, name: str, words: Sequence[str], choice: _Choice, as_
     options: dict[str, Any] = {"peer": peer, "group": choice.group, "timeout": choice.timeout, "all": choice.to_all}
     remote: Callable[..., Any] = node.remote(name, **options)
     deadline = host.now() + (choice.timeout or runtime_of(node).config.timing.request)
-    wanted = Wanted(name, peer, choice.group, may_be_misspelt=choice.timeout is None)
+    wanted = Wanted(
+        name, peer, choice.group, may_be_misspelt=choice.timeout is None, has_timeout=choice.timeout is not None
+    )
     description = description_of(node, name, run(Providers(node).wait(wanted, deadline, in_thread(host))))
     if choice.to_all and description is not None and description.is_stream:
         raise click.UsageError(f"{name} is a stream, which comes from one provider: replace --all by --peer NAME")
@@ -226,6 +241,8 @@ def _explain(error: zyre.CallError) -> str:
             f"no answer from {error.peer} to {error.service!r} within {error.timeout:.3g} s. It may still run; "
             "if it needs more time, add --timeout 60"
         )
+    if isinstance(error, zyre.NotPaired):
+        return str(error).replace("use node.remote(..., open=True)", "add --open")
     if isinstance(error, zyre.NoSuchFunction):
         text = str(error).replace("node.remote(..., timeout=60)", "--timeout 60")
         return f"{text.replace('node.remote(..., peer=NAME)', '--peer NAME')}. 'zyre call' lists all functions"

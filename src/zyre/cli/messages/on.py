@@ -66,6 +66,8 @@ def on(
     The program gets the events as JSON lines on standard input, like those of 'zyre listen --json', and the first one
     in the variables ZYRE_EVENT, ZYRE_NAME, ZYRE_GROUP, ZYRE_REASON, ... One program runs at a time; events that occur
     during a run are passed together to the next one.
+
+    Only the events of paired computers count. With --open, every computer in the network can start the program.
     """
     rule = Rule(
         [event.strip().lower() for event in events.split(",")],

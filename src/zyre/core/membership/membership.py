@@ -635,7 +635,10 @@ class Membership(Part):
         self.peer_updates.check_patterns(record)
         self.failure_detector.presence.record_heartbeat(record, now)
         self._directory.changed = True
-        self._events.append(new_enter(record.peer, record.name, record.address, record.headers, record.groups))
+        admitted = self._directory.trust.admits(record)
+        self._events.append(
+            new_enter(record.peer, record.name, record.address, record.headers, record.groups, admitted)
+        )
         self._events += [new_join(record.peer, record.name, group) for group in hello_fields.groups]
         for notify in self._entry_listeners:
             notify(record, now)

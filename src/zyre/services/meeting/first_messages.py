@@ -25,7 +25,7 @@ from typing import Final, NamedTuple
 
 from zyre.core.host import PEER_POLL_INTERVAL, Host, Lifecycle, Waker, is_name, wait_for_discovery
 from zyre.errors import NodeStopped, ZyreError
-from zyre.roster import Peer, Roster
+from zyre.roster import Peer, Roster, preferred
 from zyre.services.meeting.search import STALL_TIMEOUT, FirstPeers, poll_interval
 from zyre.support.haste import is_in_haste
 from zyre.support.signals import ShieldedLock
@@ -185,7 +185,7 @@ class FirstMessages:
             self.keep(lambda: self._warn_of_namesakes(name), 0, name=name)
 
     def _warn_of_namesakes(self, name: str) -> None:
-        if (count := len(self._host.roster.named(name))) > 1:
+        if (count := len(preferred(self._host.roster.named(name)))) > 1:
             _log.warning(
                 "%r is the name of %d peers, but %r had met only one of them when it looked the name up. "
                 "Give each node its own name",
@@ -279,5 +279,5 @@ class _EarlyRoster(Roster):
             self._on_wait()
             wait_for_discovery(host, lambda: host.roster.named(name), name)
             self._discovered = host.roster
-        elif len(self.named(name)) == 1:
+        elif len(preferred(self.named(name))) == 1:
             self._first.check_name_later(name)

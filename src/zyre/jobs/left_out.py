@@ -1,10 +1,10 @@
-"""Warns of members that speak another protocol. They take no part in the jobs of a group, so without the warning a
-worker or an issuer would wait for them in silence."""
+"""Warns of members that are not paired, or speak another protocol. They take no part in the jobs of a group, so without
+the warning a worker or an issuer would wait for them in silence."""
 
 from __future__ import annotations
 
 import logging
-from collections.abc import Iterable
+from collections.abc import Collection
 from functools import partial
 from typing import Any
 
@@ -12,27 +12,32 @@ from zyre.core.host import Host
 from zyre.events import Join
 from zyre.peer_versions import upgrade_advice
 from zyre.roster import Peer
+from zyre.services.refusal_log import RefusalLog
 
-__all__ = ["OtherProtocols"]
+__all__ = ["LeftOut"]
 
 _log = logging.getLogger("zyre")
 
 
-class OtherProtocols:
+class LeftOut:
     """Watches the groups in which one node uses jobs. Implements ``Subscriber``."""
 
     def __init__(self, host: Host) -> None:
         self._host = host
         self._groups: set[str] = set()
+        self._refusals = RefusalLog(host.call_soon)
         host.subscribe(self, lambda machine: None)
 
     def watch(self, group: str) -> None:
-        """Warn of the present and future members of a group that speak another protocol."""
+        """Warn of the present and future members of a group that take no part."""
         if group not in self._groups:
             self._groups.add(group)
             self._warn(group, self._host.roster.in_group(group))
 
-    def _warn(self, group: str, members: Iterable[Peer]) -> None:
+    def _warn(self, group: str, members: Collection[Peer]) -> None:
+        for peer in members:
+            if "services" in peer.extensions and not self._host.machine.trust.admits(peer, "jobs", group):
+                self._refusals.note(peer.name, peer.address, "the jobs and results")
         if advice := upgrade_advice(members):
             # Log later, because we may hold the node's lock, which a log handler may need.
             self._host.call_soon(partial(_log.warning, "not all members of %r take part in its jobs%s", group, advice))

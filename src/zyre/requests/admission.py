@@ -1,0 +1,41 @@
+"""Applies ``Trust.admits`` to requests: whom a node may choose as their receiver, and how it refuses a caller."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import Final
+
+from zyre.core.host import Host
+from zyre.errors import InvalidType
+from zyre.peer_versions import speaks_other_protocol, upgrade_advice
+from zyre.roster import Peer
+from zyre.services.trust import pairing_advice
+
+__all__ = ["CLOSED", "advice_on", "choosable", "require_flag"]
+
+#: The kind of item that stands for a function or service that is not open. No program can open an item of this kind, so
+#: only paired peers, the friends who have its name, and the peers of an open node are admitted to it.
+CLOSED: Final = ""
+
+
+def require_flag(is_open: object) -> bool:
+    """Return the argument ``open``. Raises InvalidType, because a text such as "no" must not open anything."""
+    if not isinstance(is_open, bool):
+        raise InvalidType(f"open is {is_open!r}; it must be True or False")
+    return is_open
+
+
+def choosable(host: Host, peers: Iterable[Peer], name: str, is_open: bool = False) -> list[Peer]:
+    """Those ``peers`` to which the node may send a request for ``name``, although the program has not named them.
+    ``is_open`` is the caller's argument ``open``. That the node itself offers an open function of this name does not
+    count: to answer strangers is not to trust their answers."""
+    admits = host.machine.trust.admits
+    return [peer for peer in peers if is_open or admits(peer, CLOSED, name)]
+
+
+def advice_on(host: Host, members: Iterable[Peer], name: str, is_open: bool) -> str:
+    """The end of an error: which members must be upgraded or paired. It is empty, or begins with a semicolon."""
+    members = list(members)
+    chosen = set(choosable(host, members, name, is_open))
+    pairing = pairing_advice(one for one in members if one not in chosen and not speaks_other_protocol(one))
+    return upgrade_advice(members) + (pairing and f"; {pairing}")

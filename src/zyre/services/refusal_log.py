@@ -1,0 +1,32 @@
+"""Tells the owner of a running program which computers it has refused, because they are not paired."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable
+from functools import partial
+from typing import Final
+
+__all__ = ["RefusalLog"]
+
+#: Maximum number of computers that are named, so that a neighbour who changes addresses cannot fill the log.
+_MAX_COMPUTERS: Final = 256
+
+_log = logging.getLogger("zyre")
+
+
+class RefusalLog:
+    """Logs one line for each refused computer. ``call_soon`` runs the logging, which must not happen under a node's
+    lock."""
+
+    def __init__(self, call_soon: Callable[[Callable[[], object]], object] = lambda log: log()) -> None:
+        self._call_soon = call_soon
+        self._computers: set[str] = set()
+
+    def note(self, name: str, address: str, what: str) -> None:
+        """Record that the peer with this name and address was refused. ``what`` is, for example, "a call"."""
+        computer = address.removeprefix("tcp://").rpartition(":")[0] or address
+        if computer not in self._computers and len(self._computers) < _MAX_COMPUTERS:
+            self._computers.add(computer)
+            text = "refused %s of %r at %s, which is not paired for it; to allow it, run `zyre pair` on both computers"
+            self._call_soon(partial(_log.warning, text, what, name, computer))
