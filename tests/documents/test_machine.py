@@ -108,14 +108,14 @@ def test_a_node_knows_of_a_member_that_only_its_partner_has_met():
     network.run_for(1)
     edit(partner, 0, "word")
     network.run_for(1)
-    has_strangers = new.service.groups["notes"].answers.has_strangers
-    assert has_strangers()
+    has_unknown_members = new.service.groups["notes"].answers.has_unknown_members
+    assert has_unknown_members()
     network.heal()
     network.run_for(1)
-    assert not has_strangers()
+    assert not has_unknown_members()
     network.kill(far)
     network.run_for(0.1)
-    assert not has_strangers()
+    assert not has_unknown_members()
 
 
 def test_deletions_have_the_same_digest_however_they_are_split():

@@ -18,6 +18,7 @@ In a large cluster, the error adds up over about ten hops of the tree, and settl
 from __future__ import annotations
 
 from collections.abc import Callable, Collection
+from itertools import chain
 from typing import Final, NamedTuple
 
 from zyre.clock.barriers import Barriers
@@ -111,6 +112,7 @@ class ClockMachine(ServiceMachine):
     """
 
     service = CLOCK
+    has_items = True  # barriers are items; the time itself is only for peers that are admitted to the whole node
 
     def __init__(
         self,
@@ -130,7 +132,9 @@ class ClockMachine(ServiceMachine):
         self._seeks_anchor = False
         self.me = me
         self.members: dict[PeerId, frozenset[str]] = {}
-        """Peers that support services, and their groups."""
+        """Peers that support services and are admitted to the whole node, and their groups."""
+        self._outsiders: dict[PeerId, frozenset[str]] = {}
+        """The groups of friends and strangers. They may take part in barriers, but are never asked for the time."""
         self.names: dict[PeerId, str] = {}
         self.standings: dict[PeerId, Standing] = {}
         """The last report of each peer about its clock."""
@@ -189,6 +193,9 @@ class ClockMachine(ServiceMachine):
         self._is_open = True
 
     def peer_entered(self, peer: PeerId, name: str, groups: Collection[str], now: float) -> None:
+        if peer in self.restricted:
+            self._outsiders[peer] = frozenset(groups)
+            return
         self.members[peer] = frozenset(groups)
         self.names[peer] = name
         if GROUP in groups:
@@ -225,6 +232,7 @@ class ClockMachine(ServiceMachine):
 
     def peer_exited(self, peer: PeerId, now: float) -> None:
         self.members.pop(peer, None)
+        self._outsiders.pop(peer, None)
         self.names.pop(peer, None)
         self._asked = {time: asked for time, asked in self._asked.items() if asked != peer}
         self._forget(peer)
@@ -239,15 +247,18 @@ class ClockMachine(ServiceMachine):
             known.pop(peer, None)
 
     def peer_joined(self, peer: PeerId, group: str, now: float) -> None:
-        self.members[peer] = changed_groups(self.members[peer], group, True)
-        if group == GROUP:
+        peers = self._outsiders if peer in self.restricted else self.members
+        peers[peer] = changed_groups(peers[peer], group, True)
+        if group == GROUP and peer in self.members:
             self._add_clock(peer)
 
     def peer_left(self, peer: PeerId, group: str, now: float) -> None:
-        self.members[peer] = changed_groups(self.members[peer], group, False)
+        peers = self._outsiders if peer in self.restricted else self.members
+        peers[peer] = changed_groups(peers[peer], group, False)
 
     def messages_lost(self, peer: PeerId, now: float) -> None:
-        self._send_report(peer, GREETING, now)
+        if peer not in self.restricted:
+            self._send_report(peer, GREETING, now)
 
     # -- messages ------------------------------------------------------------------------------------------------------
 
@@ -270,15 +281,20 @@ class ClockMachine(ServiceMachine):
         self.send(peer, CODEC.encode(Ask(self.standing(now), now)))
 
     def receive(self, peer: PeerId, frames: Frames, now: float) -> None:
-        self.running.add(peer)
         try:
             message = CODEC.decode(frames[0])
         except DecodeError:
             return  # ignore it: a later version also sends the messages that this version knows
+        if isinstance(message, Arrivals):
+            # The sender does not count as ``running``, because it may admit this node only to the barrier's group.
+            if self.may_use(peer, "group", message.group):
+                self.barriers.receive(peer, message, self.reading.time(now))
+            return
+        if peer in self.restricted:
+            return
+        self.running.add(peer)
         if isinstance(message, Delayed):
             self._on_delayed(peer, message, frames, now)
-        elif isinstance(message, Arrivals):
-            self.barriers.receive(peer, message, self.reading.time(now))
         else:
             self._on_time(peer, message, now)
 
@@ -524,7 +540,8 @@ class ClockMachine(ServiceMachine):
         self.settled = True
 
     def _clocks_in(self, group: str) -> list[PeerId]:
-        return [peer for peer, groups in self.members.items() if group in groups]
+        peers = chain(self.members.items(), self._outsiders.items())
+        return [peer for peer, groups in peers if group in groups and self.may_use(peer, "group", group)]
 
     # -- for programs --------------------------------------------------------------------------------------------------
 
@@ -624,7 +641,7 @@ class ClockMachine(ServiceMachine):
         if anchor is not None and anchor in self.standings and not self._shares_time(self.standings[anchor]):
             self._ask(anchor, now)
             self._next_ask = now + MIN_PROBE_INTERVAL
-        elif peers := self._strangers():
+        elif peers := self._possible_rivals():
             later = [peer for peer in peers if peer > self._last_asked]
             peer = self._last_asked = min(later or peers)
             if peer in self.running:
@@ -632,7 +649,7 @@ class ClockMachine(ServiceMachine):
             else:  # our first report to this peer may have been lost
                 self._send_report(peer, GREETING, now)
 
-    def _strangers(self) -> Collection[PeerId]:
+    def _possible_rivals(self) -> Collection[PeerId]:
         """The peers that may have another reference."""
         return self.running if self._is_large() else self.members.keys()
 

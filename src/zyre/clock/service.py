@@ -16,6 +16,7 @@ from zyre.clock.events import Jumped, event_of
 from zyre.clock.machine import GROUP
 from zyre.clock.schedule import Timed
 from zyre.clock.tree_clock import TreeClock
+from zyre.core.admission.trust import WHOLE_NODE
 from zyre.core.host import Host, require_started, why_not
 from zyre.core.messaging.outcome import Outcome
 from zyre.core.timers import NEVER
@@ -23,8 +24,8 @@ from zyre.engine.node_host import NodeHost
 from zyre.engine.receiving.event_queue import EventQueue
 from zyre.engine.receiving.held_events import HeldEvents
 from zyre.errors import BarrierBroken, InvalidConfig, NodeStopped, RecvTimeout, UsageError
+from zyre.groups.admission import advice_for, is_admitted
 from zyre.identity import PeerId
-from zyre.peer_versions import upgrade_advice
 from zyre.services.feed import Feed
 from zyre.services.group_limit import GroupLimit
 from zyre.services.meeting.absence import add_refusal
@@ -124,7 +125,8 @@ class Clock:
         return len(self._host.machine.directory.listed) > self._limit.max_members or self._limit.is_large_cluster()
 
     def _guests_in(self, group: str) -> list[PeerId]:
-        return [peer.uuid for peer in self._host.roster.in_group(group) if peer.via is not None]
+        guests = (peer for peer in self._host.roster.in_group(group) if peer.via is not None)
+        return [guest.uuid for guest in guests if is_admitted(self._host, guest, group)]
 
     def _send_rest(self, timeout: float) -> None:
         """Before the node stops, wait up to ``timeout`` seconds until its scheduled outgoing messages have been sent.
@@ -141,7 +143,7 @@ class Clock:
         if machine.was_large and not self._has_joined:
             self._has_joined = True
             with suppress(NodeStopped):
-                self._host.join(GROUP, "clock")
+                self._host.join(GROUP, "clock", WHOLE_NODE)
         while machine.due:
             self._deliver(machine.due.pop(0))
         if now >= self._next_measurement:
@@ -392,7 +394,7 @@ class Clock:
         missing = tuple(sorted(peer.name for peer in members if peer.uuid not in wait.arrivals))
         if len(wait.arrivals) >= wait.size:  # all nodes have arrived, but one gave up before it knew of all arrivals
             missing = ()
-        error = BarrierBroken(*key, len(wait.arrivals), wait.size, missing, upgrade_advice(members))
+        error = BarrierBroken(*key, len(wait.arrivals), wait.size, missing, advice_for(self._host, key[0]))
         if len(wait.arrivals) + len(missing) < wait.size:  # a node is not in the group, or not in the cluster
             add_refusal(error, self._host.statistics().violations)
         return error

@@ -136,9 +136,9 @@ class TreeClock(ClockMachine):
             return False
         return len(self._users.all) > self._uses.few and self._uses.is_overloaded
 
-    def _strangers(self) -> Collection[PeerId]:
+    def _possible_rivals(self) -> Collection[PeerId]:
         if self._users is None:
-            return super()._strangers()
+            return super()._possible_rivals()
         return self.running.difference(self._users.all) if self._is_tree or self._awaits_place else self.running
 
     # -- messages ------------------------------------------------------------------------------------------------------

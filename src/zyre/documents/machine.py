@@ -18,7 +18,7 @@ queue has drained.
 from __future__ import annotations
 
 import struct
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection
 from functools import partial
 from typing import Final, Protocol
 
@@ -225,6 +225,7 @@ class DocumentMachine(SharedMachine[Exchange]):
     """All documents of the node ``own``. They belong to no group, so each peer may have each document."""
 
     service = DOCUMENT
+    kind = "document"
 
     def __init__(self, own: PeerId) -> None:
         super().__init__()
@@ -247,12 +248,11 @@ class DocumentMachine(SharedMachine[Exchange]):
         """Send an edit of the program to all peers that have the document open."""
         self.groups[name].edited(update, now)
 
-    def protocols(self, group: str) -> Sequence[Exchange]:
-        """All documents."""
-        return tuple(self.groups.values())
+    def _names_in(self, group: str) -> Collection[str]:
+        return self.groups
 
     def peer_entered(self, peer: PeerId, name: str, groups: Collection[str], now: float) -> None:
-        """Send the digests of all documents to a new peer."""
+        """Send a new peer the digests of the documents to which it is admitted."""
         super().peer_entered(peer, name, (CLUSTER,), now)
 
     def peer_exited(self, peer: PeerId, now: float) -> None:
@@ -267,7 +267,8 @@ class DocumentMachine(SharedMachine[Exchange]):
         try:
             kind, number, name = _read_head(frames)
             self.users.add(peer)
-            if name not in self.groups:
+            # A peer that is not admitted gets the same answer as for an unknown name, so that it cannot guess names.
+            if name not in self.groups or not self.admits(name, peer):
                 if kind == _CHECK:  # the peer's program may be waiting for an answer
                     self.send(peer, _HEAD.pack(_VERSION, _CLOSED, 0) + pack_string(name), b"")
             elif self.accepts(name, peer, now) and not self.is_waiting(peer, CLUSTER):

@@ -33,6 +33,7 @@ from zyre.services.machine import REPLY_TIMEOUT, Frames, ServiceMachine
 from zyre.services.meeting.answers import SyncProgress
 from zyre.services.meeting.handover import Writes, handover_of
 from zyre.services.meeting.initial_sync import InitialSync
+from zyre.services.rights import Rights
 from zyre.services.runner import Runner
 from zyre.services.runtime import ServiceNode, runtime_of
 from zyre.services.storage.content_file import ContentFile
@@ -70,6 +71,7 @@ class _Relay(ServiceMachine):
     """Passes the events and messages of the node to the thread that runs the protocol of documents."""
 
     service = DOCUMENT
+    has_items = True
     sends_bursts = True
 
     def __init__(self, machine: DocumentMachine, plan: Callable[[Job], None], check: Callable[[float], float]) -> None:
@@ -87,6 +89,15 @@ class _Relay(ServiceMachine):
     def handle_timeout(self, now: float) -> None:
         if self._check_at <= now:
             self._check_at = self._check(now)
+
+    def restrict(self, peer: PeerId, rights: Rights | None) -> None:
+        self._plan(partial(self._machine.restrict, peer, rights))
+
+    def item_opened(self, kind: str, name: str, now: float) -> None:
+        self._plan(partial(self._machine.item_opened, kind, name, now))
+
+    def stranger_entered(self, now: float) -> None:
+        self._plan(partial(self._machine.stranger_entered, now))
 
     def peer_entered(self, peer: PeerId, name: str, groups: Collection[str], now: float) -> None:
         self._plan(partial(self._machine.peer_entered, peer, name, groups, now))

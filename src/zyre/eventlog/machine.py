@@ -25,6 +25,7 @@ class LogMachine(SharedMachine[Replica | AgreedReplica]):
     returns the cluster's time."""
 
     service = EVENTLOG
+    kind = "log"
 
     def __init__(self, own: StreamKey, name: str, clock: Callable[[], float]) -> None:
         super().__init__()
@@ -68,15 +69,10 @@ class LogMachine(SharedMachine[Replica | AgreedReplica]):
         self.add(group, replica, now)
         return replica
 
-    def send_within(self, name: str, peer: PeerId, *frames: bytes | memoryview) -> None:
-        """Queue a message of the log ``name`` for a peer, unless the node's peer filter excludes that peer. This
-        overrides the base method, which also checks a list of allowed peers for each group: event logs have no such
-        list."""
-        if self.circles.passes_filter(name, peer):
-            self.outbox.append((peer, frames))
-
-    def admits(self, name: str, peer: PeerId) -> bool:
-        return self.circles.passes_filter(name, peer) or isinstance(self.groups.get(name), AgreedReplica)
+    def exchanges_with(self, name: str, peer: PeerId) -> bool:
+        return self.admits(name, peer) and (
+            self.circles.passes_filter(name, peer) or isinstance(self.groups.get(name), AgreedReplica)
+        )
 
     def _has_circle(self, name: str) -> bool:
         return False
@@ -86,7 +82,7 @@ class LogMachine(SharedMachine[Replica | AgreedReplica]):
             return
         if self._trees:
             super().circle_changed(name, peer, group, now)
-        elif group in self.peers.get(peer, ()):
+        elif group in self.peers.get(peer, ()) and self.admits(name, peer):
             replica.leave(peer, now)
             replica.enter(peer, now)
 

@@ -385,7 +385,7 @@ class Replica(ReplicaProtocol):
             is_fetching=bool(self._lacking),
             is_serving=len(takers) < len(self._members),
             unserved=sorted(self._members.keys() - takers),
-            has_strangers=self.forwarder.has_strangers,
+            has_unknown_members=self.forwarder.has_unknown_members,
             takers=takers,
             last_gone=self._last_gone,
             was_taken=self._taken >= self.history.streams[self.own].last,

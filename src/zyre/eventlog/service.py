@@ -178,7 +178,7 @@ class EventLogs:
                 replica.written(count, self._host.unadjusted_time())
 
     def _join(self, group: str) -> None:
-        self._host.join(runtime_of(self._node).joinable(group), _USER)
+        self._host.join(runtime_of(self._node).joinable(group), _USER, (LogMachine.kind, group))
 
     def _remove(self, log: EventLog) -> None:
         """End the replication of a log that the program closes, and leave its group."""

@@ -71,13 +71,18 @@ class Services:
         node = cast("BaseNode", self)
         OnDemand(node, VITALS, _vitals)
         OnDemand(node, RECORDING, _recording)
-        OnDemand(node, FILES, _files)
+        OnDemand(node, FILES, _files, checks_peers=True)
         if node._host.machine.extensions:
-            diagnosis = OnDemand(node, DIAGNOSIS, _doctor)
+            diagnosis = OnDemand(node, DIAGNOSIS, _doctor, checks_peers=True)
             node._host.answer_doctor(diagnosis.start_soon)
 
     def _service[T](self, key: str, make: Callable[[ServiceNode], T]) -> T:
         return service_of(cast("BaseNode", self), key, make)
+
+    def _open_if_asked(self, is_open: object, kind: str, name: str) -> None:
+        from zyre.services.rights import open_if_asked
+
+        open_if_asked(self._node_runtime.host, is_open, kind, name)
 
     def _diagnose_with(self, peer: object, seconds: float) -> Diagnosis:
         from zyre.doctor.consultation import examine_cluster, examine_with
@@ -104,7 +109,7 @@ class Services:
 
         return GuestsHandle.of(self._service("guests", Guests), self._node_runtime.host)
 
-    def state(self, group: str, *, store: str | os.PathLike[str] | None = None) -> State:
+    def state(self, group: str, *, store: str | os.PathLike[str] | None = None, open: bool = False) -> State:
         """Join a group, and return the state that its members share. It works like a dict; see ``zyre.state``.
 
             show = node.state("SHOW")
@@ -116,12 +121,16 @@ class Services:
         With ``store``, this node also keeps the state in a file, and continues with it after a restart. The state stays
         open until the node stops, or until ``show.close()``, which a ``with`` block calls.
 
+        Only paired computers share the state. With ``open=True`` on both sides, any computer in the network does.
+
         Raises InvalidName, NodeNotStarted, StoreError.
         """
         from zyre.state.service import States
         from zyre.state.shared import State
 
-        return State(self._service("state", States).open(self._node_runtime.joinable(group), store))
+        states, group = self._service("state", States), self._node_runtime.joinable(group)
+        self._open_if_asked(open, "state", group)
+        return State(states.open(group, store))
 
     @property
     def clock(self) -> Clock:
@@ -134,7 +143,7 @@ class Services:
             self._clock_handle = partial(Handle.of, clock_of(cast("BaseNode", self)), host)
         return self._clock_handle()
 
-    def timeline(self, name: str) -> Timeline:
+    def timeline(self, name: str, *, open: bool = False) -> Timeline:
         """Return a timeline, with which several nodes play a film or music in step; see ``zyre.timeline``.
 
             film = node.timeline("film")
@@ -142,11 +151,15 @@ class Services:
             while player.running:
                 player.speed = film.speed_for(player.position, delay=0.045)     # delay: latency of this screen
 
+        Only paired computers share the timeline. With ``open=True`` on both sides, any computer in the network does.
+
         Raises InvalidName.
         """
         from zyre.timeline.service import Timeline, Timelines
 
-        return Timeline(self._service("timeline", Timelines), check_text("timeline", name), self)
+        timelines, name = self._service("timeline", Timelines), check_text("timeline", name)
+        self._open_if_asked(open, "timeline", name)
+        return Timeline(timelines, name, self)
 
     def _send_at(
         self, peers: Collection[PeerId], group: str, content: tuple[bytes, ...], at: float, settings: tuple[object, ...]
@@ -164,7 +177,13 @@ class Services:
 
     @overload
     def eventlog(
-        self, group: str, *, keep: int | None = ..., keep_bytes: int | None = ..., keep_seconds: float | None = ...
+        self,
+        group: str,
+        *,
+        keep: int | None = ...,
+        keep_bytes: int | None = ...,
+        keep_seconds: float | None = ...,
+        open: bool = ...,
     ) -> EventLog: ...
 
     @overload
@@ -177,6 +196,7 @@ class Services:
         keep: int | None = ...,
         keep_bytes: int | None = ...,
         keep_seconds: float | None = ...,
+        open: bool = ...,
     ) -> AgreedLog: ...
 
     def eventlog(
@@ -188,6 +208,7 @@ class Services:
         keep: int | None = None,
         keep_bytes: int | None = None,
         keep_seconds: float | None = None,
+        open: bool = False,
     ) -> EventLog:
         """Join a group, and return its event log. Every member can append records, and gets the records of all members.
 
@@ -199,6 +220,8 @@ class Services:
         With ``order="agreed"``, all members read the records in one order, on which a majority of the voters decides. A
         member becomes a voter by giving ``size``, the number of voters. A voter needs a store.
 
+        Only paired computers are members, or voters. With ``open=True`` on both sides, any computer in the network is.
+
         This node stores at most ``keep`` records and ``keep_bytes`` bytes, for at most ``keep_seconds``, and removes
         the oldest records first. The defaults are 100,000 records, 64 MiB and one day; a node with a store defaults to
         the limits of its last run. The first call for a group sets these limits. The log stays open until the node
@@ -208,10 +231,14 @@ class Services:
         from zyre.eventlog.limits_file import Limits
         from zyre.eventlog.service import EventLogs
 
-        log = self._service("eventlog", EventLogs).open(group, Limits(keep, keep_bytes, keep_seconds), order, size)
+        logs = self._service("eventlog", EventLogs)
+        self._open_if_asked(open, "log", check_group(group))
+        log = logs.open(group, Limits(keep, keep_bytes, keep_seconds), order, size)
         return LogHandle.of(log, self._node_runtime.host)
 
-    def document(self, name: str, initial: str = "", *, store: str | os.PathLike[str] | None = None) -> SharedDoc:
+    def document(
+        self, name: str, initial: str = "", *, store: str | os.PathLike[str] | None = None, open: bool = False
+    ) -> SharedDoc:
         """Return a text document that several nodes can edit at the same time, as a ``pycrdt.Doc``.
 
             notes = node.document("notes", initial="# Minutes\\n")
@@ -222,10 +249,13 @@ class Services:
         continues with it after a restart; if the disk is full, ``notes.store_error`` has the reason. The document stays
         open until the node stops, or until ``notes.close()``. Needs the extra ``documents``. Raises InvalidName,
         InvalidConfig, NodeNotStarted, StoreError.
+
+        Only paired computers share the document. With ``open=True`` on both sides, any computer in the network does.
         """
         from zyre.documents.service import Documents
 
         documents = self._service("documents", Documents)
+        self._open_if_asked(open, "document", check_text("document", name))
         document = documents.open(name, initial, store)
         # Wait for the peers' edits now instead of at the first read: every edit reads the text inside a transaction,
         # where waiting is not possible.

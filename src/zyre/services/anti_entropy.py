@@ -176,7 +176,7 @@ class AntiEntropy[P: Partner](ReplicaProtocol):
             is_fetching=self._asked is not None or any(partner.is_different for partner in partners.values()),
             is_serving=bool(unserved),
             unserved=unserved,
-            has_strangers=self.forwarder.has_strangers,
+            has_unknown_members=self.forwarder.has_unknown_members,
             takers=[peer for peer, partner in partners.items() if partner.is_served and peer not in unsure],
             was_taken=self.was_taken,
             last_gone=self._last_gone,

@@ -13,7 +13,7 @@ from __future__ import annotations
 
 import logging
 import threading
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager
 from functools import partial
 from typing import Any, Final
@@ -45,6 +45,8 @@ class Exchange:
     def __init__(self, service: Service, group: str, services: CustomServices) -> None:
         self.service, self.group, self.own, self.clock = service, group, services.own, services.clock
         self.name = service.name or type(service).__name__
+        self.key = f"{group}\0{self.name}"
+        """The name of this service among those of the node, and the item that ``open=True`` opens."""
         self.members: dict[PeerId, str] = {}
         self.has_changed = True
         """Whether the service may have changed since the threads that wait for it were last woken."""
@@ -54,7 +56,7 @@ class Exchange:
             )
         self._codec = Codec[Any](*service.messages)
         self._head = pack_string(group) + pack_string(self.name)
-        self._services, self._send_frames = services, services.send
+        self._services, self._send_frames = services, partial(services.send_within, self.key)
         self._timers: Deadlines[Callable[[], object]] = Deadlines()
         self._present: set[PeerId] = set()
         """All other members of the group, whether or not they run this service."""
@@ -168,6 +170,8 @@ class CustomServices(GroupMachine[Exchange]):
     errors in their methods are raised, and not only logged."""
 
     service = CUSTOM
+    has_items = True
+    kind = "protocol"
 
     def __init__(self, own: PeerId, clock: Callable[[], float], *, is_strict: bool = False) -> None:
         super().__init__()
@@ -207,18 +211,21 @@ class CustomServices(GroupMachine[Exchange]):
                 "it, first call stop() on the object that start() has returned"
             )
         service._exchange = exchange
-        self.add(group, exchange, now, f"{group}\0{exchange.name}")
+        self.add(group, exchange, now, exchange.key)
         exchange.call(service.started)
         return exchange
 
     def stop(self, exchange: Exchange) -> None:
         """End the exchange of a service."""
         exchange.stop()
-        del self.groups[f"{exchange.group}\0{exchange.name}"]
+        del self.groups[exchange.key]
 
-    def protocols(self, group: str) -> Sequence[Exchange]:
-        """The services in a group."""
-        return [exchange for exchange in self.groups.values() if exchange.group == group]
+    def admits(self, name: str, peer: PeerId) -> bool:
+        """A program opens a single service, whereas a friend is paired for the name of its group."""
+        return super().admits(name, peer) or super().admits(name.rpartition("\0")[0], peer)
+
+    def _names_in(self, group: str) -> Collection[str]:
+        return [key for key, exchange in self.groups.items() if exchange.group == group]
 
     def peer_entered(self, peer: PeerId, name: str, groups: Collection[str], now: float) -> None:
         """Ask a new peer for its services in all common groups."""
@@ -235,7 +242,7 @@ class CustomServices(GroupMachine[Exchange]):
         try:
             head = Cursor(bytes(frames[0]))
             exchange = self.groups.get(f"{head.string('group')}\0{head.string('service')}")
-            if exchange is not None and exchange.group in self.peers[peer]:
+            if exchange is not None and exchange.group in self.peers[peer] and self.admits(exchange.key, peer):
                 exchange.receive(peer, bytes(frames[1]))
         except (DecodeError, IndexError) as error:
             self.refuse(peer, error)

@@ -56,8 +56,8 @@ _LATE_PERIOD: Final = 1.5
 #: Seconds after which both ends of a broken link have given up on it. This is the default of ``Timing.unreachable``.
 _UNREACHABLE_TIMEOUT: Final = 30.0
 _AUDIENCE_MODULUS: Final = 1 << 32
-#: ``has_strangers`` hashes every subset of the partners, which takes exponential time. With more partners than this, it
-#: skips the search and returns False.
+#: ``has_unknown_members`` hashes every subset of the partners, which takes exponential time. With more partners than
+#: this, it skips the search and returns False.
 _MAX_COMBINED_PARTNERS: Final = 8
 
 
@@ -107,7 +107,7 @@ class DigestForwarder:
         self._first_partners: frozenset[PeerId] = frozenset()
         self._first_audiences: frozenset[int] = frozenset()
         """The audience hashes that our first few partners have announced, including partners that have left. See
-        ``has_strangers``."""
+        ``has_unknown_members``."""
         self._due: dict[PeerId, None] = {}
         self._unreached: dict[PeerId, None] = {}
         self._round_at = NEVER
@@ -136,7 +136,7 @@ class DigestForwarder:
                 partner.holds_promise = False
                 self._schedule_digest(peer, now)
 
-    def has_strangers(self) -> bool:
+    def has_unknown_members(self) -> bool:
         """Whether a partner is connected to a member that this node has never seen. Any thread may call this.
 
         Each partner sends a hash of the set of members that it is connected to. That hash may be outdated, so we

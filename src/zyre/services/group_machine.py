@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Collection, Sequence
-from typing import Final, Protocol
+from typing import ClassVar, Final, Protocol
 
 from zyre.core.timers import NEVER
 from zyre.identity import PeerId
@@ -52,7 +52,13 @@ class GroupMachine[P: GroupProtocol](ServiceMachine):
 
     If a group grows beyond ``limit``, its new members are put on a waiting list. The protocols learn of them only when
     the group is small enough again, as if their JOIN had been delayed. The exchange with the earlier members continues.
+
+    A protocol learns only of the members that are admitted to it. A subclass with ``has_items`` must also check each
+    received message with ``admits``.
     """
+
+    kind: ClassVar[str] = ""
+    """The kind of item that each protocol is, such as "state"; see ``zyre.services.trust``."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -86,7 +92,7 @@ class GroupMachine[P: GroupProtocol](ServiceMachine):
         self._warned.discard(group)
         for peer in self._waiting.pop(group, ()):
             self.peers[peer] = changed_groups(self.peers[peer], group, True)
-            for protocol in self.protocols(group):
+            for protocol in self._listeners(group, peer):
                 protocol.enter(peer, now)
                 # We ignored the peer's messages while it was waiting, so resynchronise as after a loss.
                 protocol.greet(peer, now)
@@ -112,34 +118,61 @@ class GroupMachine[P: GroupProtocol](ServiceMachine):
         ``name``."""
         self.admit(group, now)
         self.groups[name or group] = protocol
-        for peer in self.members(group):
+        for peer in self.members(group, name):
             protocol.enter(peer, now)
 
+    def admits(self, name: str, peer: PeerId) -> bool:
+        """Whether a peer is present, and admitted to the protocol ``name``."""
+        return peer in self.peers and self.may_use(peer, self.kind, name)
+
+    def exchanges_with(self, name: str, peer: PeerId) -> bool:
+        """Whether messages of the protocol ``name`` may pass between this node and a peer."""
+        return self.admits(name, peer) and (self.circles.are_open or self.circles.admits(name, peer))
+
     def send_within(self, name: str, peer: PeerId, *frames: bytes | memoryview) -> None:
-        """Send a message for the protocol ``name``, unless the allowlist for that name excludes the peer."""
-        if self.circles.are_open or self.circles.admits(name, peer):
+        """Send a message for the protocol ``name``, unless the peer is excluded from it."""
+        if self.exchanges_with(name, peer):
             self.outbox.append((peer, frames))
+
+    def item_opened(self, kind: str, name: str, now: float) -> None:
+        """If the item is a running protocol, begin its exchange with the strangers in its group."""
+        if kind != self.kind or name not in self.groups:
+            return
+        for peer in self.restricted:
+            if any(name in self._names_in(group) for group in self.peers[peer]):
+                protocol = self._listener(name)
+                protocol.leave(peer, now)  # a friend may have entered before
+                protocol.enter(peer, now)
+                # We have ignored the peer's messages so far, so resynchronise as after a loss.
+                protocol.greet(peer, now)
 
     def circle_changed(self, name: str, peer: PeerId, group: str, now: float) -> None:
         """Restart the protocol ``name`` with a member of ``group``, after that member was added to its allowlist or
         removed from it."""
-        if name in self.groups and group in self.peers.get(peer, ()):
+        if name in self.groups and group in self.peers.get(peer, ()) and self.admits(name, peer):
             self.groups[name].enter(peer, now)
             # If the peer was excluded until now, we have ignored its messages, so resynchronise as after a loss.
             self.groups[name].greet(peer, now)
 
     def protocols(self, group: str) -> Sequence[P]:
         """The protocols that get the events of a group."""
-        return (self.groups[group],) if group in self.groups else ()
+        return [self.groups[name] for name in self._names_in(group)]
 
-    def _listeners(self, group: str) -> Sequence[GroupProtocol]:
-        """The objects to notify when members of a group come or go. By default these are its protocols, but a subclass
-        may put other objects in front of them."""
-        return self.protocols(group)
+    def _names_in(self, group: str) -> Collection[str]:
+        """The names of the protocols of a group."""
+        return (group,) if group in self.groups else ()
 
-    def members(self, group: str) -> list[PeerId]:
-        """The peers in a group."""
-        return [peer for peer, groups in self.peers.items() if group in groups]
+    def _listener(self, name: str) -> GroupProtocol:
+        """The object to notify when members of a protocol come or go. By default this is the protocol itself, but a
+        subclass may put another object in front of it."""
+        return self.groups[name]
+
+    def _listeners(self, group: str, peer: PeerId) -> list[GroupProtocol]:
+        return [self._listener(name) for name in self._names_in(group) if self.admits(name, peer)]
+
+    def members(self, group: str, name: str = "") -> list[PeerId]:
+        """The peers in a group that are admitted to its protocol, or to the protocol ``name``."""
+        return [peer for peer, groups in self.peers.items() if group in groups and self.admits(name or group, peer)]
 
     @property
     def next_timeout(self) -> float:
@@ -191,7 +224,7 @@ class GroupMachine[P: GroupProtocol](ServiceMachine):
             if waits:
                 return
         self.peers[peer] = changed_groups(self.peers[peer], group, True)
-        for protocol in self._listeners(group):
+        for protocol in self._listeners(group, peer):
             protocol.enter(peer, now)
 
     def peer_left(self, peer: PeerId, group: str, now: float) -> None:
@@ -202,11 +235,11 @@ class GroupMachine[P: GroupProtocol](ServiceMachine):
             del self._waiting[group][peer]
             return
         self.peers[peer] = changed_groups(self.peers[peer], group, False)
-        for protocol in self._listeners(group):
+        for protocol in self._listeners(group, peer):
             protocol.leave(peer, now)
 
     def messages_lost(self, peer: PeerId, now: float) -> None:
         """Resynchronise with a peer in all groups that it shares with this node."""
         for group in sorted(self.peers[peer]):
-            for protocol in self._listeners(group):
+            for protocol in self._listeners(group, peer):
                 protocol.greet(peer, now)

@@ -10,6 +10,7 @@ from zyre.core.timers import NEVER
 from zyre.identity import PeerId
 from zyre.services.meeting.in_flight import InFlight
 from zyre.services.meeting.search import REPLY_TIMEOUT
+from zyre.services.rights import Rights
 
 __all__ = ["REPLY_TIMEOUT", "Frames", "ServiceMachine", "changed_groups"]
 
@@ -35,7 +36,7 @@ class ServiceMachine:
     """Number of the service in zyre.wire.services."""
     has_items: ClassVar[bool] = False
     """Whether the service has items that can be opened or granted one by one, such as states. Its machine is then told
-    of every peer that is admitted to some item, and must ask ``Trust.admits`` for each use of one. Other machines are
+    of every peer that is admitted to some item, and must ask ``may_use`` for each use of one. Other machines are
     told only of peers that are admitted to the whole node."""
     sends_bursts: ClassVar[bool] = False
     """Whether the service may send megabytes without getting a reply. The ``Runner`` then requests delivery reports
@@ -50,10 +51,16 @@ class ServiceMachine:
         self.complaints: dict[PeerId, str] = {}
         """For each peer that has sent a refused message, the reason for the first refusal. The ``Runner`` logs these
         reasons, once for each peer."""
+        self.restricted: dict[PeerId, Rights] = {}
+        """The present peers that are not admitted to the whole node. Always empty without ``has_items``."""
 
     def send(self, peer: PeerId, *frames: bytes | memoryview) -> None:
         """Send a message of at least one frame to the service of a peer."""
         self.outbox.append((peer, frames))
+
+    def may_use(self, peer: PeerId, kind: str, name: str) -> bool:
+        """Whether a peer that has entered is admitted to an item."""
+        return peer not in self.restricted or self.restricted[peer].include(kind, name)
 
     def refuse(self, peer: PeerId, reason: object) -> None:
         """Count a message that cannot be used, because its sender has a defect."""
@@ -76,6 +83,20 @@ class ServiceMachine:
     def before_sending(self, now: float) -> None:
         """Called before the ``Runner`` sends the messages in ``outbox``, which may come from several calls. A service
         with a file can write all their changes here in one go."""
+
+    def restrict(self, peer: PeerId, rights: Rights | None) -> None:
+        """Called before ``peer_entered`` if a peer is not admitted to the whole node, and with None after its exit."""
+        if rights is None:
+            del self.restricted[peer]
+        else:
+            self.restricted[peer] = rights
+
+    def item_opened(self, kind: str, name: str, now: float) -> None:
+        """Called when the program has opened an item, so that all peers in ``restricted`` are now admitted to it."""
+
+    def stranger_entered(self, now: float) -> None:
+        """Called when a node has connected that is not admitted to the whole node, even if the machine is not told of
+        that node."""
 
     def peer_entered(self, peer: PeerId, name: str, groups: Collection[str], now: float) -> None:
         """Called when a peer has connected, perhaps again after a restart of its program."""

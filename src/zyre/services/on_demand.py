@@ -35,10 +35,14 @@ class Responder(Protocol):
 
 class OnDemand[N: ServiceNode]:
     """Receives the messages for one service of a node, and starts the service with the first message. ``start`` creates
-    the service, or returns it if it exists."""
+    the service, or returns it if it exists.
 
-    def __init__(self, node: N, service: int, start: Callable[[N], Responder]) -> None:
+    The service gets only the messages of peers that are admitted to the whole node, unless it ``checks_peers`` itself.
+    """
+
+    def __init__(self, node: N, service: int, start: Callable[[N], Responder], *, checks_peers: bool = False) -> None:
         self._host = runtime_of(node).host
+        self._checks_peers = checks_peers
         self._node = weakref.ref(node)  # weak, so that the node still stops when its program drops it
         self._start = start
         self._responder: Responder | None = None
@@ -55,6 +59,8 @@ class OnDemand[N: ServiceNode]:
         self._host.spawn(self._load)
 
     def _receive(self, peer: PeerId, frames: Sequence[bytes]) -> None:
+        if not (self._checks_peers or self._admits(peer)):
+            return
         if self._responder is not None:
             self._responder.take(peer, frames)
             return
@@ -62,6 +68,11 @@ class OnDemand[N: ServiceNode]:
             self._waiting.append((peer, frames))
         if len(self._waiting) == 1:
             self._host.spawn(self._load)
+
+    def _admits(self, peer: PeerId) -> bool:
+        machine = self._host.machine
+        record = machine.directory.by_id.get(peer)
+        return record is not None and machine.trust.admits(record)
 
     def _load(self) -> None:
         node = self._node()

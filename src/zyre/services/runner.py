@@ -27,6 +27,7 @@ from zyre.large_content import frames_of
 from zyre.roster import Peer, Roster
 from zyre.services.machine import REPLY_TIMEOUT, Frames, ServiceMachine, changed_groups
 from zyre.services.meeting.other_versions import OtherVersions
+from zyre.services.rights import Rights
 from zyre.services.sending import send_to, send_to_all
 from zyre.support.signals import ShieldedLock
 from zyre.wire.services import MARK, is_service_message
@@ -81,6 +82,7 @@ class Runner[M: ServiceMachine]:
         self._lock = ShieldedLock()
         self._arrived: deque[tuple[float, Any]] = deque()
         self._members: dict[PeerId, frozenset[str]] = {}
+        self._restricted: set[PeerId] = set()
         self.other_versions = OtherVersions(host)
         self._backlogs: dict[PeerId, _Backlog] = {}
         self._overtakable: dict[PeerId, None] = {}
@@ -336,6 +338,7 @@ class Runner[M: ServiceMachine]:
                 if peer in self._members:
                     self._pass_message(peer, frames, now)
             elif type(item) is ItemOpened:
+                self._machine.item_opened(item.kind, item.name, now)
                 self._enter_strangers(now)
             elif type(item) is list:
                 self._machine.uses_changed(item, now)
@@ -379,6 +382,7 @@ class Runner[M: ServiceMachine]:
                     machine.peer_broke_off(event.peer)
                 is_silent = event.reason in _TIMEOUT_EXIT_REASONS
                 (machine.peer_fell_silent if is_silent else machine.peer_exited)(event.peer, now)
+                self._end_restriction(event.peer)
         elif isinstance(event, (MessagesLost, PeerLate)):
             is_excused = isinstance(event, PeerLate) and machine.transit.is_in_burst(event.peer, now)
             if event.peer in members and not is_excused:
@@ -401,12 +405,28 @@ class Runner[M: ServiceMachine]:
                 self._enter(peer, now)
 
     def _enter(self, peer: Peer, now: float) -> None:
-        trust = self._node.trust
+        machine, trust = self._machine, self._node.trust
         if not peer.extensions:
             self.other_versions.on_enter(peer)
-        elif trust.admits_to_any(peer) if self._machine.has_items else trust.admits(peer):
-            self._members[peer.uuid] = peer.groups
-            self._machine.peer_entered(peer.uuid, peer.name, peer.groups, now)
+            return
+        is_restricted = not trust.admits(peer)
+        if is_restricted:
+            machine.stranger_entered(now)
+            if not (machine.has_items and trust.admits_to_any(peer)):
+                return
+        if peer.uuid in self._members and is_restricted != (peer.uuid in self._restricted):
+            machine.peer_exited(peer.uuid, now)  # the peer must leave with the rights with which it has entered
+            self._end_restriction(peer.uuid)
+        if is_restricted:
+            self._restricted.add(peer.uuid)
+            machine.restrict(peer.uuid, Rights(trust, peer))
+        self._members[peer.uuid] = peer.groups
+        machine.peer_entered(peer.uuid, peer.name, peer.groups, now)
+
+    def _end_restriction(self, peer: PeerId) -> None:
+        if peer in self._restricted:
+            self._restricted.remove(peer)
+            self._machine.restrict(peer, None)
 
     def _enter_strangers(self, now: float) -> None:
         """Tell the machine of the peers that it may see now, because the program has opened an item."""

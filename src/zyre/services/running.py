@@ -11,9 +11,11 @@ from zyre.errors import NodeStopped, UsageError
 from zyre.services.bell import Bell
 from zyre.services.custom_protocol import CustomServices, Exchange
 from zyre.services.group_limit import GroupLimit
+from zyre.services.rights import require_flag
 from zyre.services.runner import Runner
 from zyre.services.runtime import ServiceNode, runtime_of, service_of
 from zyre.services.service import Service
+from zyre.services.trust import open_item
 from zyre.support.signals import ShieldedLock
 
 __all__ = ["Running", "start"]
@@ -142,8 +144,9 @@ class Running[S: Service]:
             raise ServiceStopped(self._exchange.name)
 
 
-def start[S: Service](node: ServiceNode, service: S, group: str) -> Running[S]:
+def start[S: Service](node: ServiceNode, service: S, group: str, *, open: bool = False) -> Running[S]:
     """Join a group, and run a service on the node. The members of the group that run it, too, exchange its messages.
+    Only paired computers take part, unless both sides pass ``open=True``.
 
     Raises InvalidName, NodeNotStarted, NodeStopped, UsageError. In a group with more than ``Limits.mesh`` other nodes,
     this call and messages to all members raise UsageError.
@@ -152,6 +155,7 @@ def start[S: Service](node: ServiceNode, service: S, group: str) -> Running[S]:
         raise UsageError(f"{service!r} is no service: pass an object of a subclass of zyre.services.Service")
     if service._exchange is not None:
         raise UsageError(f"this {type(service).__name__} was already started: create a new one for each node and group")
+    require_flag(open)
     group = runtime_of(node).joinable(group)
     services = service_of(node, "services", _Services)
     services.refuse_in_use("start")
@@ -160,6 +164,8 @@ def start[S: Service](node: ServiceNode, service: S, group: str) -> Running[S]:
         exchange = machine.start(service, group, services.host.unadjusted_time())
         running = Running(services, service, exchange)
         services.running.append(running._started)
-        services.host.join(group, _USER)
+        if open:
+            open_item(services.host, machine.kind, exchange.key)
+        services.host.join(group, _USER, (machine.kind, exchange.key if open else group))
         services.runner.other_versions.watch(group, f"the service {exchange.name!r} of {group!r}")
     return running

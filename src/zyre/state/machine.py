@@ -25,6 +25,7 @@ class StateMachine(SharedMachine[GroupSync]):
     the writes of this run of the node."""
 
     service = STATE
+    kind = "state"
     sends_bursts = True
 
     def __init__(self, own: PeerId, name: str, writer_id: int, clock: Callable[[], float]) -> None:

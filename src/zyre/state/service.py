@@ -72,7 +72,7 @@ class States:
         with self._guard:
             if group not in self._contents:
                 self._require_opening(group)
-            self._host.join(group, _USER)
+            self._host.join(group, _USER, (StateMachine.kind, group))
             with self._host.opening_turn(), self._runner.use() as machine:
                 content = self._contents.get(group)
                 if content is None:

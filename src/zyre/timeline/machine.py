@@ -3,7 +3,8 @@ at 12:00". Each plan is a last-writer-wins register: if two nodes give commands 
 
 A node sends each new plan to all other nodes. When two nodes discover each other, or messages between them were lost,
 they compare their plans (anti-entropy). ``DigestForwarder`` schedules all further comparisons. In a large cluster, a
-node forwards each new plan only to its *branches*, which are its neighbours in a spanning tree.
+node forwards each new plan only to its *branches*, which are its neighbours in a spanning tree. Peers that are not
+admitted to the whole node get single timelines; see ``outsiders``.
 """
 
 from __future__ import annotations
@@ -19,8 +20,9 @@ from zyre.services.machine import Frames
 from zyre.services.meeting.answers import SyncProgress
 from zyre.services.tree.machine import BRANCH, SharedMachine
 from zyre.services.tree.routes import ReplicaProtocol
+from zyre.timeline.outsiders import Outsiders
 from zyre.timeline.plan import Cue, Plan, Rank
-from zyre.timeline.wire import ANSWER, CODEC, Digest, NamedPlan
+from zyre.timeline.wire import ANSWER, CODEC, OUTSIDE, Digest, NamedPlan
 from zyre.wire.services import TIMELINE
 
 __all__ = ["MAX_TIMELINES", "TimelineMachine"]
@@ -50,7 +52,7 @@ class Plans(ReplicaProtocol):
 
     ``time`` returns the common time of the cluster, which may jump until ``is_settled`` returns True. After that, it
     jumps only when this cluster merges with another one and adopts its ``timescale``. All plans are then shifted by the
-    jump, so that playback continues smoothly.
+    jump, so that playback continues smoothly. ``admits`` returns whether an outsider is admitted to a timeline.
     """
 
     def __init__(
@@ -60,6 +62,7 @@ class Plans(ReplicaProtocol):
         is_settled: Callable[[], bool],
         timescale: Callable[[], str],
         send: Callable[..., object],
+        admits: Callable[[str, PeerId], bool],
     ) -> None:
         super().__init__(me, "a timeline")
         self._send_frames = send
@@ -83,6 +86,7 @@ class Plans(ReplicaProtocol):
         """The peers that have answered. Others do not use timelines."""
         self._has_received = self._was_taken = False
         self._last_gone: PeerId | None = None
+        self.outsiders = Outsiders(time, lambda: self.plans, admits, send)
 
     def plan(self, name: str, now: float) -> Plan:
         """The present plan of a timeline."""
@@ -113,6 +117,7 @@ class Plans(ReplicaProtocol):
         self._was_taken = False
         for peer in self._peers:
             self._send(peer, NamedPlan(name, plan))
+        self.outsiders.spread(name, plan)
 
     def _send(self, peer: PeerId, message: Digest | NamedPlan, *rest: bytes) -> None:
         self._send_frames(peer, CODEC.encode(message), self.forwarder.frame_for(peer), *rest)
@@ -123,29 +128,37 @@ class Plans(ReplicaProtocol):
 
     def has_undelivered(self, now: float) -> bool:
         """Whether commands wait for the common time, and there are peers to send them to."""
-        return bool(self._early and (self._peers or not self.routes.is_informed))
+        return bool(self._early and (self._peers or self.outsiders.answered or not self.routes.is_informed))
 
     @property
     def answers(self) -> SyncProgress:
         """The progress of the synchronisation with the peers. Received plans count as incomplete until the common time
         is known, because their times cannot be interpreted before that."""
+        outsiders = self.outsiders
         answers = SyncProgress(
-            silent=[peer for peer in self._peers if peer not in self._users],
+            silent=[
+                *(peer for peer in self._peers if peer not in self._users),
+                *(peer for peer, has_answered in outsiders.answered.items() if not has_answered),
+            ],
             has_content=self._has_received,
-            is_fetching=self._has_received and not self._is_settled(),
+            is_fetching=(self._has_received and not self._is_settled()) or self._delays_outsiders,
             is_serving=bool(self._early and self._users),
-            takers=[] if self._early else list(self._users),
+            takers=[] if self._early else [*self._users, *outsiders.takers(self._me)],
             last_gone=self._last_gone,
             was_taken=self._was_taken and not self._early,
         )
         return self.routes.complete(answers)
 
     @property
+    def _delays_outsiders(self) -> bool:
+        return bool(self.outsiders.answered) and not self.outsiders.has_begun
+
+    @property
     def is_settled(self) -> bool:
         return not any(self._awaited.values())
 
     def has_partner(self, peer: PeerId) -> bool:
-        return peer in self._compared
+        return peer in self._compared or self.outsiders.answered.get(peer, False)
 
     def send_early(self, now: float) -> None:
         """Send the commands that were given before the common time was known, if it is known now."""
@@ -157,6 +170,7 @@ class Plans(ReplicaProtocol):
         for command in self._early:
             self._add(command.name, *self._in_common_time(command, now), now)
         self._early, self._check_at = (), NEVER
+        self._begin_with_outsiders(now)
 
     def _in_common_time(self, command: _Early, now: float) -> tuple[Cue, PeerId, float]:
         apart = self._time() - now
@@ -234,19 +248,27 @@ class Plans(ReplicaProtocol):
 
     def _on_plan(self, peer: PeerId, name: str, plan: Plan, now: float, *, is_answer: bool) -> None:
         self._awaited.get(peer, {}).pop(name, None)
+        if self._adopt(peer, name, plan):
+            (self.forwarder.on_fetched if is_answer else self.forwarder.on_received)(peer, now)
+            for branch in self.routes.branches:
+                if branch != peer:
+                    self._send(branch, NamedPlan(name, plan))
+
+    def _adopt(self, peer: PeerId, name: str, plan: Plan) -> bool:
+        """Keep a peer's plan if it is newer than ours, and pass it to the outsiders. Returns whether it was kept."""
         own = self.plans.get(name)
         is_newer = own is None or plan.rank > own.rank or not self._is_possible(own)
-        if is_newer and self._is_possible(plan):
-            self.plans[name], self._has_received = plan, True
-            self._forget_oldest()
-            if name in self.plans:
-                (self.forwarder.on_fetched if is_answer else self.forwarder.on_received)(peer, now)
-                for branch in self.routes.branches:
-                    if branch != peer:
-                        self._send(branch, NamedPlan(name, plan))
-                for ranks in self._awaited.values():
-                    if name in ranks and ranks[name] <= plan.rank:
-                        del ranks[name]
+        if not (is_newer and self._is_possible(plan)):
+            return False
+        self.plans[name], self._has_received = plan, True
+        self._forget_oldest()
+        if name not in self.plans:
+            return False
+        self.outsiders.spread(name, plan, peer)
+        for ranks in self._awaited.values():
+            if name in ranks and ranks[name] <= plan.rank:
+                del ranks[name]
+        return True
 
     def _on_digest(self, peer: PeerId, ranks: dict[str, Rank], wants_answer: bool) -> None:
         self._drop_future_plans()
@@ -259,6 +281,29 @@ class Plans(ReplicaProtocol):
         if later and wants_answer:
             self._compare(peer, False)
 
+    # -- outsiders -----------------------------------------------------------------------------------------------------
+
+    def greet_outsider(self, peer: PeerId, now: float) -> None:
+        """Begin the exchange with an outsider, or resynchronise with it."""
+        self._follow_time(now)
+        self.outsiders.enter(peer)
+        self._begin_with_outsiders(now)
+
+    def _begin_with_outsiders(self, now: float) -> None:
+        if self._delays_outsiders and self._is_settled():
+            self.outsiders.begin()
+        elif self._delays_outsiders:
+            self._check_at = min(self._check_at, now + _CLOCK_POLL_INTERVAL)
+
+    def receive_from_outsider(self, peer: PeerId, frames: Frames, now: float) -> None:
+        self._follow_time(now)
+        message = self.outsiders.receive(peer, frames)
+        if message is not None and self._adopt(peer, *message):
+            # The outsider may not be paired with our peers, so send them its plan like one of our own.
+            self.forwarder.on_sent(now)
+            for other in self._peers:
+                self._send(other, message)
+
     # -- time ----------------------------------------------------------------------------------------------------------
 
     @property
@@ -270,14 +315,16 @@ class Plans(ReplicaProtocol):
         for peer in self.forwarder.take_due(now):
             self._compare(peer, True)
         if now >= self._check_at:
-            self._check_at = now + _CLOCK_POLL_INTERVAL
+            self._check_at = now + _CLOCK_POLL_INTERVAL if self._early else NEVER
             self.send_early(now)
+            self._begin_with_outsiders(now)
 
 
 class TimelineMachine(SharedMachine[Plans]):
     """Connects the ``Plans`` of a node with all its peers, because timelines belong to no group."""
 
     service = TIMELINE
+    kind = "timeline"
 
     def __init__(
         self,
@@ -287,14 +334,36 @@ class TimelineMachine(SharedMachine[Plans]):
         timescale: Callable[[], str] = str,
     ) -> None:
         super().__init__()
-        self.copy = Plans(me, time, is_settled, timescale, self.send)
+        self.copy = Plans(me, time, is_settled, timescale, self.send, super().admits)
         self.add(CLUSTER, self.copy, 0.0)
 
     def admits(self, name: str, peer: PeerId) -> bool:
-        return True
+        """Only peers that are admitted to the whole node replicate all timelines."""
+        return peer in self.peers and peer not in self.restricted
+
+    def exchanges_with(self, name: str, peer: PeerId) -> bool:
+        return self.admits(name, peer)
 
     def peer_entered(self, peer: PeerId, name: str, groups: Collection[str], now: float) -> None:
         super().peer_entered(peer, name, (CLUSTER,), now)
+        self._greet_if_outsider(peer, now)
+
+    def _greet_if_outsider(self, peer: PeerId, now: float) -> None:
+        rights = self.restricted.get(peer)
+        if peer in self.copy.outsiders.answered or (rights is not None and rights.include_any(self.kind)):
+            self.copy.greet_outsider(peer, now)
+
+    def item_opened(self, kind: str, name: str, now: float) -> None:
+        for peer in self.restricted if kind == self.kind else ():
+            self._greet_if_outsider(peer, now)
+
+    def messages_lost(self, peer: PeerId, now: float) -> None:
+        super().messages_lost(peer, now)
+        self._greet_if_outsider(peer, now)
+
+    def peer_exited(self, peer: PeerId, now: float) -> None:
+        super().peer_exited(peer, now)
+        self.copy.outsiders.answered.pop(peer, None)
 
     def peer_joined(self, peer: PeerId, group: str, now: float) -> None:
         if group == CLUSTER:
@@ -305,7 +374,13 @@ class TimelineMachine(SharedMachine[Plans]):
             super().peer_left(peer, group, now)
 
     def receive(self, peer: PeerId, frames: Frames, now: float) -> None:
-        if frames[0] == BRANCH:
+        if frames[0] == OUTSIDE and self.admits(CLUSTER, peer) and peer not in self.copy.outsiders.answered:
+            self.peer_left(peer, CLUSTER, now)
+            self.copy.greet_outsider(peer, now)
+        if peer in self.copy.outsiders.answered:
+            self.copy.receive_from_outsider(peer, frames, now)
+            self._note_member(CLUSTER)
+        elif frames[0] == BRANCH:
             self.receive_branch(peer, frames, now)
         elif self.accepts(CLUSTER, peer, now):
             self.copy.receive(peer, frames, now)

@@ -5,6 +5,9 @@
 
 Names are strings with one byte for their length. A second frame has a ``Reach``. If a plan is sent to a single peer in
 reply to its digest, ``ANSWER`` follows as a third frame.
+
+A message from or to an outsider (see ``outsiders``) has three frames instead: ``OUTSIDE``, a Digest or a NamedPlan, and
+the sender's present time as a double.
 """
 
 from __future__ import annotations
@@ -14,7 +17,7 @@ from typing import Annotated, Final, NamedTuple
 from zyre.timeline.plan import Plan, Rank
 from zyre.wire.codec import Codec, Count, ShortStr
 
-__all__ = ["ANSWER", "CODEC", "Digest", "NamedPlan"]
+__all__ = ["ANSWER", "CODEC", "Digest", "NamedPlan", "OUTSIDE"]
 
 
 class Digest(NamedTuple):
@@ -33,3 +36,4 @@ class NamedPlan(NamedTuple):
 
 CODEC: Final[Codec[Digest | NamedPlan]] = Codec(Digest, NamedPlan, begin=b"\1")  # version 1
 ANSWER: Final = b"\x01"
+OUTSIDE: Final = b"\x02"

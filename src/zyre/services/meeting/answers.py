@@ -30,7 +30,7 @@ class SyncProgress(NamedTuple):
     members that have them may exit before they forward them."""
     unserved: Sequence[PeerId] = ()
     """The members that have replied but lack writes of this node, if the service can name them."""
-    has_strangers: Callable[[], bool] = bool
+    has_unknown_members: Callable[[], bool] = bool
     """Returns whether a member is connected to another member that this node has never seen."""
     last_gone: PeerId | None = None
     """The last member that has ended, or closed the data."""

@@ -204,7 +204,7 @@ class WriteWait:
         """
         if self.writes.is_kept or not self._looks_for_members:
             self._takers_before = None
-        elif self._answers.has_strangers() or (self._searches_if_last and self._is_last()):
+        elif self._answers.has_unknown_members() or (self._searches_if_last and self._is_last()):
             self._takers_before = set(self._answers.takers)
         elif self._takers_before is not None and not self._takers_before.issuperset(self._confirmed):
             self._takers_before = None

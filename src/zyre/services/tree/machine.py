@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterator
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from zyre.identity import PeerId
 from zyre.services.circles import circles_of
-from zyre.services.group_limit import CLUSTER, GroupLimit
+from zyre.services.group_limit import GroupLimit
 from zyre.services.group_machine import GroupMachine, GroupProtocol
 from zyre.services.machine import Frames
+from zyre.services.meeting.pairing_hint import PairingHint
 from zyre.services.runtime import ServiceNode
 from zyre.services.tree.routes import ReplicaProtocol
 from zyre.services.tree.uses import Uses, key_of, uses_of
@@ -33,9 +34,12 @@ class SharedMachine[C: ReplicaProtocol](GroupMachine[C]):
     ``accepts``.
     """
 
+    has_items = True
+
     def __init__(self) -> None:
         super().__init__()
         self._uses: Uses | None = None
+        self._hint: PairingHint | None = None
         self._trees: dict[str, Tree] = {}
         self._homes: dict[str, str] = {}
         """The group of each open object."""
@@ -44,6 +48,7 @@ class SharedMachine[C: ReplicaProtocol](GroupMachine[C]):
         """Use the settings of a node, before the first peer enters. ``call`` names the service in errors."""
         self.circles, self._uses = circles_of(node), uses_of(node)
         self.limit = GroupLimit(node, call) if self._uses is None else None
+        self._hint = PairingHint(node, self.kind)
 
     def require_opening(self, group: str) -> None:
         """Raise UsageError if no further object can be opened in a group. Any thread may call this."""
@@ -52,10 +57,6 @@ class SharedMachine[C: ReplicaProtocol](GroupMachine[C]):
         elif self._uses is not None:
             self._uses.require_capacity()
 
-    def admits(self, name: str, peer: PeerId) -> bool:
-        """Whether a member may get the content of an object."""
-        return self.circles.admits(name, peer)
-
     def _has_circle(self, name: str) -> bool:
         return self.circles.is_limited(name)
 
@@ -63,6 +64,8 @@ class SharedMachine[C: ReplicaProtocol](GroupMachine[C]):
 
     def add(self, group: str, protocol: C, now: float, name: str = "") -> None:
         self._homes[name or group] = group
+        if self._hint is not None:
+            self._hint.on_open(name or group, protocol.subject, now)
         if self._trees or (self._uses is not None and self._uses.is_known):
             self._plant_missing(now)
             self.groups[name or group] = protocol
@@ -74,7 +77,9 @@ class SharedMachine[C: ReplicaProtocol](GroupMachine[C]):
         """Stop replicating an object. Returns the members that the caller must still notify that it is closed."""
         group, tree = self._homes.pop(name), self._trees.pop(name, None)
         del self.groups[name]
-        return self.members(group) if tree is None else tree.close(now)
+        if self._hint is not None:
+            self._hint.on_close(name)
+        return self.members(group, name) if tree is None else tree.close(now)
 
     def _plant_if_large(self, now: float) -> None:
         if not self._trees and self._uses is not None and self._uses.is_known:
@@ -96,23 +101,29 @@ class SharedMachine[C: ReplicaProtocol](GroupMachine[C]):
             key_of(self.service, name),
             now,
             send=lambda peer, branch: self.send(peer, BRANCH, encode_branch(name, branch)),
-            admits=partial(self.admits, name),
+            admits=partial(self.exchanges_with, name),
             has_circle=self._has_circle(name),
         )
-        tree.begin(self.members(self._homes[name]), now, is_replicating=has_met)
+        tree.begin(self.members(self._homes[name], name), now, is_replicating=has_met)
 
-    def _listeners(self, group: str) -> Sequence[GroupProtocol]:
-        if not self._trees:
-            return self.protocols(group)
-        if group == CLUSTER:
-            return tuple(self._trees.values())
-        return (self._trees[group],) if group in self._trees else ()
+    def _listener(self, name: str) -> GroupProtocol:
+        return self._trees[name] if self._trees else self.groups[name]
 
     # -- events ------------------------------------------------------------------------------------------------------
 
     def peer_joined(self, peer: PeerId, group: str, now: float) -> None:
         self._plant_if_large(now)
         super().peer_joined(peer, group, now)
+
+    def stranger_entered(self, now: float) -> None:
+        if self._hint is not None:
+            self._hint.on_stranger(self._lonely(), now)
+
+    def _lonely(self) -> Iterator[tuple[str, str]]:
+        """Yield the name and subject of each object that no peer shares."""
+        for name, protocol in self.groups.items():
+            if not any(map(protocol.has_partner, self.peers)):
+                yield name, protocol.subject
 
     def uses_changed(self, peers: Collection[PeerId], now: float) -> None:
         self._plant_if_large(now)
@@ -142,8 +153,14 @@ class SharedMachine[C: ReplicaProtocol](GroupMachine[C]):
 
     def accepts(self, name: str, peer: PeerId, now: float) -> bool:
         """Whether a message from a peer should be passed to the replica of the open object ``name``."""
-        is_admitted = self.circles.are_open or self.admits(name, peer)
-        return is_admitted and (not self._trees or self._trees[name].accepts(peer, now))
+        if not self.exchanges_with(name, peer):
+            return False
+        self._note_member(name)
+        return not self._trees or self._trees[name].accepts(peer, now)
+
+    def _note_member(self, name: str) -> None:
+        if self._hint is not None:
+            self._hint.lonely.pop(name, None)
 
     def receive_branch(self, peer: PeerId, frames: Frames, now: float) -> None:
         from zyre.services.tree.wire import Branch, decode_branch, encode_branch
@@ -152,6 +169,8 @@ class SharedMachine[C: ReplicaProtocol](GroupMachine[C]):
             self.refuse(peer, "a message about the partners in a large group is truncated, or was not agreed on")
             return
         name, branch = found
+        if not self.admits(name, peer):
+            return
         self._plant_missing(now)
         if name in self._trees:
             self._trees[name].receive(peer, branch, now)
@@ -160,13 +179,15 @@ class SharedMachine[C: ReplicaProtocol](GroupMachine[C]):
 
     @property
     def next_timeout(self) -> float:
-        earliest = self._admit_at
+        earliest = self._admit_at if self._hint is None else min(self._admit_at, self._hint.due_at)
         for protocol in (self._trees or self.groups).values():
             if (timeout := protocol.next_timeout) < earliest:
                 earliest = timeout
         return earliest
 
     def handle_timeout(self, now: float) -> None:
+        if self._hint is not None and self._hint.due_at <= now:
+            self._hint.check()
         if not self._trees:
             super().handle_timeout(now)
         for tree in self._trees.values():

@@ -132,8 +132,9 @@ class Users:
         self.without_tree.update(dict.fromkeys(new, True))
         names = ", ".join(sorted(map(self._uses.name_of, new[:_MAX_NAMED_MEMBERS])))
         _log.warning(
-            "%s is not shared with %s: nodes without the extension 'roster' take part only among up to %d other "
-            "nodes, and there are %d. Create them without extensions=, or use smaller groups",
+            "%s is not shared with %s: nodes that are not fully paired, or lack the extension 'roster', take part only "
+            "among up to %d other nodes, and there are %d. Pair them, create them without extensions=, or use smaller "
+            "groups",
             subject,
             names if len(new) <= _MAX_NAMED_MEMBERS else f"{names} and {len(new) - _MAX_NAMED_MEMBERS} more",
             self._uses.mesh,

@@ -125,8 +125,11 @@ class Uses:
         send_to(self._host, peer, (MARK + bytes([KNOCK]), b""))
 
     def lacks_tree_support(self, peer: PeerId) -> bool:
-        """Whether a peer cannot take part in trees, because it lacks the extension ``roster``."""
-        entry = self._node.directory.listed.get(peer)
+        """Whether a peer cannot take part in trees, because it lacks the extension ``roster``, or is no member of this
+        node's large cluster, as a friend is."""
+        entry, record = self._node.directory.listed.get(peer), self._node.directory.by_id.get(peer)
+        if record is not None and not self._node.trust.shares_roster(record):
+            return True
         found = self._host.roster.get(peer) if entry is None else entry.public
         return found is not None and _EXTENSION not in found.extensions
 

@@ -1,0 +1,276 @@
+"""States, event logs, documents, timelines, protocols of programs, barriers and the clock are only for paired peers."""
+
+from typing import NamedTuple
+
+import pytest
+
+import zyre
+from tests.support.computers import overhear
+from zyre.services import Service, start
+
+NAME, OTHER = "diary-of-ada", "plans-of-ada"
+
+
+class State:
+    """A shared object that holds a set of words."""
+
+    def __init__(self, node, name, **options):
+        self.shared = node.state(name, **options)
+
+    def write(self, word):
+        self.shared[word] = True
+
+    def has(self, word):
+        return word in self.shared
+
+
+class Log:
+    def __init__(self, node, name, **options):
+        self.shared = node.eventlog(name, **options)
+        self._reading, self._words = self.shared.read("beginning"), set()
+
+    def write(self, word):
+        self.shared.append(word)
+
+    def has(self, word):
+        try:
+            while True:
+                self._words.add(self._reading.get_nowait().text)
+        except zyre.WouldBlock:
+            return word in self._words
+
+
+class Document:
+    def __init__(self, node, name, **options):
+        pytest.importorskip("pycrdt")
+        self.shared = node.document(name, **options)
+
+    def write(self, word):
+        self.shared["text"] += word
+
+    def has(self, word):
+        return word in str(self.shared["text"])
+
+
+class Word(NamedTuple):
+    text: str
+
+
+class Words(Service):
+    messages = (Word,)
+
+    def __init__(self):
+        self.words = set()
+
+    def greet(self, peer):
+        for word in sorted(self.words):
+            self.send(Word(word), to=peer)
+
+    def receive(self, peer, message):
+        if message.text not in self.words:
+            self.words.add(message.text)
+            self.send(message)
+
+
+class Protocol:
+    def __init__(self, node, name, **options):
+        self.running = start(node, Words(), name, **options)
+
+    def write(self, word):
+        with self.running.use() as service:
+            service.receive(service.own, Word(word))
+
+    def has(self, word):
+        with self.running.use() as service:
+            return word in service.words
+
+
+class Timeline:
+    """Holds only the last word, as a position."""
+
+    def __init__(self, node, name, **options):
+        self.shared = node.timeline(name, **options)
+
+    def write(self, word):
+        self.shared.pause(sum(word.encode()))
+
+    def has(self, word):
+        return self.shared.position == sum(word.encode())
+
+
+each_kind = pytest.mark.parametrize("kind", [State, Log, Document, Protocol, Timeline])
+
+
+def passes(lan, writer, reader, word):
+    writer.write(word)
+    lan.run_for(4)
+    return reader.has(word)
+
+
+def hints(caplog):
+    return [message for message in caplog.messages if "not paired" in message]
+
+
+@each_kind
+@pytest.mark.parametrize("options", [{}, {"open": True}], ids=["closed", "open"])
+@pytest.mark.parametrize("is_group_public", [False, True])
+def test_a_stranger_neither_reads_nor_writes(lan, kind, options, is_group_public):
+    ada, desk, eve = lan.node("ada"), lan.node("desk"), lan.node("eve", paired=False, **options)
+    heard = overhear(lan, eve)
+    if is_group_public:
+        ada.join(NAME)
+    kind(ada, "for all", open=True)  # so that the stranger's messages reach the service
+    mine, also_mine, hers = kind(ada, NAME), kind(desk, NAME), kind(eve, NAME, open=True)
+    assert not passes(lan, mine, hers, "my secret")
+    assert also_mine.has("my secret")
+    assert not passes(lan, hers, mine, "forged")
+    assert b"my secret" not in heard
+
+
+@each_kind
+def test_a_friend_gets_only_its_names(lan, kind):
+    ada, bob = lan.node("ada"), lan.node("bob", paired_for=[NAME])
+    heard = overhear(lan, bob)
+    mine, other, his = kind(ada, NAME), kind(ada, OTHER), kind(bob, NAME)
+    other.write("my secret")
+    assert passes(lan, mine, his, "hello")
+    assert passes(lan, his, mine, "hello again")
+    assert OTHER.encode() not in heard
+    assert not passes(lan, other, his_other := kind(bob, OTHER), "another secret")
+    assert not passes(lan, his_other, other, "forged")
+
+
+@each_kind
+@pytest.mark.parametrize("is_node_open", [False, True])
+def test_an_open_item_is_shared_and_no_other(lan, kind, is_node_open):
+    ada, eve = lan.node("ada"), lan.node("eve", paired=False, open=is_node_open)
+    heard = overhear(lan, eve)
+    kind(ada, OTHER).write("my secret")
+    mine, hers = kind(ada, NAME, open=True), kind(eve, NAME, open=not is_node_open)
+    assert passes(lan, mine, hers, "hello")
+    assert passes(lan, hers, mine, "hello again")
+    assert OTHER.encode() not in heard
+
+
+@pytest.mark.parametrize("kind", [State, Log, Document, Timeline])
+@pytest.mark.parametrize("is_group_public", [False, True])
+def test_an_item_can_be_opened_while_it_is_in_use(lan, kind, is_group_public):
+    ada, eve = lan.node("ada"), lan.node("eve", paired=False)
+    if is_group_public:
+        ada.join(NAME)
+    kind(ada, "for all", open=True)
+    hers = kind(eve, NAME, open=True)
+    assert not passes(lan, kind(ada, NAME), hers, "hello")
+    kind(ada, NAME, open=True)
+    lan.run_for(2)
+    assert hers.has("hello")
+
+
+@each_kind
+def test_open_nodes_share_everything(lan, kind):
+    ada, eve = lan.node("ada", open=True), lan.node("eve", paired=False, open=True)
+    assert passes(lan, kind(ada, NAME), kind(eve, NAME), "hello")
+
+
+@each_kind
+def test_only_true_opens(lan, kind):
+    with pytest.raises(zyre.InvalidType, match="True or False"):
+        kind(lan.node("ada"), NAME, open="no")
+
+
+def test_an_open_protocol_does_not_open_the_others_of_its_group(lan):
+    class Secrets(Words):
+        pass
+
+    ada, eve = lan.node("ada"), lan.node("eve", paired=False, open=True)
+    shared, secret = start(ada, Words(), NAME, open=True), start(ada, Secrets(), NAME)
+    start(eve, Words(), NAME)
+    start(eve, Secrets(), NAME)
+    heard = overhear(lan, eve)
+    lan.run_for(2)
+    with shared.use() as words, secret.use() as secrets:
+        assert (list(words.members), list(secrets.members)) == ([eve.uuid], [])
+        secrets.send(Word("my secret"), to=eve.uuid)
+    lan.run_for(1)
+    assert b"my secret" not in heard
+
+
+@pytest.mark.parametrize("is_open", [False, True])
+def test_a_stranger_is_a_voter_only_of_an_open_log(lan, is_open):
+    ada, eve = lan.node("ada", store=True), lan.node("eve", paired=False, open=True, store=True)
+    ada.join(NAME)
+    ada.state("for all", open=True)
+    mine = ada.eventlog(NAME, order="agreed", size=2, open=is_open)
+    eve.eventlog(NAME, order="agreed", size=2)
+    mine.append("first")
+    lan.run_for(5)
+    assert bool(mine.members) == is_open
+
+
+def test_a_stranger_is_no_source_of_time_but_plays_an_open_timeline_in_step(lan):
+    eve = lan.node("eve", paired=False, open=True)
+    hers = eve.timeline("film")
+    lan.run_for(5)  # her timescale is older, so it would win
+    ada = lan.node("ada")
+    mine = ada.timeline("film", open=True)
+    ada.clock._machine.reading = ada.clock._machine.reading._replace(
+        segments=[(until, at, value + 7, speed) for until, at, value, speed in ada.clock._machine.reading.segments]
+    )
+    mine.play(0)
+    lan.run_for(10)
+    assert (ada.clock.reference, ada.clock.peers, eve.clock.peers) == (ada.uuid, (), ())
+    assert ada.clock.now() - eve.clock.now() == pytest.approx(7, abs=0.1)
+    assert hers.playing
+    assert hers.position == pytest.approx(mine.position, abs=0.05)
+
+
+@pytest.mark.parametrize("is_open", [False, True])
+def test_a_stranger_counts_only_at_the_barriers_of_an_open_group(lan, is_open):
+    ada, eve = lan.node("ada"), lan.node("eve", paired=False, open=True)
+    ada.state("for all", open=True)
+    mine, hers = ada.group("STAGE", open=is_open), eve.group("STAGE")
+    lan.run_for(1)
+
+    def wait_at(group):
+        try:
+            return group.barrier("go", 2, timeout=6)
+        except zyre.BarrierBroken as error:
+            return str(error)
+
+    results = []
+    lan.spawn(lambda: results.append(wait_at(hers)))
+    result = wait_at(mine)
+    lan.run_for(1)
+    assert [result] == results if is_open else "'eve' is here but not paired" in result
+
+
+@pytest.mark.parametrize("kind", [State, Log, Document, Timeline])
+def test_data_without_a_member_names_the_strangers_once(lan, caplog, kind):
+    ada = lan.node("ada")
+    kind(ada, NAME), kind(ada, OTHER)
+    lan.run_for(5)
+    assert hints(caplog) == []
+    for name in ("server", "eve"):
+        lan.node(name, paired=False)
+        lan.run_for(5)
+    ada.stop()
+    (hint,) = hints(caplog)
+    assert hint.endswith("'server' is here but not paired; run `zyre pair` on both")
+
+
+@pytest.mark.parametrize("kind", [State, Log, Document, Timeline])
+def test_data_with_a_paired_member_gives_no_hint(lan, caplog, kind):
+    lan.node("eve", paired=False)
+    ada, desk = lan.node("ada"), lan.node("desk")
+    assert passes(lan, kind(ada, NAME), kind(desk, NAME), "hello")
+    lan.node("mallory", paired=False)
+    lan.run_for(5)
+    assert hints(caplog) == []
+
+
+def test_a_short_reader_gets_the_hint(lan, caplog):
+    lan.node("server", paired=False)
+    ada = lan.node("ada")
+    assert dict(ada.state(NAME)) == {}
+    ada.stop()
+    assert len(hints(caplog)) == 1
