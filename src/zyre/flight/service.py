@@ -27,6 +27,7 @@ from zyre.flight.reporter import Reporter
 from zyre.flight.wire import OFF
 from zyre.identity import PeerId
 from zyre.services.machine import Frames, ServiceMachine
+from zyre.services.meeting.pairing_hint import is_unpaired
 from zyre.services.runtime import ServiceNode, runtime_of, service_of
 from zyre.services.sending import send_outbox
 from zyre.services.work_thread import WorkThread
@@ -43,7 +44,7 @@ _POLL_INTERVAL: Final = 0.2
 #: Maximum number of messages that wait for the service's thread. Beyond it, the oldest are dropped, and the collector
 #: retransmits its request.
 _MAX_QUEUED_MESSAGES: Final = 1000
-_WITHHELD: Final = "(only full members of a secured cluster get this text; see 'zyre private')"
+_WITHHELD: Final = "(only computers that are fully paired get this text; see 'zyre pair')"
 
 
 class RecordingService:
@@ -52,8 +53,6 @@ class RecordingService:
     def __init__(self, node: ServiceNode) -> None:
         self._host = runtime_of(node).host
         self._is_private = runtime_of(node).hides_texts
-        self._has_members = runtime_of(node).protection is not None
-        """Whether only members of a secured cluster can connect to this node."""
         self._machines: list[ServiceMachine] = [Reporter(self._begin)]
         self._thread = WorkThread(self._host, self._advance, clock.now)
         self._arrived: deque[tuple[float, PeerId, Frames]] = deque(maxlen=_MAX_QUEUED_MESSAGES)
@@ -90,14 +89,15 @@ class RecordingService:
         past = self._history(began - last)
         is_own = peer == self._host.machine.identity
         permitted = None if is_own else self._host.ask(partial(_groups_permitted, peer))
-        is_owner = self._has_members and permitted is None
+        asker = self._host.roster.get(peer)
+        is_owner = asker is not None and asker.paired and permitted is None
         private: set[PeerId] = set()
 
         def shown(sender: PeerId, group: str) -> Shown:
             """Decide how much the asking peer may see of the messages from ``sender`` to ``group``.
 
-            A peer that is restricted to certain groups sees nothing of other messages. In an open cluster, any computer
-            can ask, so it gets the contents of shouts, which it could read by joining the group, but only the sizes of
+            A peer that is restricted to certain groups sees nothing of other messages. If this node is open, a stranger
+            can ask. It gets the contents of shouts, which it could read by joining the group, but only the sizes of
             whispers. The contents of a private sender's messages are never shown.
             """
             if permitted is not None and not (group and permits(permitted, group)):
@@ -136,10 +136,11 @@ class RecordingService:
 
     @contextmanager
     def collecting(self, last: float, following: float, timeout: float) -> Iterator[Collector]:
-        """Collect the recordings of all peers while the ``with`` block runs. They cover the past ``last`` seconds and
-        the next ``following`` seconds.
+        """Collect the recordings of all paired peers while the ``with`` block runs. They cover the past ``last``
+        seconds and the next ``following`` seconds.
         """
-        peers = [peer.uuid for peer in self._host.roster.nodes if peer.extensions]
+        host = self._host
+        peers = [peer.uuid for peer in host.roster.nodes if peer.extensions and not is_unpaired(host, peer)]
         request = int.from_bytes(os.urandom(8))
         collector = Collector(request, peers, last, following, timeout, clock.now())
         with self._thread.lock:

@@ -33,15 +33,16 @@ _OUTCOMES: Final = (Fate.DELIVERED, Fate.EXPIRED, Fate.REFUSED, Fate.LOST, Fate.
 
 
 def collect(nodes: Iterable[BaseNode]) -> Report:
-    """The counters of some nodes, and the computers on which their peers serve metrics."""
+    """The counters of some nodes, and the computers on which their paired peers serve metrics."""
     samples: list[Sample] = []
     targets: dict[str, str] = {}
     for node in nodes:
         with suppress(ZyreError):  # the node stops at this moment
             samples += map(_escaped, _samples(node))
+        trust = runtime_of(node).host.machine.trust
         for peer in node.peers:
             address = address_of(peer.address, peer.headers.get(PORT_HEADER, ""))
-            if address is not None:
+            if address is not None and trust.admits(peer):
                 targets.setdefault(address, safe(peer.name))
     return Report(tuple(samples), tuple(targets.items()))
 

@@ -28,6 +28,7 @@ from zyre.metrics.families import Report
 from zyre.metrics.server import Server
 from zyre.metrics.wire import ANSWER, PROTOCOL, QUESTION, encode_report
 from zyre.node.base import BaseNode
+from zyre.services.runtime import runtime_of
 
 __all__ = ["LOOPBACK", "SharedPort"]
 
@@ -138,6 +139,7 @@ class SharedPort:
             for node in self._nodes():
                 with suppress(ZyreError):  # the node has stopped, or its headers are full
                     if PORT_HEADER not in node.headers:
+                        runtime_of(node).host.restrict_header(PORT_HEADER)
                         node.headers[PORT_HEADER] = str(self.port)
 
     def _withdraw(self) -> None:

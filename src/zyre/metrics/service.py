@@ -150,7 +150,7 @@ def serve(node: BaseNode, *, port: int = PORT, host: str = "127.0.0.1") -> Metri
     metrics of all, and another takes over when it ends. A node's metrics disappear when it stops.
 
     By default, only programs on this computer can read the metrics. To let others in, set ``host`` to one of this
-    computer's IP addresses, or to ``"0.0.0.0"`` for all. The other computers then list this one at ``/targets``, for
+    computer's IP addresses, or to ``"0.0.0.0"`` for all. Paired computers then list this one at ``/targets``, for
     Prometheus' service discovery.
 
     Raises NodeNotStarted, AddressInUse, InvalidConfig, UsageError.

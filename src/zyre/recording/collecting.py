@@ -24,7 +24,9 @@ from zyre.recording.mcap_file import require_mcap, write_mcap
 from zyre.recording.merged_histories import History, is_off, labels_of, merge
 from zyre.recording.records import checked_line, header, iso_time
 from zyre.recording.writing import LinesFile, free_path
+from zyre.services.meeting.pairing_hint import unpaired_nodes
 from zyre.services.runtime import runtime_of
+from zyre.services.trust import pairing_advice
 from zyre.support.deadline import require_seconds
 from zyre.support.event_json import Record
 
@@ -77,8 +79,8 @@ def collect(
     timeout: float = 10.0,
     include_self: bool = True,
 ) -> Collected:
-    """Fetch the flight recorders of all peers, covering some seconds before and after this call, and save them as one
-    timeline in a new file.
+    """Fetch the flight recorders of all paired peers, covering some seconds before and after this call, and save them
+    as one timeline in a new file.
 
     Call this when something has gone wrong: the file shows what happened on all nodes around that moment. The call
     blocks the calling thread, but the node keeps running.
@@ -107,6 +109,7 @@ def collect(
     peers = node.peers.nodes
     present = {peer.uuid: (peer.name, peer.private) for peer in peers}
     notices = {peer.uuid: upgrade_notice([peer]) for peer in peers}
+    notices |= {peer.uuid: pairing_advice([peer]) for peer in unpaired_nodes(runtime_of(node).host)}
     with service.collecting(last, following, timeout) as collector:
         while not collector.is_over or clock.now() < began + following:
             # does nothing, but raises NodeStopped if the node has stopped

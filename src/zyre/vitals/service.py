@@ -18,8 +18,10 @@ from zyre.errors import UsageError
 from zyre.identity import PeerId
 from zyre.roster import Roster
 from zyre.services.machine import Frames, ServiceMachine
+from zyre.services.meeting.pairing_hint import is_unpaired
 from zyre.services.runtime import ServiceNode, runtime_of, service_of
 from zyre.services.sending import send_outbox
+from zyre.services.trust import admits
 from zyre.services.work_thread import WorkThread
 from zyre.support.closing import Closing
 from zyre.vitals.measuring import Measuring
@@ -52,7 +54,7 @@ class VitalsService:
         self._roster: Roster | None = None
         self._mesh = runtime_of(node).limits.mesh
         self._able: set[PeerId] = set()
-        """The peers in ``_roster`` that support built-in services, and so may be able to report their counters."""
+        """The peers in ``_roster`` that are paired and support built-in services, and so may report counters."""
         self._selection = Selection()
         self._selected: tuple[PeerId, ...] = ()
         self._opened: PeerId | None = None
@@ -86,8 +88,7 @@ class VitalsService:
                 now, peer, frames = waiting.popleft()
                 if receiver is not None:
                     receiver.receive(peer, frames, now)
-        present = self._host.roster
-        self._reporter.keep_viewers(lambda peer: present.get(peer) is not None)
+        self._reporter.keep_viewers(lambda peer: admits(self._host, peer))
         now = self._clock()
         for machine in machines:
             if machine.next_timeout <= now:
@@ -103,7 +104,7 @@ class VitalsService:
         roster = self._host.roster
         if roster is not self._roster:
             self._roster = roster
-            self._able = {peer.uuid for peer in roster.nodes if peer.extensions}
+            self._able = {peer.uuid for peer in roster.nodes if peer.extensions and not is_unpaired(self._host, peer)}
         now, able = self._clock(), self._able
         if self.is_large(roster):
             opened = self._opened if self._opened in able else None
@@ -171,8 +172,8 @@ class Watch(Closing):
         self._viewer = self._service.begin_viewing()
 
     def vitals(self, peer: PeerId) -> Vitals | None:
-        """Return the counters of a peer, or None if it has not reported any. A peer that runs another ZRE
-        implementation or another major version of zyre never does.
+        """Return the counters of a peer, or None if it has not reported any. A peer that is not paired, or runs
+        another ZRE implementation or another major version of zyre, never does.
         """
         return self._viewer.vitals(peer)
 

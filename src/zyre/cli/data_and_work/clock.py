@@ -13,6 +13,7 @@ from zyre.cli.common.errors_and_exit_codes import NoResult
 from zyre.cli.common.options import NodeSettings, node_options, seconds_option
 from zyre.cli.common.output import Output, PeopleOutput, make_output
 from zyre.cli.common.refused_nodes import with_refusal
+from zyre.cli.common.unpaired_nodes import unpaired_advice
 from zyre.cli.common.waiting import skip_events
 from zyre.peer_versions import upgrade_advice
 from zyre.support.system.dates import utc_time
@@ -28,7 +29,7 @@ __all__ = ["clock"]
 @seconds_option("--wait", default=5.0, help="How long to look for nodes with a clock.")
 @node_options
 def clock(settings: NodeSettings, watch: bool, wait: float, as_json: bool) -> None:
-    """Show the time that all nodes share, how exact it is, and the node whose clock the others follow.
+    """Show the time that paired nodes share, how exact it is, and the node whose clock the others follow.
 
     A program takes part as soon as it uses node.clock. Exit code 1 if no other node does.
     """
@@ -49,7 +50,7 @@ def _wait_for_reference(node: zyre.Node, seconds: float) -> None:
         skip_events(node, 0.05)
     if not node.clock.peers:
         why = f"no node with a clock was found within {seconds:g} s; a program gets one when it first uses node.clock"
-        raise NoResult(with_refusal(node, why + upgrade_advice(node.peers)))
+        raise NoResult(with_refusal(node, why + upgrade_advice(node.peers) + unpaired_advice(node)))
 
 
 def _print(node: zyre.Node, output: Output, with_peers: bool) -> None:

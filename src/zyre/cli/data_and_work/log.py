@@ -15,9 +15,11 @@ from zyre.cli.common.options import NodeSettings, ending_options, node_options, 
 from zyre.cli.common.output import Output, counted, make_output
 from zyre.cli.common.refused_nodes import refusals_explained
 from zyre.cli.common.sending import EVENT_DISCARD_INTERVAL, forget_events, messages
+from zyre.cli.common.unpaired_nodes import unpaired_advice
 from zyre.cli.common.waiting import check_reader, deadline_after
 from zyre.eventlog import EventLog, Missed, Reading, Receipt, Record
 from zyre.peer_versions import upgrade_advice
+from zyre.services.meeting.pairing_hint import omit_pairing_hints
 from zyre.support.event_json import content_record, timestamp
 from zyre.support.system.command_lines import quote
 from zyre.support.system.dates import local_time, utc_time
@@ -71,6 +73,9 @@ def log(
     output = make_output(as_json)
     place = _place(since)
     with settings.node("log", store=store) as node, refusals_explained(node):
+        is_following = not texts and (follow or since == "now" or count is not None or seconds is not None)
+        if not is_following and store is None:
+            omit_pairing_hints(node)  # the error names them
         eventlog = node.eventlog(group, keep_seconds=_RETENTION_SECONDS)
         if texts:
             if store is None:
@@ -78,7 +83,7 @@ def log(
             _append(node, eventlog, texts, output, timeout, store)
             return
         reading = eventlog.read(place, order="time")
-        if follow or since == "now" or count is not None or seconds is not None:
+        if is_following:
             output.hint(f"{node.name} reads the event log of {group}; press Ctrl-C to stop")
             printed = _follow(node, reading, output, count, seconds)
             if count is not None and printed < count:
@@ -113,9 +118,10 @@ def _find_members(node: zyre.Node, eventlog: EventLog, timeout: float, store: st
     found = eventlog.wait_until(lambda: bool(eventlog.members), timeout)
     if not found and store is None:
         remedy = f". Keep one with: zyre log {quote(eventlog.group)} --follow"
+        advice = upgrade_advice(node.peers_in(eventlog.group)) + unpaired_advice(node, "log", eventlog.group)
         raise NoResult(
             f"no other node has an event log of {eventlog.group!r}; nothing was found within {timeout:g} s"
-            f"{upgrade_advice(node.peers_in(eventlog.group)) or remedy}"
+            f"{advice or remedy}"
         )
     return found
 

@@ -20,9 +20,11 @@ from zyre.cli.common.output import Output, PeopleOutput, make_output
 from zyre.cli.common.refused_nodes import refusals_explained
 from zyre.cli.common.sending import forget_events
 from zyre.cli.common.terminal import write_data
+from zyre.cli.common.unpaired_nodes import unpaired_advice
 from zyre.cli.common.waiting import check_reader, deadline_after
 from zyre.peer_versions import upgrade_advice
 from zyre.services.feed import Feed
+from zyre.services.meeting.pairing_hint import omit_pairing_hints
 from zyre.state import Change, State
 from zyre.support.event_json import read_json
 from zyre.support.system.command_lines import quote
@@ -70,7 +72,9 @@ def state(
     """
     _check_words(action, words)
     output = make_output(as_json)
-    with settings.node("state", [group]) as node, refusals_explained(node):
+    with settings.node("state") as node, refusals_explained(node):
+        if action != "watch" and store is None:
+            omit_pairing_hints(node)  # the error names them
         shared = node.state(group, store=store)
         if action == "watch":
             output.hint(f"{node.name} watches the state of {group}; press Ctrl-C to stop")
@@ -79,9 +83,9 @@ def state(
         members = shared.sync(timeout)
         if not members and store is None:
             remedy = f". Keep one with: zyre state {quote(group)} watch --store FILE"
+            advice = upgrade_advice(node.peers_in(group)) + unpaired_advice(node, "state", group)
             raise NoResult(
-                f"no program with a shared state is in the group {group!r}; waited {timeout:g} s"
-                f"{upgrade_advice(node.peers_in(group)) or remedy}"
+                f"no program with a shared state is in the group {group!r}; waited {timeout:g} s{advice or remedy}"
             )
         if action == "show":
             _show(shared, output, as_json)

@@ -7,10 +7,9 @@ from typing import Final
 
 from rich.cells import cell_len
 
-from zyre.cli.top.entries import UNKNOWN, Entry, duration, short, size
+from zyre.cli.top.entries import UNKNOWN, Entry, duration, left_out, short, size
 from zyre.cli.top.lines import Column, Line, Piece, fit, heading, layout, paragraph, row
 from zyre.identity import PeerId
-from zyre.peer_versions import upgrade_notice
 from zyre.support.plain_text import safe
 from zyre.vitals import PeerLink, Vitals
 
@@ -49,7 +48,7 @@ def _wrapped(label: Piece, text: str, width: int) -> Iterator[Line]:
 def _reason(entry: Entry) -> str:
     if entry.peer.via is not None:
         return "This peer is a guest of another node, and has no counters."
-    if notice := upgrade_notice([entry.peer]):
+    if notice := left_out([entry]):
         return f"No counters: {notice}."
     if not entry.peer.extensions:
         return "This node uses another implementation of the protocol, which has no counters."

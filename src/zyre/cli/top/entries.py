@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from dataclasses import dataclass
 from functools import cached_property
 
 from zyre.identity import PeerId
+from zyre.peer_versions import upgrade_notice
 from zyre.roster import Peer
+from zyre.services.trust import pairing_advice
 from zyre.vitals import Vitals
 
-__all__ = ["Entry", "duration", "short", "size"]
+__all__ = ["Entry", "duration", "left_out", "short", "size"]
 
 #: Shown for a value that is not known.
 UNKNOWN = "-"
@@ -31,6 +33,8 @@ class Entry:
     """Whether messages were lost in the last seconds."""
     relay: str = ""
     """The name of the node that relays our connection to this node. Empty for a direct connection."""
+    is_unpaired: bool = False
+    """Whether the node gives no counters, because its computer is not paired with this one."""
 
     @property
     def uuid(self) -> PeerId:
@@ -39,7 +43,7 @@ class Entry:
     @property
     def can_answer(self) -> bool:
         """Whether this peer can report its counters."""
-        return self.peer.via is None and bool(self.peer.extensions)
+        return self.peer.via is None and bool(self.peer.extensions) and not self.is_unpaired
 
     @cached_property
     def name(self) -> str:
@@ -79,6 +83,12 @@ class Entry:
     def matches(self, text: str) -> bool:
         """Whether the name, the address, a group or a header contains ``text``, which is in lower case."""
         return any(text in known.lower() for known in (self.name, self.peer.address, *self.groups, *self.headers))
+
+
+def left_out(entries: Collection[Entry]) -> str:
+    """Name the nodes that have no counters because they must be upgraded or paired. Empty if there are none."""
+    unpaired = pairing_advice(entry.peer for entry in entries if entry.is_unpaired)
+    return "; ".join(filter(None, (upgrade_notice(entry.peer for entry in entries), unpaired)))
 
 
 def short(number: float | None) -> str:

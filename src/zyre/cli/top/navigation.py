@@ -14,10 +14,9 @@ from typing import Final
 
 from zyre.cli.top.columns import GROUP_COLUMNS, SORTS, GroupEntry, groups_of, node_columns
 from zyre.cli.top.details import details
-from zyre.cli.top.entries import Entry, short, size
+from zyre.cli.top.entries import Entry, left_out, short, size
 from zyre.cli.top.lines import Column, Line, Piece, fit, heading, layout, paragraph, row, sentence
 from zyre.identity import PeerId
-from zyre.peer_versions import upgrade_notice
 from zyre.support.plain_text import counted
 
 __all__ = ["Overview", "View"]
@@ -217,7 +216,7 @@ class Overview:
     def lines(self, width: int, height: int) -> list[Line]:
         """The lines of a terminal of this size."""
         news: list[Line] = [sentence(self.news, width, "red")] if self.news and height > 8 else []
-        if self.view is View.NODES and height > 8 and (notice := upgrade_notice(one.peer for one in self._everything)):
+        if self.view is View.NODES and height > 8 and (notice := left_out(self._everything)):
             news += paragraph(notice, width, "yellow")[:2]
         has_coverage = self.is_partial and self.view is not View.NODE
         room = max(1, height - 2 - len(news) - has_coverage)

@@ -10,6 +10,8 @@ from zyre.errors import RecvTimeout, WouldBlock
 from zyre.events import Enter, Event, Exit, Refused, Returned, Silent
 from zyre.identity import PeerId
 from zyre.node import Node
+from zyre.services.meeting.pairing_hint import is_unpaired
+from zyre.services.runtime import runtime_of
 from zyre.support.event_json import relay_name
 from zyre.vitals import Watch
 
@@ -47,7 +49,7 @@ class Observer:
             now = time.monotonic()
         found = []
         losses = {}
-        roster = self._node.peers
+        roster, host = self._node.peers, runtime_of(self._node).host
         for peer in roster:
             vitals = self._watch.vitals(peer.uuid)
             is_losing = False
@@ -57,7 +59,16 @@ class Observer:
                 losses[peer.uuid] = vitals.lost, now if vitals.lost > before else at
                 is_losing = now < losses[peer.uuid][1] + _RECENT_SECONDS
             is_silent, relay = peer.uuid in self._silent, relay_name(peer, roster)
-            found.append(Entry(peer, vitals, is_silent=is_silent, is_losing=is_losing, relay=relay))
+            found.append(
+                Entry(
+                    peer,
+                    vitals,
+                    is_silent=is_silent,
+                    is_losing=is_losing,
+                    relay=relay,
+                    is_unpaired=is_unpaired(host, peer),
+                )
+            )
         self._losses = losses
         return found
 

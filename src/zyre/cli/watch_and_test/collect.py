@@ -10,10 +10,13 @@ from zyre.cli.common.errors_and_exit_codes import NoResult
 from zyre.cli.common.options import DrivePath, NodeSettings, node_options, timeout_option
 from zyre.cli.common.output import Output, make_output
 from zyre.cli.common.refused_nodes import refusals_explained
+from zyre.cli.common.unpaired_nodes import unpaired_advice
 from zyre.cli.common.waiting import let_others_answer, wait_for
 from zyre.flight.wire import MAX_PERIOD_SECONDS
 from zyre.recording import Collected
 from zyre.recording import collect as collect_all
+from zyre.services.meeting.pairing_hint import unpaired_nodes
+from zyre.services.runtime import runtime_of
 
 __all__ = ["collect"]
 
@@ -45,7 +48,7 @@ _DISCOVERY_DELAY = 1.5
 def collect(
     settings: NodeSettings, file: str | None, last: float, following: float, timeout: float, as_json: bool
 ) -> None:
-    """Save in FILE what all nodes saw in the last minute, and what they see in the next seconds.
+    """Save in FILE what paired nodes saw in the last minute, and what they see in the next seconds.
 
     Each node keeps its last minutes in memory: which nodes came and went, messages, counters and warnings. FILE gets
     them from all nodes, in order of time. Without FILE, its name has the date and the time. `zyre play` sends the
@@ -57,7 +60,9 @@ def collect(
         if wait_for(node, lambda: node.peers or None, timeout) is None:
             raise NoResult(f"no nodes found on UDP port {settings.port} within {timeout:g} s")
         let_others_answer(node, timeout=timeout, settle=min(_DISCOVERY_DELAY, timeout))
-        count = len(node.peers)
+        count = len(node.peers) - len(unpaired_nodes(runtime_of(node).host))
+        if not count:
+            raise NoResult(f"no node gives its history, so there is no file{unpaired_advice(node)}")
         output.hint(f"asking {count} nodes for the last {last:g} s and the next {following:g} s")
         found = collect_all(node, path, last=last, following=following, timeout=timeout, include_self=False)
     if all(one.error is None for one in found.nodes):

@@ -25,6 +25,9 @@ from zyre.logs.levels import level_number
 from zyre.logs.merging import ClockOff, Entry, Line, Missing, Private
 from zyre.logs.sender import LOWERED
 from zyre.peer_versions import upgrade_notice
+from zyre.services.meeting.pairing_hint import unpaired_nodes
+from zyre.services.runtime import runtime_of
+from zyre.services.trust import pairing_advice
 from zyre.support.event_json import json_line, timestamp
 from zyre.support.patterns import matches
 from zyre.support.plain_text import safe_join, safe_json
@@ -90,7 +93,7 @@ def logs(
     seconds: float | None,
     as_json: bool,
 ) -> None:
-    """Show the log lines of all nodes in one view: the last ones, then new ones, in the order of the cluster's time.
+    """Show the log lines of all paired nodes in one view: the last ones, then new ones, in order of time.
 
     NODE selects nodes by name, also with a pattern: 'cam*'.
 
@@ -136,7 +139,7 @@ def _print_all(
             is_asked = True
             if not view.answered:
                 output.hint(f"{_why_no_answer(node, view, wanted)}; waiting")
-            elif notice := _about_other_versions(node, wanted):
+            elif notice := _about_left_out(node, wanted):
                 warn(f"zyre: {notice}")
         if now > levels_end:
             levels_end = math.inf
@@ -180,16 +183,21 @@ def _explain(
         raise NoResult(f"only {printed} of {count} lines came")
 
 
-def _about_other_versions(node: zyre.Node, wanted: Sequence[str]) -> str:
+def _about_left_out(node: zyre.Node, wanted: Sequence[str]) -> str:
+    """Name the wanted nodes that cannot show their lines, because they must be upgraded or paired."""
     patterns = [pattern.casefold() for pattern in wanted] or ["*"]
-    return upgrade_notice(peer for peer in node.peers.nodes if matches(peer.name.casefold(), patterns))
+    others, unpaired = (
+        [peer for peer in peers if matches(peer.name.casefold(), patterns)]
+        for peers in (node.peers.nodes, unpaired_nodes(runtime_of(node).host))
+    )
+    return "; ".join(filter(None, (upgrade_notice(others), pairing_advice(unpaired))))
 
 
 def _why_no_answer(node: zyre.Node, view: zyre.logs.View, wanted: Sequence[str]) -> str:
     here = sorted({peer.name for peer in node.peers.nodes})
     if not here:
         return "no nodes found; `zyre doctor` finds out why"
-    if notice := _about_other_versions(node, wanted):
+    if notice := _about_left_out(node, wanted):
         return f"no node shows log lines; {notice}"
     if not view.asked:
         return f"no node has this name; here: {', '.join(here[:_MAX_LISTED_NAMES])}"

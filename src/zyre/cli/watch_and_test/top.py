@@ -26,10 +26,10 @@ from zyre.cli.common.waiting import wait_for_all_peers
 from zyre.cli.top import Entry, Overview
 from zyre.cli.top.columns import SORTS, node_columns
 from zyre.cli.top.drawing import Screen
+from zyre.cli.top.entries import left_out
 from zyre.cli.top.lines import heading, layout, natural, row
 from zyre.cli.top.observer import Observer
 from zyre.cli.top.terminal import Terminal
-from zyre.peer_versions import upgrade_notice
 from zyre.support.event_json import peer_record, timestamp
 from zyre.vitals import Vitals, Watch
 from zyre.vitals.selection import MAX_WATCHED_PEERS
@@ -60,7 +60,7 @@ def top(settings: NodeSettings, once: bool, count: int | None, wanted: str, sort
     """Watch all nodes: messages and bytes per second, losses, round trips, groups and leaders.
 
     The keys are shown on the screen. A pipe gets one line per node and second, and --json one object. Exit code 1 if
-    --once or --count finds no nodes.
+    --once or --count finds no nodes, or only unpaired ones, which give no counters.
 
     An asterisk marks the groups that a node leads. Nodes measure and report only while they are watched. With more
     than 200 nodes, only the rows on the screen have counters, or the first 100 by name that pass the filter.
@@ -86,6 +86,8 @@ def top(settings: NodeSettings, once: bool, count: int | None, wanted: str, sort
         _wait_for_rates(node, overview, observer, watch)
         if not _print_tables(overview, observer, watch, limit, as_json) and limit is not None:
             raise NoResult(_why_empty(node, observer, wanted))
+        if overview.entries and all(entry.is_unpaired for entry in overview.entries):
+            raise NoResult("only paired nodes give their counters")
 
 
 def _why_empty(node: zyre.Node, observer: Observer, wanted: str) -> str:
@@ -176,7 +178,7 @@ def _print_tables(overview: Overview, observer: Observer, watch: Watch, limit: i
         if limit is None and not entries and observer.refusal != refusal:
             refusal = observer.refusal
             warn(f"zyre: {refusal}")
-        before, notice = notice, upgrade_notice(entry.peer for entry in entries)
+        before, notice = notice, left_out(entries)
         if notice and notice != before:
             warn(f"zyre: {notice}")
         printed += len(entries)
