@@ -158,11 +158,11 @@ def test_a_removed_computer_is_told_so_in_the_words_of_its_guide(at, caplog):
     assert "certificate" not in caplog.messages[-1]
 
 
-@pytest.mark.parametrize(("words", "advice"), [((), "zyre private invite"), (("list",), "zyre private list")])
-def test_zyre_pair_says_what_to_run_instead(at, place, words, advice):
+def test_zyre_pair_lists_the_members_and_says_how_to_add_one(at, place):
     private_alone(at, "desk")
-    code, _, error = run("pair", *words, *place)
-    assert (code, advice in " ".join(error.split())) == (2, True)
+    assert run("pair", "list", *place)[1] == ["desk  this computer; invites and removes"]
+    code, _, error = run("pair", *place)
+    assert (code, "zyre private invite" in " ".join(error.split())) == (2, True)
 
 
 def test_the_membership_holds_under_sudo(at, monkeypatch):

@@ -4,6 +4,7 @@ import errno
 import itertools
 import os
 import random
+import shutil
 import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
@@ -235,6 +236,14 @@ def test_a_running_process_closes_when_its_list_is_damaged(at, tmp_path, caplog)
     assert (knows(desk, laptop), caplog.text.count("is damaged"), "zyre pair" in desk.problem) == (False, 1, True)
     pair(desk, laptop)
     assert (knows(desk, laptop), desk.problem) == (True, "")
+
+
+def test_a_process_that_has_outlived_its_key_asks_for_a_restart(at, tmp_path):
+    desk, laptop = at("desk", "laptop")
+    shutil.rmtree(tmp_path / "desk")
+    pair(pairings_in(tmp_path / "desk"), laptop)
+    desk.refresh()
+    assert (knows(desk, laptop), "Restart this program" in desk.problem) == (False, True)
 
 
 def test_first_nodes_that_start_at_once_get_one_key(tmp_path):

@@ -142,7 +142,7 @@ class BaseNode(Offering, Registering, Sends, Services):
         journal_contents: bool = True,
         journal_limit: int | None = None,
         private: bool = False,
-        open: bool = False,
+        open: bool | None = None,
     ) -> None:
         secret = chosen_secret(secret, open, is_secured=any(one is not None for one in (certificate, membership)))
         life = choose_identity(uuid, identity, store)

@@ -84,8 +84,8 @@ class Node(BaseNode, Bulk, Caller, Topics, Functions):
         config: timing, limits and addresses; see NodeConfig.
         secret: text that all nodes of the network share. All traffic is encrypted, and nodes without the secret are
             refused. By default the value of ZYRE_SECRET, or the content of the file ZYRE_SECRET_FILE; ``""`` for none.
-            False means none, too, and also opens a folder or store that was used in a secured cluster.
-            With several secrets, the node sends with the first and accepts all; see ``set_secret``.
+            False is the same as ``open=True``. With several secrets, the node sends with the first and accepts all; see
+            ``set_secret``.
         certificate: certificate, or the path of its files, that proves the identity of this node. All connections are
             then encrypted and authenticated (CURVE). See docs/reference/security.md.
         access: peers that a node with a certificate accepts: a directory of public certificates, ``"*"`` for any peer
@@ -98,9 +98,10 @@ class Node(BaseNode, Bulk, Caller, Topics, Functions):
         journal_contents: False records only the length of messages, not their contents.
         journal_limit: maximum size of the two files of the journal together, in bytes; by default 64 MiB.
         private: True lets other nodes observe only the counters of this node, and no text, such as log lines. It
-            keeps no peer out: for that, give ``secret``, or run ``zyre private``.
+            keeps no peer out: for that, give ``secret``, or run ``zyre private on``.
         open: True serves and chooses every computer in the network as if it were paired. Use it only in a network that
-            you trust. By default, computers that are not paired only exchange messages with this node.
+            you trust. With False, computers that are not paired only exchange messages with this node. By default the
+            value of ZYRE_OPEN, or else False.
     """
 
     # -- lifecycle -------------------------------------------------------------------------------------------------

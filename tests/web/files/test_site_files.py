@@ -8,6 +8,7 @@ from urllib.parse import quote
 import httpx
 import pytest
 
+from tests.support.pairing import pair, pairings_in
 from tests.web.http_client import LOCAL
 from zyre.engine.security.secret_text import new_secret
 from zyre.web import serve
@@ -76,6 +77,11 @@ def test_a_secret_of_a_cluster_is_private_under_any_name(get, tmp_path):
     write(tmp_path, "start.sh", f"ZYRE_SECRET={new_secret()} zyre web .\n")
     write(tmp_path, "earlier", "4fjx-k2wq-ngt7-uzqa-l5ob-3d6m-ry2e-vhcp\n")
     assert [get(name).status_code for name in ("lab.txt", "start.sh", "earlier")] == [404] * 3
+
+
+def test_the_pairings_are_private_in_a_folder_of_any_name(get, tmp_path):
+    pair(pairings_in(tmp_path / "desk"), pairings_in(tmp_path / "laptop"))
+    assert [get(name).status_code for name in ("desk/key", "desk/list")] == [404] * 2
 
 
 def test_links_do_not_lead_to_private_files(get, tmp_path, tmp_path_factory):

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import Final
 
 import click
 
@@ -15,11 +14,13 @@ from zyre.cli.common.waiting import discover_members
 from zyre.cli.security_and_network.authority import default_name
 from zyre.cli.security_and_network.invite_and_enroll import place_of, port_option, typed_code
 from zyre.cli.security_and_network.pairing_dialogue import Dialogue
+from zyre.cli.security_and_network.private_membership import DISCOVERY_DELAY, list_members, remove_member
 from zyre.core.states import READY
 from zyre.engine.network.interfaces import choose_interfaces
 from zyre.engine.pairing.ceremony import Paired, Party
 from zyre.engine.pairing.pairings import Pairings, shared_pairings
 from zyre.engine.security.arguments_and_environment import SECURITY_VARIABLES, private_membership
+from zyre.engine.security.private_computer import PrivateComputer
 from zyre.security.invitation_codes import read_code
 from zyre.security.member_names import check_member_name
 from zyre.services.runtime import runtime_of
@@ -28,7 +29,6 @@ from zyre.support.plain_text import safe_join
 from zyre.support.system.server_loop import run_server
 
 __all__ = [
-    "DISCOVERY_DELAY",
     "interface_option",
     "list_computers",
     "name_option",
@@ -39,9 +39,6 @@ __all__ = [
     "warn_of_variables",
 ]
 
-#: Seconds to wait for the nodes of the user's other computers. This is enough, because they answer our first beacon at
-#: once.
-DISCOVERY_DELAY: Final = 1.5
 #: Default seconds for which a code is valid, and for which its invitation is searched.
 _VALID_SECONDS, _SEARCH_SECONDS = 600.0, 60.0
 
@@ -109,7 +106,6 @@ def pair(
 @json_option
 def list_command(interface: str | None, port: int, as_json: bool) -> None:
     """Show the paired computers."""
-    _refuse_membership("list")
     list_computers(make_output(as_json), interface, port)
 
 
@@ -120,7 +116,6 @@ def list_command(interface: str | None, port: int, as_json: bool) -> None:
 @json_option
 def remove_command(name: str, interface: str | None, port: int, as_json: bool) -> None:
     """Shut a computer out, here and on your other computers."""
-    _refuse_membership(f"remove {name}")
     remove(name, make_output(as_json), interface, port)
 
 
@@ -150,6 +145,9 @@ def pass_on(pairings: Pairings, paired: Paired, interface: str | None, port: int
 
 def list_computers(output: Output, interface: str | None, port: int) -> None:
     """Print this computer and the paired ones."""
+    if private_membership() is not None:
+        list_members(PrivateComputer(), output, interface, port)
+        return
     pairings = shared_pairings()
     online = _meet_computers(interface, port) if len(pairings.grants) > 1 else set()
     if pairings.problem:
@@ -169,6 +167,9 @@ def list_computers(output: Output, interface: str | None, port: int) -> None:
 
 def remove(name: str, output: Output, interface: str | None, port: int) -> None:
     """Remove a computer, and tell those of the user's other computers that can be reached."""
+    if private_membership() is not None:
+        remove_member(PrivateComputer(), name, output, interface, port)
+        return
     pairings = shared_pairings()
     folder = pairings.writable_folder()
     names = {} if pairings.stored is None else pairings.stored.names()
@@ -195,7 +196,7 @@ def remove(name: str, output: Output, interface: str | None, port: int) -> None:
 def _meet_computers(interface: str | None, port: int) -> set[str]:
     """Run a node briefly, and return the keys of the paired computers on which a node is running. Meanwhile, the user's
     own computers exchange their lists."""
-    node = zyre.Node("pair", secret="", interface=interface, port=port)
+    node = zyre.Node("pair", secret="", open=False, interface=interface, port=port)
     host = runtime_of(node).host
     host.allow_namesakes()  # the command may run on several computers at once
     with node:
@@ -203,17 +204,15 @@ def _meet_computers(interface: str | None, port: int) -> set[str]:
         return host.ask(lambda machine: {one.endpoint.public_key for one in machine.directory if one.state is READY})
 
 
-def _refuse_membership(subcommand: str = "") -> None:
+def _refuse_membership() -> None:
     """Raise UsageError if the nodes of this computer use a membership of ``zyre private``, and so no pairings."""
     if (directory := private_membership()) is None:
         return
-    advice = f"run 'zyre private {subcommand}'"
-    if not subcommand:
-        advice = (
-            "to add a computer, run 'zyre private invite' on the first one, and 'zyre private join' on the new one. To "
-            "change to pairing, run 'zyre private off' on all, then 'zyre pair', and then 'zyre private on'"
-        )
-    raise click.UsageError(f"this computer is private by the membership in {directory}: {advice}")
+    raise click.UsageError(
+        f"this computer is private by the membership in {directory}: to add a computer, run 'zyre private invite' on "
+        "the first one, and 'zyre private join' on the new one. To change to pairing, run 'zyre private off' on all, "
+        "then 'zyre pair', and then 'zyre private on'"
+    )
 
 
 def warn_of_variables() -> None:

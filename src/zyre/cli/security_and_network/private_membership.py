@@ -1,8 +1,9 @@
-"""The subcommands of ``zyre private`` on a computer that has a membership; see ``engine.security.private_computer``."""
+"""Invites, lists and removes computers if this one is private by a membership."""
 
 from __future__ import annotations
 
 from contextlib import suppress
+from typing import Final
 
 import click
 
@@ -10,7 +11,6 @@ import zyre
 from zyre.cli.common.output import Output
 from zyre.cli.common.waiting import let_others_answer
 from zyre.cli.security_and_network.invite_and_enroll import show_and_wait
-from zyre.cli.security_and_network.pair import DISCOVERY_DELAY
 from zyre.engine.security.authority import Authority, Member, load_member
 from zyre.engine.security.inviting import Invitation
 from zyre.engine.security.member_certificates import MemberProtection
@@ -20,7 +20,11 @@ from zyre.services.runtime import runtime_of
 from zyre.support.plain_text import safe_join
 from zyre.support.system.server_loop import run_server
 
-__all__ = ["invite_member", "list_members", "remove_member"]
+__all__ = ["DISCOVERY_DELAY", "invite_member", "list_members", "remove_member"]
+
+#: Seconds to wait for the nodes of the user's other computers. This is enough, because they answer our first beacon at
+#: once.
+DISCOVERY_DELAY: Final = 1.5
 
 
 def invite_member(computer: PrivateComputer, output: Output, interface: str | None, port: int, timeout: float) -> None:
@@ -60,7 +64,7 @@ def list_members(computer: PrivateComputer, output: Output, interface: str | Non
 def remove_member(computer: PrivateComputer, name: str, output: Output, interface: str | None, port: int) -> None:
     """Revoke the key of a member, and tell the others."""
     if _require_first(computer, "remove").certificate.metadata[NAME] == name:
-        raise click.UsageError(f"{name} is this computer: 'zyre private off' makes it open")
+        raise click.UsageError(f"{name} is this computer: 'zyre private off' leaves the membership")
     Authority(computer.directory).revoke(name)
     told = sorted(_discover_computers(computer, interface, port))
     lines = (

@@ -98,7 +98,9 @@ class Pairings:
                 raise ValueError(str(error)) from None
         self._list_problem = ""
         if stored is not None and stored.own.me.key != self.keys.public:
-            stored, self._list_problem = None, f"the pairings in {folder.path} belong to another key. {_PAIR_AGAIN}"
+            is_new_key = (keys := _intact_key(folder)) is not None and keys.public == stored.own.me.key
+            remedy = "Restart this program" if is_new_key else _PAIR_AGAIN
+            stored, self._list_problem = None, f"the pairings in {folder.path} belong to another key. {remedy}"
         if stored is not None and self._unsaved is not None:
             stored = stored.with_own(stored.own.merged(self._unsaved, lambda voucher: True))
         self._use(stored)
@@ -259,14 +261,21 @@ def _read_key(folder: PairingFolder) -> KeyPair | None:
     return None if secret is None else _pair_of(secret)
 
 
+def _intact_key(folder: PairingFolder) -> KeyPair | None:
+    """None if the file is missing or damaged. Raises OSError."""
+    try:
+        return _read_key(folder)
+    except ValueError:
+        return None
+
+
 def _load_key(folder: PairingFolder | None) -> tuple[KeyPair, str]:
     """Read or create the user's key. If it exists only in memory, the second result says why."""
     if folder is None:
         return _key_in_memory(""), f"this user has no home folder for a key, so nothing is paired. {_OTHER_FOLDER}"
     try:
-        with suppress(ValueError):
-            if (keys := _read_key(folder)) is not None:
-                return keys, ""
+        if (keys := _intact_key(folder)) is not None:
+            return keys, ""
         with folder.locked():  # another first node may be creating the key, too
             try:
                 keys = _read_key(folder)

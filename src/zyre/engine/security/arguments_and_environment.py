@@ -64,18 +64,20 @@ _ASSIGNMENT = r"(export\s+)?ZYRE_SECRET\s*="
 _log = logging.getLogger("zyre")
 
 
-def chosen_secret[T](secret: T, is_open: object, *, is_secured: bool) -> T | Literal[False]:
+def chosen_secret[T](secret: T, is_open: object, *, is_secured: bool) -> T | Literal[False, ""]:
     """Return the argument ``secret`` of ``Node``, or False if the whole node is to be open. ``is_secured`` tells
     whether another argument secures the node. Raises InvalidType and InvalidConfig.
 
     ZYRE_OPEN opens only a node that nothing else secures, so a forgotten variable cannot turn off a secret or ``zyre
     private``.
     """
-    if not isinstance(is_open, bool):
+    if not isinstance(is_open, bool | None):
         raise InvalidType(f"open is {is_open!r}; it must be True or False")
     if is_open and (secret or is_secured):
         raise InvalidConfig("open=True admits every computer, so it cannot go with a secret, certificate or membership")
-    is_asked = from_environment("ZYRE_OPEN").lower() in ("1", "yes", "on", "true")
+    if is_open is False and secret is False:
+        return ""
+    is_asked = is_open is None and from_environment("ZYRE_OPEN").lower() in ("1", "yes", "on", "true")
     if is_asked and not (secret or is_secured or is_secured_by_default() or is_private_by_pairing()):
         return False
     return False if is_open else secret

@@ -29,12 +29,12 @@ _NAMES: Final = re.compile(
     re.VERBOSE | re.IGNORECASE | re.DOTALL,
 )
 #: Signatures of private files: PEM keys, CZMQ's secret certificates, keys of bridges, generated cluster secrets (with
-#: and without a checksum), and the files in which zyre stores states, documents and pages. The last pattern matches an
-#: SQLite database in WAL mode, such as a node's store, which a browser could not read anyway.
+#: and without a checksum), and the files in which zyre stores pairings, states, documents and pages. The last pattern
+#: matches an SQLite database in WAL mode, such as a node's store, which a browser could not read anyway.
 _CONTENT: Final = re.compile(
     rb'-----BEGIN [A-Z0-9 ]*PRIVATE KEY-----|\s+secret-key = "|\A# zyre bridge \d'
     rb"|zsec1(-[a-z2-7]{4}){8}|\A([a-z2-7]{4}-){7}[a-z2-7]{4}\s"
-    rb"|\Azyre (state|document|notes|door|inbox|camera|links|link history) \d"
+    rb"|\Azyre (pairing \w+|state|document|notes|door|inbox|camera|links|link history) \d"
     rb"|\ASQLite format 3\0..\x02\x02",
     re.DOTALL,
 )
