@@ -26,7 +26,7 @@ def all_commands(group=cli, path=()):
         command = group.get_command(context, name)
         if isinstance(command, click.Group):
             yield from all_commands(command, (*path, name))
-        else:
+        if not isinstance(command, click.Group) or command.invoke_without_command:
             yield " ".join((*path, name)), command
 
 
@@ -108,12 +108,15 @@ CALLS = {
     "replay": Call("V/talk.md", code=3),
     "conform": Call(f"--timeout 0.2 {_AT_PORT}", code=3),
     "sim": Call(str(_SCENARIO)),
+    "pair": Call("--timeout 0.2 7-walnut-copper", code=1, needs_folder=True),
+    "pair list": Call(needs_folder=True),
+    "pair remove": Call("ada", code=2, needs_folder=True),
     "private invite": Call("", _CODE, needs_folder=True),
     "private join": Call("--timeout 0.2 7-walnut-copper", code=1, needs_folder=True),
     "private list": Call(),
     "private off": Call(),
-    "private on": Call(code=2),
-    "private remove": Call("ada", code=2),
+    "private on": Call(needs_folder=True),
+    "private remove": Call("ada", code=2, needs_folder=True),
     "keys authority": Call(needs_folder=True),
     "keys device": Call("lamp --group G", code=2),
     "keys init": Call("V/ada"),

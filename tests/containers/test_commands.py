@@ -26,6 +26,11 @@ REMEDY = "HOME to a folder in which this user may write"
 pytestmark = pytest.mark.lan
 
 
+@pytest.fixture(autouse=True)
+def _pairings_in_the_home(monkeypatch):
+    monkeypatch.delenv("ZYRE_PAIRINGS")
+
+
 def test_each_command_has_a_call():
     assert set(CALLS) == set(COMMANDS)
 

@@ -4,6 +4,7 @@ import errno
 import itertools
 import os
 import random
+import re
 import shutil
 import subprocess
 import sys
@@ -16,6 +17,7 @@ import pytest
 
 import zyre
 from tests.support.pairing import pair, pairings_in
+from tests.support.releases import ROOT
 from zyre.engine.pairing import pairings as module
 from zyre.engine.pairing.folder import PairingFolder
 from zyre.engine.pairing.pairings import shared_pairings
@@ -244,6 +246,16 @@ def test_a_process_that_has_outlived_its_key_asks_for_a_restart(at, tmp_path):
     pair(pairings_in(tmp_path / "desk"), laptop)
     desk.refresh()
     assert (knows(desk, laptop), "Restart this program" in desk.problem) == (False, True)
+
+
+def test_the_sample_of_the_manual_opens(tmp_path):
+    page = (ROOT / "docs/reference/protocol/file-layouts.md").read_text("utf-8")
+    for name, text in re.findall(r"(?ms)^```text pairings/(\w+)\n(.*?)^```", page):
+        (tmp_path / name).write_bytes(text.encode())
+    desk = pairings_in(tmp_path)
+    rights = {name: desk.grants[key] for key, name in desk.stored.names().items()}
+    assert rights == {"desk": PAIRED, "laptop": PAIRED, "bob": Grant(everything=False, names=frozenset({"photos"}))}
+    assert (desk.is_private, all(map(module.is_genuine, desk.stored.own.vouchers))) == (True, True)
 
 
 def test_first_nodes_that_start_at_once_get_one_key(tmp_path):

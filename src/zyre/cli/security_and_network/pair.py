@@ -149,6 +149,7 @@ def list_computers(output: Output, interface: str | None, port: int) -> None:
         list_members(PrivateComputer(), output, interface, port)
         return
     pairings = shared_pairings()
+    pairings.writable_folder()  # raises if the key exists only in this process
     online = _meet_computers(interface, port) if len(pairings.grants) > 1 else set()
     if pairings.problem:
         warn(f"zyre: {pairings.problem}")

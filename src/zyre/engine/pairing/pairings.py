@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 __all__ = ["Pairings", "is_genuine", "known_problem", "shared_pairings"]
 
 _PAIR_AGAIN: Final = "Run 'zyre pair' here and on one of your other computers"
-_OTHER_FOLDER: Final = f"Let {PAIRINGS_VARIABLE} name a folder that this user can write"
+_OTHER_FOLDER: Final = f"Set {PAIRINGS_VARIABLE} or HOME to a folder in which this user may write"
 
 _log = logging.getLogger("zyre")
 #: Guards ``_shared`` and each ``Pairings``. Whoever also locks a folder takes that lock first.
