@@ -24,9 +24,9 @@ from zyre.engine.node_host import NodeHost
 from zyre.engine.receiving.event_queue import EventQueue
 from zyre.engine.receiving.held_events import HeldEvents
 from zyre.errors import BarrierBroken, InvalidConfig, NodeStopped, RecvTimeout, UsageError
-from zyre.groups.admission import advice_for, is_admitted
 from zyre.identity import PeerId
 from zyre.services.feed import Feed
+from zyre.services.group_admission import advice_for, is_admitted
 from zyre.services.group_limit import GroupLimit
 from zyre.services.meeting.absence import add_refusal
 from zyre.services.runner import Runner

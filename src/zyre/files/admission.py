@@ -5,13 +5,12 @@ from __future__ import annotations
 import logging
 from typing import TYPE_CHECKING, Final
 
-from zyre.errors import InvalidType
 from zyre.services.trust import pairing_advice
 
 if TYPE_CHECKING:
     from zyre.roster import Peer
 
-__all__ = ["FILES_KIND", "Refusals", "computer_of", "require_flag"]
+__all__ = ["FILES_KIND", "Refusals", "computer_of"]
 
 #: The kind of item that a transfer is; see ``zyre.services.trust``. Its name is the group to which the files are sent,
 #: and is empty if they are sent to one peer.
@@ -20,12 +19,6 @@ FILES_KIND: Final = "files"
 _MAX_NAMED_COMPUTERS: Final = 256
 
 _log = logging.getLogger("zyre")
-
-
-def require_flag(is_open: object) -> None:
-    """Check the argument ``open``, so that a value such as "no" opens nothing. Raises InvalidType."""
-    if not isinstance(is_open, bool):
-        raise InvalidType(f"open is {is_open!r}; it must be True or False")
 
 
 def computer_of(peer: Peer) -> str:

@@ -10,7 +10,6 @@ from typing import TYPE_CHECKING, Any, Final
 from zyre.core.elections.lease_voting import LEADER
 from zyre.core.host import require_own_process
 from zyre.errors import GroupTimeout, InvalidConfig, InvalidType, LockTimeout, RecvTimeout
-from zyre.groups.admission import advice_for, is_admitted, open_if_asked
 from zyre.groups.changes import AsyncChanges, BaseChanges, Changes
 from zyre.groups.leaders import leader_watch
 from zyre.groups.lock_table import LockTable
@@ -18,6 +17,7 @@ from zyre.groups.locks import NO_VOTE, AsyncLock, Lock
 from zyre.groups.votes import VoteLimit
 from zyre.identity import PeerId
 from zyre.roster import Leadership, Peer, Roster
+from zyre.services.group_admission import advice_for, is_admitted, open_if_asked
 from zyre.services.runtime import runtime_of, service_of
 from zyre.support.deadline import deadline_of, seconds_until
 from zyre.valid_names import check_group

@@ -10,10 +10,10 @@ from zyre.core.elections.lease_voting import LEADER
 from zyre.core.host import Host, require_own_process, why_ended
 from zyre.errors import LockTimeout, RecvTimeout, WouldBlock
 from zyre.events import Leader
-from zyre.groups.admission import advice_for
 from zyre.groups.waiting import Attention
 from zyre.identity import LeaderId
 from zyre.roster import Leadership
+from zyre.services.group_admission import advice_for
 
 __all__ = ["LeaderWatch", "leader_watch"]
 

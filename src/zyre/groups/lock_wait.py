@@ -7,9 +7,9 @@ from typing import Final
 
 from zyre.core.host import Host
 from zyre.errors import LockTimeout
-from zyre.groups.admission import advice_for, is_admitted
 from zyre.groups.lock_queue import Turn
 from zyre.groups.lock_table import Key, LockTable
+from zyre.services.group_admission import advice_for, is_admitted
 from zyre.support.deadline import deadline_of
 from zyre.support.system.callers import Caller, describe
 from zyre.waiting.waits import SILENCE

@@ -349,8 +349,8 @@ class BaseNode(Offering, Registering, Sends, Services):
         leave the group. Raises InvalidName.
         """
         from zyre.core.elections.lease_state import LEADER
-        from zyre.groups.admission import open_if_asked
         from zyre.groups.votes import VoteLimit
+        from zyre.services.group_admission import open_if_asked
 
         VoteLimit(self, "node.contest").require(self._node_runtime.joinable(group))
         open_if_asked(self._host, open, group, LEADER)

@@ -13,9 +13,10 @@ from zyre.core.host import Host, Lifecycle, identify, why_not
 from zyre.errors import InvalidPeer, InvalidType, RequestTimeout, UsageError, require_function
 from zyre.identity import NOBODY, PeerId
 from zyre.payload import Codec, encode_content
-from zyre.requests.admission import CLOSED, require_flag
+from zyre.requests.admission import CLOSED
 from zyre.requests.readable import readable
 from zyre.services.runtime import Runtime, ServiceNode, service_of
+from zyre.services.trust import require_flag
 from zyre.statistics import Statistics
 from zyre.support.deadline import require_seconds
 from zyre.support.event_loop import TaskStarter, checkpoint

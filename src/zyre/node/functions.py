@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Literal, TypedDict, Unpack, cast, overloa
 from zyre.core.host import is_name
 from zyre.errors import InvalidType, UsageError, require_function
 from zyre.identity import PeerId
-from zyre.requests.admission import require_flag
+from zyre.services.trust import require_flag
 from zyre.support.deadline import require_seconds
 from zyre.valid_names import check_group
 

@@ -80,9 +80,10 @@ class Services:
         return service_of(cast("BaseNode", self), key, make)
 
     def _open_if_asked(self, is_open: object, kind: str, name: str) -> None:
-        from zyre.services.rights import open_if_asked
+        from zyre.services.trust import open_item, require_flag
 
-        open_if_asked(self._node_runtime.host, is_open, kind, name)
+        if require_flag(is_open):
+            open_item(self._node_runtime.host, kind, name)
 
     def _diagnose_with(self, peer: object, seconds: float) -> Diagnosis:
         from zyre.doctor.consultation import examine_cluster, examine_with

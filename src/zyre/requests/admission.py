@@ -6,23 +6,15 @@ from collections.abc import Iterable
 from typing import Final
 
 from zyre.core.host import Host
-from zyre.errors import InvalidType
 from zyre.peer_versions import speaks_other_protocol, upgrade_advice
 from zyre.roster import Peer
 from zyre.services.trust import pairing_advice
 
-__all__ = ["CLOSED", "advice_on", "choosable", "require_flag"]
+__all__ = ["CLOSED", "advice_on", "choosable"]
 
 #: The kind of item that stands for a function or service that is not open. No program can open an item of this kind, so
 #: only paired peers, the friends who have its name, and the peers of an open node are admitted to it.
 CLOSED: Final = ""
-
-
-def require_flag(is_open: object) -> bool:
-    """Return the argument ``open``. Raises InvalidType, because a text such as "no" must not open anything."""
-    if not isinstance(is_open, bool):
-        raise InvalidType(f"open is {is_open!r}; it must be True or False")
-    return is_open
 
 
 def choosable(host: Host, peers: Iterable[Peer], name: str, is_open: bool = False) -> list[Peer]:

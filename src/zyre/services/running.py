@@ -11,11 +11,10 @@ from zyre.errors import NodeStopped, UsageError
 from zyre.services.bell import Bell
 from zyre.services.custom_protocol import CustomServices, Exchange
 from zyre.services.group_limit import GroupLimit
-from zyre.services.rights import require_flag
 from zyre.services.runner import Runner
 from zyre.services.runtime import ServiceNode, runtime_of, service_of
 from zyre.services.service import Service
-from zyre.services.trust import open_item
+from zyre.services.trust import open_item, require_flag
 from zyre.support.signals import ShieldedLock
 
 __all__ = ["Running", "start"]

@@ -9,12 +9,14 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
+from zyre.errors import InvalidType
+
 if TYPE_CHECKING:
     from zyre.core.host import Host
     from zyre.identity import PeerId
     from zyre.roster import Peer
 
-__all__ = ["admits", "open_item", "pairing_advice", "strangers_advice"]
+__all__ = ["admits", "open_item", "pairing_advice", "require_flag", "strangers_advice"]
 
 
 def admits(host: Host, peer: PeerId, kind: str = "", name: str = "") -> bool:
@@ -22,6 +24,13 @@ def admits(host: Host, peer: PeerId, kind: str = "", name: str = "") -> bool:
     but not with the node's lock."""
     found = host.roster.get(peer)
     return found is not None and host.machine.trust.admits(found, kind, name)
+
+
+def require_flag(is_open: object) -> bool:
+    """Return the argument ``open``. Raises InvalidType, because a text such as "no" must not open anything."""
+    if not isinstance(is_open, bool):
+        raise InvalidType(f"open is {is_open!r}; it must be True or False")
+    return is_open
 
 
 def open_item(host: Host, kind: str, name: str) -> None:

@@ -14,11 +14,11 @@ from typing import TYPE_CHECKING, Final
 
 from zyre.core.peers.recent_peers import RecentPeers
 from zyre.errors import CallError, DecodeError, InvalidConfig, NodeStopped
-from zyre.files.admission import require_flag
 from zyre.files.names import forbids_characters
 from zyre.files.service import FileNode, ServedFolder
 from zyre.files.wire import CHANGED, Message
 from zyre.services.runtime import service_of
+from zyre.services.trust import require_flag
 from zyre.share.changed_files import QUIET_PERIOD
 from zyre.share.disk import Disk
 from zyre.share.fetching import Fetcher

@@ -12,7 +12,7 @@ from typing import IO, Any, Final
 from zyre.errors import InvalidConfig
 from zyre.events import Enter, Evasive, Event, Exit, Leave, Silent
 from zyre.identity import PeerId
-from zyre.requests.admission import require_flag
+from zyre.services.trust import require_flag
 from zyre.support.closing import Closing
 from zyre.support.deadline import require_seconds
 from zyre.support.environment import MAY_STAY, TRIGGER_HEADER

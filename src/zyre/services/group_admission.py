@@ -1,22 +1,19 @@
-"""Opens a group's elections and locks to strangers, and names the members that were left out."""
+"""Opens a group's elections, locks and barriers to strangers, and names the members that were left out."""
 
 from __future__ import annotations
 
 from zyre.core.elections.voters import is_voter, lease_item
 from zyre.core.host import Host
-from zyre.errors import InvalidType
 from zyre.peer_versions import upgrade_advice
 from zyre.roster import Peer
-from zyre.services.trust import open_item, pairing_advice
+from zyre.services.trust import open_item, pairing_advice, require_flag
 
 __all__ = ["advice_for", "is_admitted", "open_if_asked"]
 
 
 def open_if_asked(host: Host, is_asked: object, group: str, lease: str | None = None) -> None:
     """Apply the argument ``open`` to a whole group, or to its leadership or lock ``lease``. Raises InvalidType."""
-    if not isinstance(is_asked, bool):
-        raise InvalidType(f"open is {is_asked!r}; it must be True or False")
-    if is_asked:
+    if require_flag(is_asked):
         open_item(host, *(("group", group) if lease is None else lease_item(group, lease)))
 
 
