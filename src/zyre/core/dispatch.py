@@ -123,10 +123,7 @@ class Dispatch(Part):
 
     def _on_shout(self, record: PeerRecord, frames: Sequence[bytes], now: float) -> None:
         group = zre.decode_shout_group(frames[1])
-        if record.permitted is not None and not self._access_control.admits(record, group):
-            self._delivery.losses.on_forbidden(record, 1)
-            return
-        if not record.paired and not self._views.accepts(record, group):
+        if not self._access_control.accepts_shout(record, group):
             self._delivery.losses.on_forbidden(record, 1)
             return
         (record.counters_if_any or record.counters).received += 1

@@ -289,8 +289,12 @@ class NodeMachine:
             shared, reach, dispatch=self.dispatch, access_control=self._access_control, await_entries=await_entries
         )
         self._announcer = Announcer(shared)
-        self.reliable = Reliable(shared, reach, self.gaps.absences, await_entries=await_entries)
-        self.durable = DurableSender(shared, reach, self.reliable, await_entries)
+        self.reliable = Reliable(
+            shared, reach, self.gaps.absences, access_control=self._access_control, await_entries=await_entries
+        )
+        self.durable = DurableSender(
+            shared, reach, self.reliable, access_control=self._access_control, await_entries=await_entries
+        )
         self.transfers = ChunkedTransfers(shared, self._handlers, reliable=self.reliable, durable=self.durable)
         self.slow_peers = SlowPeers(shared, self.transfers)
         self.newest_sender = NewestSender(shared, self.transfers, self.guests.messages)

@@ -135,6 +135,17 @@ def test_certificates_contain_permissions(nodes, lab):
     expect(one, zyre.Enter, peer=guest.uuid, groups={"lab-1"})
 
 
+@pytest.mark.parametrize("mode", ["reliable", "durable"])
+def test_a_certificate_limits_confirmed_shouts_too(nodes, lab, mode, tmp_path):
+    one = nodes("one", groups=["lab-1", "secret"], store=tmp_path / "one")
+    guest = nodes("guest", membership=lab.member("guest", groups="lab-*"), store=tmp_path / "guest")
+    until(lambda: guest.peers_in("secret") and guest.peers_in("lab-1"))
+    for group in ("secret", "lab-1"):
+        guest.shout(group, "x", mode=mode)
+    assert expect(one, zyre.Shout).group == "lab-1"
+    assert one.statistics().violations["group_forbidden"] == 1
+
+
 @pytest.mark.slow
 def test_the_number_of_strangers_is_limited(nodes):
     """Each connection with an unknown key takes a place until libzmq closes it. Members are not affected."""

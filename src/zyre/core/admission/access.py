@@ -134,6 +134,13 @@ class AccessControl(Part):
         self.refuse("forbidden group", record.endpoint.host, record.peer, record.name)
         return False
 
+    def accepts_shout(self, record: PeerRecord, group: str) -> bool:
+        """Whether to deliver a peer's shout, in whichever mode it was sent. The peer's certificate must allow the
+        group, and the group must not be hidden from the peer."""
+        if record.permitted is not None and not self.admits(record, group):
+            return False
+        return record.paired or self._views.accepts(record, group)
+
     def refuse(self, code: RefusalCode, source: str, peer: PeerId = NOBODY, name: str = "", times: int = 1) -> bool:
         """Count a refusal. Returns True if the application gets an event: only for the first refusal with this reason
         from this address or peer.

@@ -136,10 +136,7 @@ class Bundles(Part):
 
     def _on_bundle(self, record: PeerRecord, frames: Sequence[bytes], now: float) -> None:
         found = bundle.decode_bundle(frames[1], frames[2:])
-        if found.group and record.permitted is not None and not self._access_control.admits(record, found.group):
-            self._delivery.losses.on_forbidden(record, found.messages)
-            return
-        if found.group and not record.paired and not self._views.accepts(record, found.group):
+        if found.group and not self._access_control.accepts_shout(record, found.group):
             self._delivery.losses.on_forbidden(record, found.messages)
             return
         record.counters.received += found.messages

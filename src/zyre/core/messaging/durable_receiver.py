@@ -11,6 +11,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Final
 
+from zyre.core.admission.access import AccessControl
 from zyre.core.effects import Taken
 from zyre.core.messaging.durable_disk import DurableDisk, PendingWrite
 from zyre.core.messaging.durable_stream import DurableInbox
@@ -36,10 +37,13 @@ _MIN_WINDOW_BYTES: Final = 65536
 class DurableReceiver(Part):
     """Receives the durable messages of all peers."""
 
-    def __init__(self, shared: Shared, disk: DurableDisk, *, await_entries: Callable[[Part], None]) -> None:
+    def __init__(
+        self, shared: Shared, disk: DurableDisk, *, access_control: AccessControl, await_entries: Callable[[Part], None]
+    ) -> None:
         super().__init__(shared)
         self._limits = shared.profile.config.limits
         self._disk = disk
+        self._access_control = access_control
         self._durable_inboxes: dict[PeerId, DurableInbox] = {}
         self._present = 0
         """Number of connected peers that send durable messages to this node."""
@@ -110,7 +114,7 @@ class DurableReceiver(Part):
             return
         for group, content in arrived.parcels[skip:]:
             number = durable_inbox.put(sum(map(len, content)))
-            if group and not self._views.accepts(record, group):
+            if group and not self._access_control.accepts_shout(record, group):
                 self._on_taken(Taken(record.peer, durable_inbox.stream, number), now)
             elif group:
                 self._events.append(

@@ -22,6 +22,7 @@ from enum import Enum
 from typing import Final
 
 from zyre.config import Limits, Timing
+from zyre.core.admission.access import AccessControl
 from zyre.core.effects import Restored
 from zyre.core.messaging.durable_disk import DurableDisk, PendingWrite
 from zyre.core.messaging.durable_receiver import DurableReceiver
@@ -72,7 +73,15 @@ class DurableSender(Part):
     ``reliable.settled``: one with the outcome None when it is on disk, and later one with its final outcome.
     """
 
-    def __init__(self, shared: Shared, reach: Reach, reliable: Reliable, await_entries: Callable[[Part], None]) -> None:
+    def __init__(
+        self,
+        shared: Shared,
+        reach: Reach,
+        reliable: Reliable,
+        *,
+        access_control: AccessControl,
+        await_entries: Callable[[Part], None],
+    ) -> None:
         super().__init__(shared)
         self._reach = reach
         profile = shared.profile
@@ -94,7 +103,7 @@ class DurableSender(Part):
             on_done=self._on_written,
             before_retry=self._before_retry,
         )
-        self._receiver = DurableReceiver(shared, self._disk, await_entries=await_entries)
+        self._receiver = DurableReceiver(shared, self._disk, access_control=access_control, await_entries=await_entries)
         self.parts: tuple[Part, ...] = (self._disk, self._receiver, self)
         self._outboxes: dict[PeerId, DurableOutbox] = {}
         self._written: dict[PeerId, None] = {}

@@ -23,6 +23,7 @@ from collections.abc import Callable, Mapping, Sequence
 from enum import Enum
 from typing import Final
 
+from zyre.core.admission.access import AccessControl
 from zyre.core.effects import Intercepted, Pressure
 from zyre.core.messaging.absences import Absences
 from zyre.core.messaging.outcome import Outcome
@@ -77,11 +78,18 @@ class Reliable(Part):
     """Sends and receives the reliable messages of one node. The outcomes of sent messages are added to ``settled``."""
 
     def __init__(
-        self, shared: Shared, reach: Reach, absences: Absences, *, await_entries: Callable[[Part], None]
+        self,
+        shared: Shared,
+        reach: Reach,
+        absences: Absences,
+        *,
+        access_control: AccessControl,
+        await_entries: Callable[[Part], None],
     ) -> None:
         super().__init__(shared)
         self.absences = absences
         self._reach = reach
+        self._access_control = access_control
         profile = shared.profile
         self.settled = self._delivery.settled
         self._limits = profile.config.limits
@@ -346,7 +354,7 @@ class Reliable(Part):
         for group, content in parcels:
             if not group:
                 self._events.append(ReliableWhisper(record.peer, record.name, content, number))
-            elif record.paired or self._views.accepts(record, group):
+            elif self._access_control.accepts_shout(record, group):
                 self._events.append(ReliableShout(record.peer, record.name, group, content, number))
             number += 1
         if arrived.prompt:
