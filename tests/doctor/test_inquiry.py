@@ -14,7 +14,9 @@ from zyre.diagnosis import Finding
 from zyre.doctor import inquiry
 from zyre.doctor.machine import DiagnosisMachine
 from zyre.doctor.messages import encode_json, read_json
+from zyre.doctor.proofs import PairedProofs
 from zyre.doctor.service import diagnosis_of
+from zyre.engine.pairing.pairings import Pairings
 
 ADDRESS, BROADCAST, TCP = "10.0.0.2", "10.0.0.255", "tcp://10.0.0.2:5672"
 UUID = "B" * 32
@@ -23,10 +25,10 @@ UUID = "B" * 32
 class Path:
     """The clock and the sockets of ann's inquiry. Only the addresses and endpoints in ``ways`` lead to bob."""
 
-    def __init__(self, ways, secret, duration):
+    def __init__(self, ways, secret, duration, proofs):
         self.now, self.ways, self.duration, self.dialled, self.replies = 100.0, ways, duration, set(), []
         self.report = replace(BOB, uuid=UUID, security="secret" if secret else "")
-        security = {"secured": bool(secret), "prove": prover(secret)}
+        security = {"secured": bool(secret), "prove": prover(secret), "proofs": proofs, "is_open": False}
         self.bob = DiagnosisMachine(UUID, "bob", b"key", {}.get, lambda: self.report, None, **security)
         self.bob.answers[bytes(8)] = []  # bob runs `zyre doctor`, too
 
@@ -68,9 +70,13 @@ def prover(secret):
 
 @pytest.fixture
 def examine(port, monkeypatch):
-    def examine(peer, ways, own=b"", other=b"", duration=1.0, results=(), local=()):
+    def examine(peer, ways, own=b"", other=b"", duration=1.0, results=(), local=(), is_paired=True):
         """The findings of ann, and the path. Ann and bob have the secrets ``own`` and ``other``."""
-        path, service = Path(ways, other, duration), diagnosis_of(ann)
+        service = diagnosis_of(ann)
+        proofs = service.proofs if is_paired else PairedProofs(Pairings(None))
+        path = Path(ways, other, duration, None if other else proofs)
+        if own:
+            service.proofs = None
         calls = ("select", "sendto", "recvfrom", "send_multipart", "recv_multipart")
         system = Mock(connect=path.dialled.add, **{name: getattr(path, name) for name in calls})
         system.configure_mock(monotonic=lambda: path.now, socket=lambda *_: system, DefaultSelector=lambda: system)
@@ -111,6 +117,9 @@ def examine(port, monkeypatch):
         (ADDRESS, {TCP}, {"other": b"b"}, "secured-peer", ADDRESS),
         (ADDRESS, {ADDRESS}, {"other": b"b"}, "secured-peer", ADDRESS),
         (ADDRESS, {TCP}, {"own": b"a"}, "no-answer", ADDRESS),  # a secured node does not ask by TCP
+        ("bob", {BROADCAST, ADDRESS}, {"is_paired": False}, "not-paired", "bob"),
+        (ADDRESS, {TCP}, {"is_paired": False}, "not-paired", ADDRESS),
+        (ADDRESS, {ADDRESS}, {"own": b"a"}, "open-peer", ADDRESS),
         (ADDRESS, {"from bob"}, {}, "peer-blocked", ADDRESS),
         ("bob", set(), {"results": [(BOB, ANN)]}, "paths-open", "bob"),
         (ADDRESS, set(), {"results": [(BOB, ANN)]}, "paths-open", "bob (10.0.0.2)"),

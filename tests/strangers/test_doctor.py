@@ -83,8 +83,8 @@ def test_two_computers_that_are_not_connected(is_paired, home, computer):
     if is_paired:
         home.pair(desk)
     ann, bob = home.node("ann", cluster="one"), desk.node("bob", cluster="another")
-    findings = [one for one in ann.diagnose(0.5, peer=bob.endpoint) if "another" in one.sentence or "pair" in one.code]
-    assert ("other-cluster" if is_paired else "not-paired") in {one.code for one in findings}
+    findings = ann.diagnose(0.5, peer=bob.endpoint).findings
+    assert ("other-cluster" if is_paired else "not-paired") in {one.code for one in findings}, findings
     assert any("cluster 'another'" in one.sentence for one in findings) is is_paired
 
 
