@@ -120,6 +120,13 @@ class Endpoint:
         return int(self.key[_KEY_LENGTH + 1 :])
 
     @property
+    def encrypted_address(self) -> Endpoint:
+        """The address of the encrypted port. With ipc and inproc, it is the same name with a plus sign after it."""
+        if self.is_tcp:
+            return Endpoint("tcp", self.host, self.paired_port)
+        return Endpoint(self.transport, self.host + "+")
+
+    @property
     def plain(self) -> Endpoint:
         """This endpoint without the encrypted port for paired computers. The key of a secured node is kept."""
         return replace(self, key="") if self.is_paired_port else self

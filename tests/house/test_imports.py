@@ -59,7 +59,7 @@ LATER = [
     "engine.security.authority", "engine.doctor.doctor", "engine.gossip.host", "engine.store_link",
     "engine.storage.identity_file", "engine.security.certificate_files", "engine.storage.journal_file",
     "engine.security.signing", "engine.security.secret", "engine.storage.durable_messages",
-    "engine.security.zap_handler", "gossip", "groups",
+    "gossip", "groups",
     "node.async_node", "node.exactly_once",
     "security.access_rules", "security.beacon_seal", "security.certificate", "security.credential",
     "security.revocation",
@@ -74,6 +74,7 @@ WITH_A_NODE = [
     "engine.background_thread",
     "engine.node_host",
     "engine.network.interfaces",
+    "engine.security.zap_handler",
 ]
 
 #: The standard library's that we load for few, and late. (Python or pyzmq may have loaded them, as do other versions.)

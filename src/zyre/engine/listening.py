@@ -30,7 +30,6 @@ from zyre.config import NodeConfig, peer_ports
 from zyre.core.own_addresses import Interface
 from zyre.endpoint import Endpoint
 from zyre.engine.network.taken_ports import refuse_overlap
-from zyre.engine.pairing.paired_port import place_of
 from zyre.errors import AddressInUse, NetworkError
 from zyre.support import rebind
 
@@ -87,7 +86,7 @@ def paired_endpoints(config: NodeConfig, bound: Endpoint, beacon_port: int) -> l
     if a new node took the encrypted port of a crashed one, it would get the connections that are meant for that one.
     """
     if not bound.is_tcp:
-        return [place_of(bound).text]
+        return [bound.encrypted_address.text]
     if config.paired_port:
         return [Endpoint("tcp", bound.host, config.paired_port).text]
     ports = peer_ports(beacon_port)[::-1]

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from typing import Final, NamedTuple
+from typing import Final, NamedTuple, Protocol
 
-__all__ = ["PAIRED", "STRANGER", "Grant"]
+__all__ = ["PAIRED", "STRANGER", "Grant", "Grantee"]
 
 
 class Grant(NamedTuple):
@@ -12,6 +12,16 @@ class Grant(NamedTuple):
 
     everything: bool
     names: frozenset[str] = frozenset()
+
+
+class Grantee(Protocol):
+    """Anything that has the rights of a computer, such as a peer or a guest."""
+
+    @property
+    def paired(self) -> bool: ...
+
+    @property
+    def paired_for(self) -> frozenset[str]: ...
 
 
 PAIRED: Final = Grant(everything=True)

@@ -11,16 +11,13 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING, Final, TypeAlias
 
 from zyre.config import OPEN
-from zyre.security.grants import PAIRED, STRANGER, Grant
+from zyre.security.grants import PAIRED, STRANGER, Grant, Grantee
 
 if TYPE_CHECKING:
-    from zyre.core.admission.views import View
-    from zyre.core.guests.table import GuestRecord
     from zyre.core.peers.peer import PeerRecord
     from zyre.core.profile import NodeProfile
     from zyre.endpoint import Endpoint
     from zyre.identity import PeerId
-    from zyre.roster import Peer
 
 __all__ = ["WHOLE_NODE", "Item", "Trust"]
 
@@ -49,12 +46,12 @@ class Trust:
         """The rights of computers, by their public keys. The simulator has no keys, and lists UUIDs instead."""
         self._presumed = PAIRED if profile.presumes_paired else STRANGER
 
-    def admits(self, peer: Peer | PeerRecord | GuestRecord | View, kind: str = "", name: str = "") -> bool:
+    def admits(self, peer: Grantee, kind: str = "", name: str = "") -> bool:
         """Whether this node may serve a peer, or choose it, for the item of this kind and name. Without an item, the
         question is about the whole node, such as its log or its clock."""
         return peer.paired or self.is_open or name in peer.paired_for or (kind, name) in self.opened
 
-    def admits_to_any(self, peer: Peer | PeerRecord | GuestRecord) -> bool:
+    def admits_to_any(self, peer: Grantee) -> bool:
         """Whether a peer is admitted to at least one item. If not, no service needs to know of the peer."""
         return peer.paired or self.is_open or bool(peer.paired_for or self.opened)
 

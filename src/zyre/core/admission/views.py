@@ -17,8 +17,8 @@ from zyre.core.peers.groups import STATUS_MODULUS, Groups
 from zyre.wire.roster import USES_HEADER
 
 if TYPE_CHECKING:
-    from zyre.core.guests.table import GuestRecord
     from zyre.core.peers.peer import PeerRecord
+    from zyre.security.grants import Grantee
 
 __all__ = ["PROGRAM", "STRANGERS", "View", "Views"]
 
@@ -104,7 +104,7 @@ class Views:
     def has_program_joined(self, group: str) -> bool:
         return (PROGRAM, None) in self._users.get(group, ())
 
-    def hides(self, peer: PeerRecord | GuestRecord | View, group: str) -> bool:
+    def hides(self, peer: Grantee, group: str) -> bool:
         """Whether a peer must not learn that this node uses a group."""
         if peer.paired:
             return False
@@ -113,7 +113,7 @@ class Views:
         users = self._users.get(group)
         return users is not None and not any(item is None or self._trust.admits(peer, *item) for _, item in users)
 
-    def accepts(self, record: PeerRecord | GuestRecord, group: str) -> bool:
+    def accepts(self, record: Grantee, group: str) -> bool:
         """Whether to deliver a peer's shout. One to a hidden group is delivered only to a program with a matching
         pattern, and never if the group is private."""
         if not self.hides(record, group):

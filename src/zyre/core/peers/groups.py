@@ -18,9 +18,7 @@ from zyre.wire.bundle import Content
 
 if TYPE_CHECKING:
     from zyre.core.admission.trust import Item, Trust
-    from zyre.core.admission.views import View
-    from zyre.core.guests.table import GuestRecord
-    from zyre.roster import Peer
+    from zyre.security.grants import Grantee
 
 __all__ = ["STATUS_MODULUS", "Arrival", "Departure", "Groups", "NewFollower", "permits"]
 
@@ -96,7 +94,7 @@ class Groups:
         del self.own[group]
         return True
 
-    def excludes(self, peer: Peer | PeerRecord | GuestRecord | View, group: str) -> bool:
+    def excludes(self, peer: Grantee, group: str) -> bool:
         """Whether a group is private, and the peer is not admitted to it."""
         return group in self.private and not self._trust.admits(peer, *self.private[group])
 

@@ -173,6 +173,8 @@ class DirectLinks:
         self._lock = lock
         self._report = report
         self._is_secured = is_secured
+        if is_secured:
+            fastest_cipher()  # imports ``cryptography`` now, so that the running node need not stop for it
         self._encrypted = _load_encryption() if is_secured else ()
         """``(EncryptedConnection,)`` for ``isinstance``. Empty until it is needed, to avoid the import."""
         self._other_end = other_end

@@ -9,7 +9,6 @@ from zyre.diagnosis import Finding
 from zyre.endpoint import Endpoint
 from zyre.engine.doctor.doctor import Reach, reach
 from zyre.engine.node_host import NodeHost
-from zyre.engine.pairing.paired_port import place_of
 
 __all__ = ["check_pairing"]
 
@@ -32,9 +31,9 @@ def check_pairing(host: NodeHost, among: Collection[str] | None = None) -> list[
             if among is None or one.identity is None or str(one.peer) in among
         ][:_MAX_TRIED_PEERS]
     )
-    reached = reach(text for _, endpoint in silent for text in (endpoint.text, place_of(endpoint).text))
+    reached = reach(text for _, endpoint in silent for text in (endpoint.text, endpoint.encrypted_address.text))
     for name, endpoint in silent:
-        is_blocked = reached.get(place_of(endpoint).text) in (Reach.NOTHING, Reach.REFUSES)
+        is_blocked = reached.get(endpoint.encrypted_address.text) in (Reach.NOTHING, Reach.REFUSES)
         if is_blocked and reached.get(endpoint.text) == Reach.ANSWERS:
             found.append(Finding.of("paired-port-blocked", name, address=endpoint.text, port=endpoint.paired_port))
     return found

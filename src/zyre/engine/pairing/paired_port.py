@@ -36,19 +36,10 @@ if TYPE_CHECKING:
     from zyre.core.host import Host
     from zyre.core.profile import NodeProfile
 
-__all__ = ["PairedPort", "place_of"]
+__all__ = ["PairedPort"]
 
 #: Seconds between two checks whether ``zyre pair`` has changed the pairings.
 _POLL_INTERVAL: Final = 1.0
-#: The encrypted socket of an ipc endpoint has the endpoint's path with this suffix.
-_IPC_SUFFIX: Final = "+"
-
-
-def place_of(endpoint: Endpoint) -> Endpoint:
-    """The address of the encrypted port that belongs to an endpoint."""
-    if endpoint.is_tcp:
-        return Endpoint("tcp", endpoint.host, endpoint.paired_port)
-    return Endpoint(endpoint.transport, endpoint.host + _IPC_SUFFIX)
 
 
 class PairedPort:

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Final
 
 from zyre.core.states import READY
 from zyre.errors import NodeNotStarted, NodeStopped
+from zyre.support.system.wide_hash import wide_hash
 from zyre.wire.services import MARK, PAIRINGS
 
 if TYPE_CHECKING:
@@ -89,7 +90,7 @@ class Spreading:
             arrived, self._arrived = self._arrived, {}
         for key, shared_list in arrived.items():
             self._pairings.take_list(key, shared_list)
-            if shared_list != self._pairings.shared_list and self._answered.get(key) != hash(shared_list):
-                self._answered[key] = hash(shared_list)
+            if shared_list != self._pairings.shared_list and self._answered.get(key) != wide_hash((shared_list,)):
+                self._answered[key] = wide_hash((shared_list,))
                 self.send_soon([key])
         self._on_change()

@@ -20,7 +20,7 @@ from zyre.core.own_addresses import is_address
 from zyre.core.peers.outqueue import share_of_link
 from zyre.endpoint import Endpoint
 from zyre.engine.context import BareSocket, close_bare, free_pending, is_served, new_bare
-from zyre.engine.pairing.paired_port import PairedPort, place_of
+from zyre.engine.pairing.paired_port import PairedPort
 from zyre.engine.transport.descriptor_budget import INPROC_LINK, LINK, budget
 from zyre.engine.transport.large_messages import COUNTED_FROM, LAST, MORE, LargeSends
 from zyre.errors import InvalidEndpoint
@@ -155,7 +155,7 @@ class Dealers:
         is_hidden = self._paired_port is not None and self._paired_port.hides_from(target)
         if self._paired_port is not None and not is_plain:
             self._paired_port.guard_link(dealer, target)
-            target = target if target.is_circuit else place_of(target)
+            target = target if target.is_circuit else target.encrypted_address
         self.endpoints[link] = target.text
         is_named = target.is_tcp and not is_address(target.host)
         # If nothing listens at an inproc endpoint, don't connect yet. libzmq would keep the connection pending, and
