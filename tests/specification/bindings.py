@@ -50,7 +50,7 @@ from zyre.wire import (
 from zyre.wire.discovery import beacon, gossip, introductions, sealed_beacon, zgossip
 from zyre.wire.elections import leases, polls, terms
 from zyre.wire.extensions import decode_extension, encode_extension
-from zyre.wire.security import key_rotation, revocations
+from zyre.wire.security import key_rotation, pairing, revocations
 from zyre.wire.security.signed_roster import SignedCopy, SignedEntry
 
 
@@ -394,6 +394,8 @@ BINDINGS = {
         spread(lambda service, *fields: [services.MARK + bytes([service]), BRANCH, tree.encode_branch(*fields)]),
         lambda frames: (frames[0][-1], *tree.decode_branch(frames[2:])),
     ),
+    # wire-paired-connections.md
+    "REDIRECT": frame(lambda f: f.claim.decode(), pairing.encode_redirect, pairing.decode_redirect),
     # wire-security.md
     "KEY-BEACON": frame(of(beacon.Beacon), beacon.encode_beacon, beacon.decode_beacon),
     "SEALED-BEACON": frame(make_sealed, lambda sealed: sealed.proven + sealed.proof, sealed_beacon.decode_sealed),

@@ -179,7 +179,7 @@ def test_a_guest_of_the_raw_peer(meet):
 
 
 def test_shared_state_is_read_and_written(meet):
-    node, raw = meet("")
+    node, raw = meet("", open=True)
     state = node.state("CHAT")
     state["scene"] = 3
     head = {"time": raw.expect("STATE-CHECK").head.time, "ticket": 0, "group": "CHAT", "reach": bytes(7)}
@@ -217,7 +217,7 @@ class Poll(Service):
 
 
 def test_a_service_of_a_program(meet):
-    node, raw = meet("")
+    node, raw = meet("", open=True)
     start(node, Poll(), "CHAT")
     raw.expect("SERVICE", **vars(example("SERVICE")))
     raw.send("CUSTOM", group="CHAT", name="Poll", kind=0, fields=b"\0")

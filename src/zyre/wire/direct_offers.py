@@ -34,7 +34,7 @@ _ACCEPTANCE: Final = struct.Struct(f">B{KEY_PART_SIZE}s")
 
 
 class Offer(NamedTuple):
-    """An offer of a direct connection in an open cluster."""
+    """An offer of a direct connection between nodes that do not encrypt."""
 
     port: int
     """TCP port; 0 for none."""

@@ -1,6 +1,6 @@
 """The header and the reply by which two nodes of paired computers move to their encrypted ports.
 
-Specified in docs/reference/protocol/wire-security.md.
+Specified in docs/reference/protocol/wire-paired-connections.md.
 """
 
 from __future__ import annotations
