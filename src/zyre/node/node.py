@@ -65,7 +65,7 @@ class Node(BaseNode, Bulk, Caller, Topics, Functions):
         scope: how far away peers may be: ``"any"``, ``"link"`` for the networks that this computer is connected to, or
             ``"host"`` for this computer. By default the value of ZYRE_SCOPE, or else ``"any"``.
         relay: with False, the node forwards nothing for peers that cannot reach each other, and uses no such relay
-            itself. With True, it also forwards an open cluster into a VPN. By default the value of ZYRE_RELAY.
+            itself. With True, it also relays into a VPN, and between networks for strangers. By default ZYRE_RELAY.
         interface: network interfaces to use: names, addresses, networks or patterns, such as ``"eth*"`` or
             ``"192.168.1.0/24"``. A leading ``!`` excludes: ``["!docker*", "!veth*"]``. By default all interfaces that
             can broadcast.
