@@ -47,6 +47,7 @@ def test_a_node_with_extensions_sends_more_headers(peer, port):
         assert headers.pop("X-ZYRE-EXT-2").split() == ["circuits", "direct", "memory", "roster"]
         assert int(headers.pop("X-ZYRE-INC"), 16) > 0
         assert headers.pop("X-ZYRE-VER") == zyre.__version__
+        assert headers.pop("X-ZYRE-PAIRING") == node.node._host.machine.locality.key
         assert headers == {"A": "1"}
 
 

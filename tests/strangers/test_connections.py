@@ -71,6 +71,16 @@ def test_one_sided_trust_settles_on_the_encrypted_port(route, home, computer):
         expect(other, zyre.Exit, timeout=3 * SOON.timing.handshake)
 
 
+def test_a_gossip_hub_introduces_paired_nodes_and_strangers(own, stranger):
+    with zyre.Gossip("hub") as hub:
+        options = {"port": 0, "gossip_connect": hub.bind("tcp://127.0.0.1:*")}
+        one, other, eve = own("one", **options), own("other", **options), stranger("eve", **options)
+        meet(one, other, eve)
+    talk(one, other)
+    talk(one, eve)
+    assert (are_paired(one, other), are_paired(one, eve)) == ([True, True], [False, False])
+
+
 def test_running_nodes_follow_a_pairing_and_a_removal(home, computer):
     desk = computer()
     one, other = home.node("one"), desk.node("other")
