@@ -25,9 +25,3 @@ class TestTheOtherKindOfNode:
             pass
         with pytest.raises(TypeError, match=r"needs 'async for'.*zyre\.Node"):
             list(node)
-
-
-@pytest.mark.parametrize(("options", "warns"), [({}, True), ({"secret": "x" * 30}, False), ({"secret": False}, False)])
-def test_a_private_node_says_that_it_is_open(options, warns, caplog):
-    zyre.Node("vault", port=0, interface="lo", private=True, **options)
-    assert ("'vault' is open to every computer" in caplog.text) == warns

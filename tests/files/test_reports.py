@@ -161,7 +161,7 @@ def test_wrong_calls_are_refused_at_once(a, note, tmp_path):
         (lambda: a.files.send("b", ""), "a path is empty"),
         (lambda: a.files.receive(note), "because it is a file"),
         (lambda: a.files.receive(tmp_path, accept), "plain function"),
-        (lambda: a.files.receive(tmp_path, "members"), "secret or a certificate"),
+        (lambda: a.files.receive(tmp_path, "members", open=True), "means paired computers"),
         (lambda: a.files.receive(tmp_path, most_bytes="5"), "most_bytes is '5'; it must be a number above 0"),
     ):
         with pytest.raises(zyre.InvalidConfig, match=message):

@@ -6,7 +6,7 @@ the whole message has arrived. The program's own messages also no longer wait be
 
 To open one, the receiver of the files sends the request ``open`` as an ordinary message. The other node listens on a
 port for a single connection, and replies with the port, using the same handshake as direct links (``engine/direct``).
-In a secured cluster, the request ``open`` also carries the receiver's secret for that handshake. The connection then
+Between paired nodes, the request ``open`` also carries the receiver's secret for that handshake. The connection then
 carries the requests and replies of wire.py, framed and encrypted as on a direct link.
 
 Until a data connection is open, and if it breaks, requests are sent as ordinary messages. A node only tries to open one
@@ -49,6 +49,7 @@ from zyre.errors import DecodeError, RequestTimeout, ZyreError
 from zyre.files.link.adaptive_timeout import AdaptiveTimeout
 from zyre.files.link.compression import Decompressor
 from zyre.files.wire import SERVICE, Message, decode, encode
+from zyre.security.grants import Grant
 from zyre.support.system.socket_options import tune
 from zyre.wire.direct_stream import HEADER, split_frames
 from zyre.wire.direct_stream import encode as encode_frames
@@ -106,7 +107,7 @@ class _Channel:
             tune(connected, SO_PRIORITY=_BULK_PRIORITY)
 
     def use(self, keys: Keys | None) -> None:
-        """Encrypt all further traffic with the keys from the handshake. In an unsecured cluster, ``keys`` is None."""
+        """Encrypt all further traffic with the keys from the handshake. With a stranger, ``keys`` is None."""
         if keys is not None:
             self._writer = RecordWriter(self._stream, keys.cipher, keys.sending)
             self._reader = RecordReader(self._stream, keys.cipher, keys.receiving)
@@ -220,7 +221,7 @@ class DataServer:
         ``seconds`` is how long the peer expects to need for connecting. The reply is empty if no connection is
         possible.
         """
-        own_node = self._own_node
+        own_node, rights = self._own_node, self._rights_of(peer)
         handshake = SecuredOffering(own_node.parties(peer)) if own_node.encrypts_to(peer) else Offering()
         try:
             handshake.accept(bytes.fromhex(acceptance))
@@ -235,8 +236,12 @@ class DataServer:
             self._release_slot()
             return ()
         offer = handshake.offer(port, name)
-        own_node.spawn(lambda: self._run(listening, arrival, handshake, peer, seconds))
+        own_node.spawn(lambda: self._run(listening, arrival, handshake, peer, rights, seconds))
         return (offer,)
+
+    def _rights_of(self, peer: PeerId) -> Grant | None:
+        known = self._own_node.peers.get(peer)
+        return None if known is None else Grant(known.paired, known.paired_for)
 
     def _acquire_slot(self) -> bool:
         with self._guard:
@@ -266,12 +271,20 @@ class DataServer:
         listeners = [listening.enter_context(listener) for listener in self._own_node.listen()]
         return listeners[0].getsockname()[1], "", partial(_next_at, listeners)
 
-    def _run(self, listening: ExitStack, arrival: _Arrival, handshake: Offering, peer: PeerId, seconds: float) -> None:
+    def _run(
+        self,
+        listening: ExitStack,
+        arrival: _Arrival,
+        handshake: Offering,
+        peer: PeerId,
+        rights: Grant | None,
+        seconds: float,
+    ) -> None:
         try:
             with listening:
                 channel = _accept(arrival, handshake, seconds)
             try:
-                self._serve(channel, peer)
+                self._serve(channel, peer, rights)
             finally:
                 with self._guard:
                     self._channels.discard(channel)
@@ -283,12 +296,14 @@ class DataServer:
         finally:
             self._release_slot()
 
-    def _serve(self, channel: _Channel, peer: PeerId) -> None:
+    def _serve(self, channel: _Channel, peer: PeerId, rights: Grant | None) -> None:
         with self._guard:
             self._channels.add(channel)
         while not self._is_closed:
             (request,) = channel.receive(time.monotonic() + _IDLE_TIMEOUT)
-            if self._own_node.peers.get(peer) is None:  # the peer was removed, for example because its key was revoked
+            # The peer may have left or lost its pairing. Or a stranger has opened this connection with the uuid of a
+            # paired node, which has arrived since.
+            if rights is None or self._rights_of(peer) != rights:
                 return
             channel.send(self._answer(peer, decode(request)), time.monotonic() + _IDLE_TIMEOUT)
             self._own_node.thread_priority.adjust(time.monotonic())

@@ -19,6 +19,7 @@ from zyre.files.data_connection import DataConnections
 from zyre.files.own_node import OwnNode
 from zyre.files.pieces import Digests
 from zyre.files.swarm import Share
+from zyre.files.values import Offer
 from zyre.files.wire import Message, decode_news, decode_ranges
 from zyre.identity import PeerId
 
@@ -37,10 +38,10 @@ _DIGEST_POLL_INTERVAL: Final = 0.5
 class Neighbors:
     """The other receivers of one transfer. Its methods may be called from any thread."""
 
-    def __init__(self, own_node: OwnNode, transfer: str, connections: DataConnections) -> None:
+    def __init__(self, own_node: OwnNode, offer: Offer, connections: DataConnections) -> None:
         self._own_node = own_node
         self._connections = connections
-        self._transfer = transfer
+        self._transfer, self._group = offer.transfer, offer.group
         self._guard = threading.Lock()
         self._others: tuple[PeerId, ...] = ()
         self._avoided: set[PeerId] = set()
@@ -56,6 +57,10 @@ class Neighbors:
     @property
     def _timeout(self) -> float:
         return self._connections.adaptive_timeout.timeout(_MIN_PIECE_TIMEOUT)
+
+    def _may_ask(self, peer: PeerId) -> bool:
+        """Whether to fetch pieces from another receiver. The sender may admit computers that this node does not."""
+        return peer not in self._avoided and self._own_node.admits_to_files(peer, self._group)
 
     def digests(self, list_number: int, number: int, file: InPieces) -> Digests:
         """Return the known digests of the pieces of a file. ``list_number`` identifies the version of the sender's file
@@ -98,7 +103,7 @@ class Neighbors:
     def fetch(self, list_number: int, number: int, share: Share, digest: bytes) -> bytes | None:
         """Fetch a piece from the receiver that the sender has named in ``share``. Returns None if that receiver does
         not send the piece, or sends wrong data."""
-        if share.source is None or share.source in self._avoided:
+        if share.source is None or not self._may_ask(share.source):
             return None
         message = Message("relay", self._transfer, first=number, offset=share.piece, look=list_number)
         try:
@@ -123,9 +128,7 @@ class Neighbors:
     def find(self, list_number: int, number: int, file: InPieces, keep: Callable[[int, bytes], object]) -> bool:
         """Fetch any missing piece of a file from another receiver, and pass it to ``keep``. Returns False if no
         receiver has one."""
-        here = [
-            peer for peer in self._others if peer not in self._avoided and self._own_node.peers.get(peer) is not None
-        ]
+        here = list(filter(self._may_ask, self._others))
         for peer in random.sample(here, len(here)):
             message = Message("have", self._transfer, first=number, look=list_number)
             try:

@@ -16,6 +16,7 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from zyre.errors import CallError, NodeStopped, NoSuchService, RequestTimeout
+from zyre.files.admission import computer_of
 from zyre.files.checksums import checksum, digest, without_zeros
 from zyre.files.own_node import OwnNode
 from zyre.files.pieces import PIECE, Digests, Pieces
@@ -25,6 +26,7 @@ from zyre.files.values import RECEIVES_NO_FILES, Tracked
 from zyre.files.wire import CHANGED, ENDED, PAGE, Message, encode_entries, encode_news, encode_share
 from zyre.identity import PeerId
 from zyre.roster import Peer
+from zyre.services.trust import pairing_advice
 from zyre.support.folders.changes import Changed
 from zyre.support.signals import ShieldedLock
 
@@ -82,18 +84,32 @@ class _Receiver:
     """Time of the receiver's last request."""
     offer_at: float = float("inf")
     """Time at which the files are offered again, unless the receiver sends a request earlier."""
+    open_to: str | None = None
+    """If the program has chosen a stranger on purpose: its computer. No other stranger can take its place."""
 
 
 class Outgoing(Tracked):
     """Files that are being sent to one or several peers."""
 
-    def __init__(self, own_node: OwnNode, source: Source, transfer: str, peers: Iterable[Peer]) -> None:
+    def __init__(
+        self, own_node: OwnNode, source: Source, transfer: str, peers: Iterable[Peer], group: str = ""
+    ) -> None:
         size = source.size
-        self._receivers = [_Receiver(peer.uuid, peer.name, size, seen=time.monotonic()) for peer in peers]
+        self._receivers = [
+            _Receiver(
+                peer.uuid,
+                peer.name,
+                size,
+                seen=time.monotonic(),
+                open_to=None if own_node.admits_to_files(peer, group) else computer_of(peer),
+            )
+            for peer in peers
+        ]
         super().__init__(size * len(self._receivers))
         self.transfer = transfer
         self._own_node = own_node
         self._source = source
+        self._group = group
         self._guard = ShieldedLock()
         # Only receivers in our own site forward pieces to others. Fetching from one behind a bridge would be slow.
         self._swarm = Swarm(own_node.is_in_site)
@@ -127,6 +143,17 @@ class Outgoing(Tracked):
     def reasons(self) -> dict[str, str]:
         """The reasons why receivers have not got the files yet, by the same names as in ``results``."""
         return {name: receiver.why for name, receiver in self._by_name() if receiver.why}
+
+    def includes(self, peer: PeerId) -> bool:
+        """Whether a peer is one of the receivers, and may still get the files."""
+        return any(one.peer == peer and self._admits(one, peer) for one in self._receivers)
+
+    def _admits(self, receiver: _Receiver, peer: PeerId) -> bool:
+        """Whether a peer may act as ``receiver``. The answer changes if its computer is removed from the pairings."""
+        known = self._own_node.peers.get(peer)
+        if known is None:
+            return False
+        return self._own_node.admits_to_files(known, self._group) or receiver.open_to == computer_of(known)
 
     def _by_name(self) -> Iterator[tuple[str, _Receiver]]:
         names = [receiver.name for receiver in self._receivers]
@@ -195,10 +222,11 @@ class Outgoing(Tracked):
         tops = tuple(dict.fromkeys(entry.name.partition("/")[0] for entry in entries))
         files = sum(entry.size >= 0 for entry in entries)
         offer = Message("offer", self.transfer, files=files, bytes=self._source.size, names=tops[:_MAX_NAMES_IN_OFFER])
-        offer = replace(offer, shared=int(len(self._receivers) > 1))
+        offer = replace(offer, shared=int(len(self._receivers) > 1), group=self._group)
         try:
             receiver.understands |= self._own_node.is_ours(receiver.peer)
-            receiver.understands |= self._own_node.is_ready(receiver.peer, _LOAD_TIMEOUT)
+            if receiver.open_to is None:  # a node loads no code for a stranger
+                receiver.understands |= self._own_node.is_ready(receiver.peer, _LOAD_TIMEOUT)
             for _ in range(_MAX_OFFERS if receiver.understands else _MAX_OFFERS_TO_OTHERS):
                 if _has_ended(receiver) or self._is_offered(receiver, offer):
                     if receiver.status == "waiting":
@@ -216,7 +244,7 @@ class Outgoing(Tracked):
                 receiver.offer_at = time.monotonic() + _OFFER_RETRY_DELAY
             else:
                 remedy = "run 'zyre receive' there"
-                if self._own_node.is_in_site(receiver.peer) and not self._own_node.is_ready(receiver.peer, 0.0):
+                if self._own_node.is_in_site(receiver.peer) and not self._own_node.is_ours(receiver.peer):
                     remedy = f"it seems to be another implementation of 36/ZRE: {remedy}"
                 self._end(receiver, "refused", f"{receiver.name} {RECEIVES_NO_FILES}; {remedy}")
 
@@ -228,7 +256,7 @@ class Outgoing(Tracked):
         because it then points to a network problem.
         """
         try:
-            self._own_node.request(receiver.peer, offer, _OFFER_TIMEOUT)
+            reply = self._own_node.request(receiver.peer, offer, _OFFER_TIMEOUT)
         except NoSuchService:
             receiver.ignores_offers = not receiver.last_request_at
             self.wait(_RECEIVER_POLL_INTERVAL)
@@ -238,6 +266,8 @@ class Outgoing(Tracked):
             receiver.ignores_offers = not receiver.last_request_at
         else:
             receiver.ignores_offers = False
+            if reply[:1] == (ENDED,):
+                self._end(receiver, "refused", b"".join(reply[1:]).decode(errors="replace"))
             return True
         return False
 
@@ -250,11 +280,15 @@ class Outgoing(Tracked):
             for receiver in self._receivers:
                 if _has_ended(receiver):
                     continue
-                if here.get(receiver.peer) is not None:
-                    self._offer_again(receiver, now)
+                if (present := here.get(receiver.peer)) is not None:
+                    if self._admits(receiver, present.uuid):
+                        self._offer_again(receiver, now)
+                    elif present.uuid in self._own_node.peers:
+                        self._end(receiver, "refused", pairing_advice([present]))
                     continue
                 known = {one.peer for one in self._receivers}  # several receivers may have one name
-                again = next((peer for peer in here.named(receiver.name) if peer.uuid not in known), None)
+                namesakes = (peer for peer in here.named(receiver.name) if peer.uuid not in known)
+                again = next((peer for peer in namesakes if self._admits(receiver, peer.uuid)), None)
                 if again is not None:
                     receiver.peer, receiver.status, receiver.why = again.uuid, "waiting", ""
                     self._offer(receiver)
@@ -290,6 +324,8 @@ class Outgoing(Tracked):
             if self._is_stopped:
                 raise NodeStopped("files")
             return ENDED, (b"the transfer has ended" if receiver is None else receiver.why.encode())
+        if not self._admits(receiver, peer):
+            return ENDED, b"the computers are not paired; run `zyre pair` on both"
         receiver.last_request_at, receiver.ignores_offers = time.monotonic(), False
         if message.do == "end":
             self._take_end(receiver, message)

@@ -18,6 +18,7 @@ from zyre.engine.direct.links import is_local_user
 from zyre.engine.direct.streams import listen_tcp
 from zyre.engine.node_host import NodeHost
 from zyre.errors import InvalidPeer, NodeNotStarted, ZyreError
+from zyre.files.admission import FILES_KIND
 from zyre.files.thread_priority import ThreadPriority
 from zyre.files.wire import SERVICE, Message, encode
 from zyre.identity import PeerId
@@ -25,7 +26,6 @@ from zyre.peer_versions import upgrade_advice
 from zyre.requests import outgoing_requests
 from zyre.services.meeting.absence import add_refusal
 from zyre.services.runtime import ServiceNode, runtime_of
-from zyre.services.trust import admits
 from zyre.wire.guests import NO_NODE_HEADER, ROUTE_HEADER
 from zyre.wire.services import FILES, MARK
 
@@ -97,6 +97,11 @@ class OwnNode:
         """Whether the node is secured: then all its peers have proved that they belong to the cluster."""
         return runtime_of(self._node).protection is not None
 
+    @property
+    def is_open(self) -> bool:
+        """Whether the whole node admits strangers."""
+        return runtime_of(self._node).host.machine.trust.is_open
+
     def encrypts_to(self, peer: PeerId) -> bool:
         """Whether the messages to a peer are encrypted. A separate connection to it must then be encrypted, too."""
         endpoint = self._endpoint_of(peer)
@@ -119,11 +124,19 @@ class OwnNode:
         """Whether the program exchanges messages while files are transferred."""
         return self.thread_priority.has_messages
 
-    def await_discovery(self, target: object) -> None:
-        """If this node has just started, wait for it to discover ``target``: a peer, or the members of a group."""
+    def await_discovery(self, target: object, is_open: bool) -> None:
+        """If this node has just started, wait for it to discover ``target``: a peer, or the members of a group. A
+        stranger ends the wait only if ``is_open``."""
         host = runtime_of(self._node).host
         if is_name(target):
-            wait_for_discovery(host, lambda: self.peers.named(target) or self.peers.in_group(target), target)
+
+            def is_found() -> bool:
+                named, members = self.peers.named(target), self.peers.in_group(target)
+                if is_open and (named or members):
+                    return True
+                return any(map(self.admits, named)) or any(self.admits_to_files(one, target) for one in members)
+
+            wait_for_discovery(host, is_found, target)
         elif isinstance(target, str) and not self.peers.get(target):
             wait_for_discovery(host, lambda: self.peers.get(target))
 
@@ -152,12 +165,17 @@ class OwnNode:
         return known is not None and known.via is None
 
     def admits(self, peer: Peer | PeerId, kind: str = "", name: str = "") -> bool:
-        """Whether a peer is present, and admitted to an item. A node behind a bridge has the rights of the bridge."""
-        host = runtime_of(self._node).host
+        """Whether a peer is admitted to an item. An identity is admitted only while its peer is present."""
         known = self.peers.get(peer) if isinstance(peer, PeerId) else peer
-        if known is None:
-            return False
-        return known.via == host.machine.identity or admits(host, known.via or known.uuid, kind, name)
+        return known is not None and runtime_of(self._node).host.machine.trust.admits(known, kind, name)
+
+    def admits_to_files(self, peer: Peer | PeerId, group: str) -> bool:
+        """Whether this node may exchange the files that are sent to ``group``, or to one node, with a peer."""
+        return self.admits(peer, FILES_KIND, group)
+
+    def has_joined(self, group: str) -> bool:
+        """Whether the program has joined a group. The groups of services do not count."""
+        return runtime_of(self._node).host.ask(lambda machine: machine.views.has_program_joined(group))
 
     def upgrade_advice(self, peer: PeerId) -> str:
         """The end of an error if a peer has another protocol, and otherwise an empty text."""

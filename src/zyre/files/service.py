@@ -18,6 +18,8 @@ from typing import TYPE_CHECKING, Final, NamedTuple, Protocol, TypeAlias
 
 from zyre.config import require_positive
 from zyre.errors import CallError, InvalidConfig, NodeStopped, UsageError
+from zyre.files.admission import Refusals, require_flag
+from zyre.files.choosing import choose_receivers
 from zyre.files.data_connection import DataServer
 from zyre.files.incoming import Incoming
 from zyre.files.link.compression import Compressor
@@ -38,8 +40,8 @@ if TYPE_CHECKING:
 
 __all__ = ["Accept", "FileNode", "Files", "Inbox", "ServedFolder"]
 
-#: Decides which offers are accepted: ``"always"`` accepts all, and ``"members"`` accepts those of all peers if the node
-#: is secured. A function gets an Offer, and returns whether to accept it. With None, offers wait for ``accept_offer``.
+#: Decides which offers of admitted senders are accepted. ``"always"`` accepts all. So does ``"members"``, which cannot
+#: be opened. A function gets an Offer, and returns whether to accept it. With None, offers wait for ``accept_offer``.
 Accept: TypeAlias = str | Callable[[Offer], bool] | None
 
 #: Maximum number of offers that wait for the program's answer, in total and from one peer. Otherwise a peer could fill
@@ -77,6 +79,7 @@ class Inbox(Begun[Incoming]):
         accept: Accept,
         most_bytes: int | None = None,
         keep_free: int | None = None,
+        is_open: bool = False,
     ) -> None:
         super().__init__()
         self._own_node = own_node
@@ -85,6 +88,7 @@ class Inbox(Begun[Incoming]):
         self.accept = accept
         self.most_bytes = most_bytes
         self.keep_free = keep_free
+        self.is_open = is_open
 
     def _take(self, waker: Callable[[], object]) -> Incoming | None:
         self._own_node.require_start("files.receive")
@@ -110,10 +114,11 @@ class Files:
         self.folders: dict[str, ServedFolder] = {}
         """The shared folders, by the names of their groups."""
         self._undecided = UndecidedOffers(self.own_node)
+        self._refusals = Refusals("files were refused")
         self._compressor = Compressor()
         self._data_server = DataServer(self.own_node, self._answer)
         self._answers = {
-            "open": lambda peer, message: self._data_server.offer(peer, message.content, message.length),
+            "open": self._open_connection,
             "have": self._list_pieces,
             "relay": self._relay,
         }
@@ -133,7 +138,7 @@ class Files:
 
     # -- sending --------------------------------------------------------------------------------------------------
 
-    def send(self, target: object, *paths: str | os.PathLike[str], links: bool = False) -> Outgoing:
+    def send(self, target: object, *paths: str | os.PathLike[str], links: bool = False, open: bool = False) -> Outgoing:
         """Offer files and folders to a peer, or to all members of a group. Returns at once; the files are read when a
         receiver asks for them.
 
@@ -142,19 +147,12 @@ class Files:
                 print(f"{progress.percent:.0f} %")
             print(transfer.results)
 
-        With ``links``, symbolic links are sent as links, if their target is in the same folder. Raises InvalidPeer if
-        ``target`` is neither a connected peer nor a group with nodes, UsageError if it is a guest, which cannot receive
-        files, and InvalidConfig for a path that cannot be read.
+        Only paired computers get the files, unless ``open`` is set. With ``links``, symbolic links are sent as links,
+        if their target is in the same folder. Raises InvalidPeer if ``target`` is neither such a peer nor a group with
+        one, UsageError if it is a guest, which cannot receive files, and InvalidConfig for a path that cannot be read.
         """
-        self.own_node.await_discovery(target)
-        peers = self.own_node.peers
-        peer = peers.get(target)
-        members = list(filter(self.own_node.has_node, peers.in_group(target))) if isinstance(target, str) else []
-        if peer is not None and members:
-            raise UsageError(f"{target!r} is the name of a peer and of a group: give the uuid of the peer")
-        if peer is not None and not self.own_node.has_node(peer):
-            raise UsageError(f"{peer.name} is a guest without a node, such as a phone: share files on its page instead")
-        receivers = [self.own_node.find(target)] if peer is not None or not members else members
+        require_flag(open)
+        receivers, group = choose_receivers(self.own_node, target, open)
         source = Source(paths, links=links)
         transfer = secrets.token_hex(16)
         # ``Outgoing`` sends its offers at once. The lock keeps a fast receiver's first request waiting until the
@@ -162,7 +160,7 @@ class Files:
         with self._guard:
             for one in [one for one in self._outgoing.values() if one.ended][:-_MAX_ENDED_TRANSFERS]:
                 del self._outgoing[one.transfer]
-            outgoing = self._outgoing[transfer] = Outgoing(self.own_node, source, transfer, receivers)
+            outgoing = self._outgoing[transfer] = Outgoing(self.own_node, source, transfer, receivers, group)
         return outgoing
 
     # -- receiving ------------------------------------------------------------------------------------------------
@@ -174,12 +172,13 @@ class Files:
         *,
         most_bytes: int | None = None,
         keep_free: int | None = None,
+        open: bool = False,
     ) -> Inbox:
         """Receive files into a folder. Nothing is written before an offer is accepted, and nothing is overwritten.
 
-        ``accept`` is ``"always"``, ``"members"`` for all peers of a secured node, or a function that gets an Offer and
-        returns whether to accept it. Without it, offers wait in ``offers`` for ``accept_offer`` or ``refuse``; if the
-        program does not look there, it gets a warning, and so does the sender.
+        Only paired computers can make offers, unless ``open`` is set. ``accept`` is ``"always"``, or a function that
+        gets an Offer and returns whether to accept it. Without it, offers wait in ``offers`` for ``accept_offer`` or
+        ``refuse``; if the program does not look there, it gets a warning, and so does the sender.
 
         Offers of more than ``most_bytes`` are refused. While less than ``keep_free`` bytes would stay free on the disk,
         transfers wait (default: 1 %, at least 100 MiB). A second call replaces the folder. Raises InvalidConfig.
@@ -191,10 +190,9 @@ class Files:
                 "accept= needs a plain function; without it, a task can answer the offers in node.files.offers with "
                 "accept_offer() and refuse()"
             )
-        if accept == "members" and not self.own_node.is_secured:
-            raise InvalidConfig(
-                "accept='members' needs a node with a secret or a certificate: without one, anybody can be a peer"
-            )
+        require_flag(open)
+        if accept == "members" and (open or self.own_node.is_open) and not self.own_node.is_secured:
+            raise InvalidConfig("accept='members' means paired computers, but open=True admits all: use 'always'")
         for name, limit in (("most_bytes", most_bytes), ("keep_free", keep_free)):
             if limit:
                 require_positive(name, limit)
@@ -207,13 +205,13 @@ class Files:
             raise InvalidConfig(f"files cannot be received into {path}: {error.strerror}") from None
         if not os.access(path, os.W_OK | os.X_OK):
             raise InvalidConfig(f"files cannot be received into {path}, because it is not writable")
-        former, self._inbox = self._inbox, Inbox(self.own_node, path, accept, most_bytes, keep_free)
+        former, self._inbox = self._inbox, Inbox(self.own_node, path, accept, most_bytes, keep_free, open)
         self._has_inbox.set()
         if former is not None:
             former.end()
         if self._is_over:
             self._inbox.end()
-        if accept is not None:
+        if accept is not None or (former is not None and former.is_open):
             for offer in self._undecided.take_all():
                 self.own_node.spawn(partial(self._decide, offer))
         return self._inbox
@@ -301,25 +299,41 @@ class Files:
                 if incoming.offer.transfer == message.transfer and incoming.offer.peer == peer:
                     incoming.cancel_for_sender(message.why)
 
-    def _incoming_of(self, message: Message) -> Incoming | None:
+    def _incoming_of(self, peer: PeerId, message: Message) -> Incoming | None:
+        """The transfer from which another receiver wants pieces, unless that receiver is not admitted to it."""
         with self._guard:
-            return next((one for one in self._incoming if one.offer.transfer == message.transfer), None)
+            incoming = next((one for one in self._incoming if one.offer.transfer == message.transfer), None)
+        return incoming if incoming is not None and self.own_node.admits_to_files(peer, incoming.offer.group) else None
+
+    def _open_connection(self, peer: PeerId, message: Message) -> tuple[bytes, ...]:
+        """Listen for a data connection, if the peer may fetch something through it."""
+        outgoing, folder = self._outgoing.get(message.transfer), self.folders.get(message.transfer)
+        if (
+            self.own_node.admits(peer)
+            or (outgoing is not None and outgoing.includes(peer))
+            or (folder is not None and folder.includes(peer))
+            or self._incoming_of(peer, message) is not None
+        ):
+            return self._data_server.offer(peer, message.content, message.length)
+        return ()
 
     def _list_pieces(self, peer: PeerId, message: Message) -> tuple[bytes, ...]:
         """Tell another receiver of the same files which pieces this node has."""
-        incoming = self._incoming_of(message)
+        incoming = self._incoming_of(peer, message)
         return (json.dumps([] if incoming is None else incoming.pieces_for(peer, message)).encode(),)
 
     def _relay(self, peer: PeerId, message: Message) -> tuple[bytes, ...]:
         """Send a piece to another receiver of the same files."""
-        incoming = self._incoming_of(message)
+        incoming = self._incoming_of(peer, message)
         if incoming is None:
             raise LookupError("there is no such transfer")
         return incoming.relay(message)
 
     def _take_offer(self, request: Request, message: Message) -> tuple[bytes, ...]:
         offer = Offer(request.peer, request.name, message.files, message.bytes, message.names, message.transfer)
-        offer = replace(offer, is_shared=bool(message.shared))
+        offer = replace(offer, is_shared=bool(message.shared), group=message.group)
+        if why := self._why_not_admitted(offer):
+            return ENDED, why.encode()
         former = next((one for one in reversed(self._incoming) if one.offer.transfer == offer.transfer), None)
         state = "" if former is None else former.progress.state
         # The sender offers a transfer that has already ended here, so it has missed our report of the result. Send it
@@ -336,15 +350,38 @@ class Files:
         self.own_node.spawn(lambda: self._decide(offer))
         return ()
 
+    def _why_not_admitted(self, offer: Offer) -> str:
+        """The reason for a stranger that its offer is refused. Empty if the program may see the offer."""
+        # A friend is admitted to one group, and must not use its name at a node that does not receive in it.
+        group = offer.group if self.own_node.has_joined(offer.group) else ""
+        if self.own_node.admits_to_files(offer.peer, group):
+            return ""
+        if not self._await_inbox():
+            return self._without_inbox()
+        if self._inbox is not None and self._inbox.is_open:
+            return ""
+        if (sender := self.own_node.peers.get(offer.peer)) is not None:
+            self._refusals.report(sender)
+        return f"{self.own_node.name} takes files only from paired computers; run `zyre pair` on both"
+
+    def _await_inbox(self) -> bool:
+        return self._has_inbox.wait(max(0.0, self._began + _INBOX_TIMEOUT - time.monotonic()))
+
+    def _without_inbox(self) -> str:
+        what_to_do = "run 'zyre receive' there, or let its program call node.files.receive(folder)"
+        return f"{self.own_node.name} {RECEIVES_NO_FILES}: {what_to_do}"
+
     def _decide(self, offer: Offer) -> None:
         """Accept or refuse an offer by the rule that the program gave to ``receive``. If the rule is a function, it may
         take minutes, for example to ask a user."""
-        if not self._has_inbox.wait(max(0.0, self._began + _INBOX_TIMEOUT - time.monotonic())):
+        if not self._await_inbox():
             if offer.transfer in self._offers:
-                what_to_do = "run 'zyre receive' there, or let its program call node.files.receive(folder)"
-                self.refuse(offer, f"{self.own_node.name} {RECEIVES_NO_FILES}: {what_to_do}")
+                self.refuse(offer, self._without_inbox())
             return
         inbox = self._inbox
+        if why := self._why_not_admitted(offer):  # the offer may have waited in an open inbox, which was replaced
+            self.refuse(offer, why)
+            return
         if inbox is not None and inbox.most_bytes is not None and offer.size > inbox.most_bytes:
             self.refuse(offer, f"receives at most {inbox.most_bytes:,} bytes at a time")
             return

@@ -67,6 +67,8 @@ class Offer:
     transfer: str
     is_shared: bool = False
     """Whether the files are sent to several peers. These then get pieces of the files from each other, too."""
+    group: str = ""
+    """The group to which the files are sent, or an empty text if they are sent to this node alone."""
 
 
 class Begun[T]:

@@ -7,7 +7,8 @@ a message is the number of an entry. Large files are divided into pieces of 960 
 ``do``     sent by      meaning and fields
 =========  ===========  ====================================================================================
 ``offer``  sender       offers files: ``transfer`` (16 random bytes), the number of ``files``, their total size in
-                        ``bytes``, and the ``names`` of the first ones
+                        ``bytes``, the ``names`` of the first ones, and the ``group`` if they go to one. If the sender
+                        is not admitted, the reply is ``ENDED`` and the reason
 ``list``   receiver     asks for the entries from ``first`` on; the reply has up to ``PAGE`` of them
 ``read``   receiver     asks for ``length`` bytes of entry ``first``, beginning at ``offset``; the reply has a checksum
                         and the data. For a file in a shared folder, ``transfer`` is the name of the folder's group, and
@@ -21,7 +22,7 @@ a message is the number of an entry. Large files are divided into pieces of 960 
 ``have``   receiver     asks another receiver which pieces of entry ``first`` it has
 ``news``   receiver     asks for the other receivers, and for new digests of entry ``first``; ``offset`` is the number
                         of digests that the receiver has already
-``open``   receiver     asks for a data connection; see data_connection.py. In a secured cluster, ``content`` has the
+``open``   receiver     asks for a data connection; see data_connection.py. Between paired nodes, ``content`` has the
                         acceptance of the offer in hexadecimal digits. On a slow link, ``length`` has the seconds
                         for which the port should stay open
 ``paused`` receiver     tells that the transfer waits, and the reason ``why``; with the ``status`` "waiting", the offer
@@ -107,12 +108,13 @@ class Message:
     why: str = ""
     content: str = ""
     wish: str = ""
+    group: str = ""
 
 
 #: The type of each field in JSON.
 _KINDS: Final[dict[str, type]] = {
     **dict.fromkeys(Message.__slots__, int),
-    **dict.fromkeys(("do", "transfer", "status", "why", "content", "wish"), str),
+    **dict.fromkeys(("do", "transfer", "status", "why", "content", "wish", "group"), str),
     **dict.fromkeys(("names", "got"), list),
 }
 

@@ -22,7 +22,7 @@ from zyre.support.log_shield import escape_record, safe_traceback
 from zyre.support.plain_text import SafeText, safe
 from zyre.support.system.terminal_encoding import substitute
 
-__all__ = ["confirm", "guard_streams", "line_eraser", "say", "styled", "warn", "write_data"]
+__all__ = ["confirm", "guard_streams", "is_interactive", "line_eraser", "say", "styled", "warn", "write_data"]
 
 #: Name of the codec error handler that substitutes characters which the encoding of the terminal lacks.
 _SUBSTITUTE = "zyre.substitute"
@@ -48,6 +48,11 @@ def line_eraser() -> str:
     """Return the characters that erase the current line. On Windows, they overwrite it with spaces, because the classic
     console would print an escape sequence literally."""
     return f"\r{' ' * (shutil.get_terminal_size().columns - 1)}\r" if sys.platform == "win32" else "\r\x1b[2K"
+
+
+def is_interactive() -> bool:
+    """Whether a person can answer questions. A script with a pipe, or a service, must not be asked to admit anybody."""
+    return all(stream is not None and stream.isatty() for stream in (sys.stdin, sys.stdout))
 
 
 def confirm(question: str) -> bool:

@@ -154,10 +154,12 @@ def sleep_until(deadline: float | None) -> None:
         time.sleep(1.0 if deadline is None else min(1.0, max(0.0, deadline - time.monotonic())))
 
 
-def discover_members(node: zyre.Node, group: str, timeout: float, settle: float = SETTLE) -> list[str]:
+def discover_members(
+    node: zyre.Node, group: str, timeout: float, settle: float = SETTLE, *, only_admitted: bool = False
+) -> list[str]:
     """Wait for the remaining members of ``group``, once the first ones have been found. Returns the names and addresses
     of the members that this node knows of but could not reach."""
-    missing = Gathering(node, group, timeout + settle, settle).wait()
+    missing = Gathering(node, group, timeout + settle, settle, only_admitted=only_admitted).wait()
     # Peers behind a chain of relays may need longer than the timeout to connect.
     if not missing:
         _wait_for_far_peers(node, partial(skip_events, node))

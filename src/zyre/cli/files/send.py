@@ -3,23 +3,32 @@
 from __future__ import annotations
 
 import os
+from contextlib import suppress
+from functools import partial
+from typing import Final
 
 import click
 
 import zyre
 from zyre.cli.common.errors_and_exit_codes import NoResult
-from zyre.cli.common.find_peer import find_only_peer
+from zyre.cli.common.find_peer import find_only_peer, find_peer
 from zyre.cli.common.options import NodeSettings, node_options, timeout_option
 from zyre.cli.common.output import make_output
 from zyre.cli.common.progress import follow
 from zyre.cli.common.refused_nodes import with_refusal
-from zyre.cli.common.terminal import warn
+from zyre.cli.common.terminal import confirm, is_interactive, warn
 from zyre.cli.common.waiting import discover_members, wait_for
 from zyre.cli.files.paths import existing
+from zyre.core.host import wait_for_discovery
 from zyre.files.values import RECEIVES_NO_FILES
+from zyre.services.runtime import runtime_of
+from zyre.services.trust import pairing_advice
 from zyre.support.system.command_lines import quote
 
 __all__ = ["send"]
+
+#: Seconds for which a paired peer of the same name can still appear, before the user is asked about a stranger.
+_PAIRED_PEER_TIMEOUT: Final = 1.0
 
 
 @click.command()
@@ -36,18 +45,20 @@ def send(
     The receivers run 'zyre receive', or a program with node.files.receive(). If a connection breaks or a program is
     restarted, the transfer continues. Exit code 1 if a receiver did not get the files. Members of GROUP that receive no
     files, such as 'zyre listen', do not count if another member has got them.
+
+    Only paired computers get files. If PEER is not paired, the command asks at a terminal, and otherwise fails.
     """
     if not paths:
         raise click.UsageError(f"name the files and then their receiver: zyre send {quote(target)} PEER|GROUP")
     output = make_output(as_json)
     with settings.node("send") as node:
-        receiver = wait_for(node, lambda: _find(node, target), timeout)
-        if receiver is None:
-            here = ", ".join(sorted({peer.name for peer in node.peers})) or "no other nodes"
-            why = f"no node and no group {target!r} was found within {timeout:g} s; available: {here}"
-            raise NoResult(with_refusal(node, why))
-        missed = discover_members(node, receiver, timeout) if isinstance(receiver, str) else []
-        transfer = node.files.send(receiver, *paths, links=links)
+        receiver = _choose(node, target, timeout, can_ask=not as_json and is_interactive())
+        is_group = isinstance(receiver, str)
+        missed = discover_members(node, target, timeout, only_admitted=True) if is_group else []
+        if is_group and (advice := pairing_advice(_strangers_in(node, target))):
+            warn(f"zyre: left out: {advice}")
+        is_stranger = not isinstance(receiver, str) and not node.files.own_node.admits(receiver)
+        transfer = node.files.send(receiver, *paths, links=links, open=is_stranger)
         if not links and any("/.zyre-" not in name for name in transfer.left_out):
             output.hint("--links sends symbolic links")
         try:
@@ -81,6 +92,46 @@ def _reason(status: str, why: str) -> str:
     return why if why.startswith(status) else f"{status}, {why}"
 
 
-def _find(node: zyre.Node, target: str) -> object:
-    """Return the peer ``target``, or ``target`` itself if it is a group with members. None if neither is found yet."""
-    return find_only_peer(node, target) or (target if node.peers.in_group(target) else None)
+def _choose(node: zyre.Node, target: str, timeout: float, *, can_ask: bool) -> zyre.Peer | str:
+    """Return the peer ``target``, or ``target`` itself if it is a group. The result is a stranger only if the user has
+    agreed. Raises NoResult."""
+    find = partial(_find, node, target)
+    if (
+        can_ask
+        and wait_for(node, lambda: find() or node.peers.named(target) or find_peer(node.peers, target), timeout)
+        is not None
+    ):
+        if (receiver := wait_for(node, find, _PAIRED_PEER_TIMEOUT)) is not None:
+            return receiver
+        if (stranger := find_only_peer(node, target)) is not None:
+            with suppress(click.Abort):  # standard input has ended
+                if confirm(f"{stranger.name} at {stranger.address} is not paired with this computer. Send anyway?"):
+                    return stranger
+            raise NoResult(f"nothing was sent: {pairing_advice([stranger])}")
+    elif not can_ask and (receiver := wait_for(node, find, timeout)) is not None:
+        return receiver
+    named = node.peers.named(target) or filter(None, [find_peer(node.peers, target)])
+    if advice := pairing_advice([*named, *_strangers_in(node, target)]):
+        raise NoResult(f"nothing was sent: {advice}")
+    here = ", ".join(sorted({peer.name for peer in node.peers})) or "no other nodes"
+    why = f"no node and no group {target!r} was found within {timeout:g} s; available: {here}"
+    raise NoResult(with_refusal(node, why))
+
+
+def _find(node: zyre.Node, target: str) -> zyre.Peer | str | None:
+    """Return the admitted peer ``target``, or ``target`` itself if it is a group with admitted members. None if neither
+    is found yet."""
+    own_node = node.files.own_node
+    if node.peers.named(target):  # a second peer may have this name
+        wait_for_discovery(runtime_of(node).host, lambda: True, target)
+    admitted = zyre.Roster({peer.uuid: peer for peer in node.peers if own_node.admits(peer)})
+    paired = [peer for peer in admitted.named(target) if peer.paired]
+    if peer := paired[0] if len(paired) == 1 else find_peer(admitted, target):
+        return peer
+    return target if any(own_node.admits_to_files(peer, target) for peer in node.peers.in_group(target)) else None
+
+
+def _strangers_in(node: zyre.Node, group: str) -> list[zyre.Peer]:
+    own_node = node.files.own_node
+    members = filter(own_node.has_node, node.peers.in_group(group))
+    return [peer for peer in members if not own_node.admits_to_files(peer, group)]

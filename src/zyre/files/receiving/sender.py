@@ -16,6 +16,7 @@ from zyre.files.receiving.status import Status
 from zyre.files.values import Ended, Offer
 from zyre.files.window import Window
 from zyre.files.wire import CHANGED, ENDED, PAGE, Entry, Message, decode_entries
+from zyre.services.trust import pairing_advice
 
 __all__ = ["Changed", "Sender", "Skipped"]
 
@@ -45,6 +46,8 @@ class Sender:
         self._own_node, self._offer, self._status, self._connections = own_node, offer, status, connections
         self._last_seen = time.monotonic()
         """Time of the last reply of the sender, or of the first attempt to reach it since then."""
+        self._was_admitted = own_node.admits_to_files(offer.peer, offer.group)
+        """False if the sender is a stranger whose offer an open inbox has accepted."""
         can_split = not offer.is_shared and not own_node.is_near(offer.peer)
         self._window = Window(time.monotonic(), own_node.has_messages, can_split=can_split)
         self._window.delay_control.pieces = offer.size // PIECE
@@ -117,6 +120,7 @@ class Sender:
         self._last_seen = began
         while True:
             self._status.raise_if_cancelled()
+            self._require_pairing()
             try:
                 reply = self._exchange(message, attempt, whole)
             except (PeerGone, RequestTimeout, ServiceBusy) as error:
@@ -139,6 +143,12 @@ class Sender:
                     raise Changed
                 self._status.resume()
                 return reply
+
+    def _require_pairing(self) -> None:
+        """End the transfer if the sender's computer was removed from the pairings."""
+        sender = self._own_node.peers.get(self._offer.peer)
+        if self._was_admitted and sender is not None and not self._own_node.admits_to_files(sender, self._offer.group):
+            raise Ended("gone", pairing_advice([sender]))
 
     def _exchange(self, message: Message, attempt: int, whole: int) -> tuple[bytes, ...]:
         """Send a request to the sender. If too many requests already wait for their replies, wait first. ``attempt`` is

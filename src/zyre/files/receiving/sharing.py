@@ -50,7 +50,7 @@ class Sharing:
         self._unreported: dict[int, list[int]] = {}
         """For each file, by its number, the ranges of pieces that have arrived but were not reported to the sender
         yet."""
-        self._neighbors = Neighbors(own_node, offer.transfer, connections)
+        self._neighbors = Neighbors(own_node, offer, connections)
         self._waits = threading.Lock()
         """While the sender has no piece for this receiver, all fetching threads poll it. They sleep under this lock,
         one after the other, so that together they poll no faster than a single thread.
