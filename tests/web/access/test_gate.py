@@ -117,6 +117,10 @@ def test_every_route_ends_with_its_link_or_has_only_the_pages_themselves(request
         elif name == "zyre.qr":
             answer = guest.http.post(guest.base + name, content=f"{guest.base}#guess").json()
             assert (answer["url"], answer["wifi"]) == (f"{guest.base}#guess", None)
+        elif name == "zyre.link":
+            requests[page, name] = lambda guest=guest: (
+                guest.http.post(f"{guest.base}zyre.link", content="secret").status_code
+            )
         elif name in READY_PAGES:
             assert guest.http.get(guest.base + name).is_redirect
         else:

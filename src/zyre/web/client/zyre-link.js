@@ -86,6 +86,16 @@ function keepKey(key) {
   });
 }
 
+/** Lets the browser load all files of the site's folder: see folder_lock.py.
+ * @param {URL} site @param {string} token */
+export function unlockFolder(site, token) {
+  attempt(() => {
+    const path = site.pathname.replace(/(.)\/[^/]*$/, "$1");
+    // biome-ignore lint/suspicious/noDocumentCookie: cookieStore needs HTTPS
+    if (site.origin === location.origin) document.cookie = `zyre-link-${site.port}=${token}; Path=${path}; SameSite=Lax`;
+  });
+}
+
 let isPrivate = false;
 
 /** Whether the page has joined with its own key, and must not pass that on. */

@@ -4,7 +4,7 @@ import { makeClock } from "./zyre-clock.js";
 import { connect } from "./zyre-connection.js";
 import { socketAddress } from "./zyre-diagnosis.js";
 import { mayBeIgnored } from "./zyre-farewell.js";
-import { withLink } from "./zyre-link.js";
+import { unlockFolder, withLink } from "./zyre-link.js";
 import { makeRoomListeners } from "./zyre-listeners.js";
 import { openFiles } from "./zyre-lists.js";
 import { openLog } from "./zyre-log.js";
@@ -112,8 +112,9 @@ async function joinAt(site, key, groups, options) {
     mirrors.forEach(({ timer }) => clearTimeout(timer));
   };
 
-  const welcome = ({ files, upload, merges, receipts, proxied, person, topics: _, ...message }) => {
+  const welcome = ({ files, folder, upload, merges, receipts, proxied, person, topics: _, ...message }) => {
     if (message.fresh) room.peers.clear();
+    if (folder && link.isHome) unlockFolder(site, folder);
     Object.assign(room, message, { places: { files, code: beside("zyre.qr"), key: link.pass }, download: beside(files), upload: beside(upload) });
     if (upload) import("./files.js").catch(() => {}); // at the first upload, the server may be away or ask for a login
     room.places.isForeign = link.isForeign;

@@ -29,6 +29,7 @@ from zyre.web.connection.session import Session
 from zyre.web.connection.shown_fields import ShownFields
 from zyre.web.connection.store_requests import PageStores, is_store_frame
 from zyre.web.connection.tabs import Connection, Visit, Visitor
+from zyre.web.files.folder_lock import FolderLock
 from zyre.web.files.shared_folder import SharedFolder
 from zyre.web.frames import Frame, Record, decode_frame
 from zyre.web.limits import MAX_TABS, WebLimits
@@ -87,6 +88,8 @@ class Gateway:
         self._latest = latest
         self.pages: dict[str, NamedPage] = {}
         """The pages with programs, by their prefix."""
+        self.locks: dict[str, FolderLock] = {}
+        """The locks of the pages' folders, by their prefix."""
         self._encode = Encoder()
         self._receipts = ReceiptsByGuest()
         self._visitors: dict[PeerId, Visitor] = {}
@@ -176,6 +179,7 @@ class Gateway:
         fields = {
             "edition": self.stores.edition.name,
             "proxied": hello.is_proxied,
+            **({"folder": lock.token(grant)} if (lock := self.locks.get(hello.prefix)) else {}),
             **(files.places(self.access, grant) if files else {}),
             **(page.welcome(hello.uuid, grant) if page else {}),
         }

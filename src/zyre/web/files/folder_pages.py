@@ -15,6 +15,7 @@ from starlette.responses import HTMLResponse, Response
 from starlette.types import Scope
 
 from zyre.web.files.app_pages import AppMark, read_mark, relocated
+from zyre.web.files.folder_lock import FolderLock
 from zyre.web.files.module_scripts import MODULE_QUERY
 from zyre.web.files.private_files import has_private_name
 from zyre.web.files.site_files import SiteFiles
@@ -31,16 +32,17 @@ _BUILDING: Final = "This app is being built. It appears as soon as its index.htm
 
 class FolderPages(SiteFiles):
     """The files of a folder. If its index.html is an app, each load of that page calls ``on_groups`` with the app's
-    groups."""
+    groups. Without a ``lock``, all files are public."""
 
     def __init__(
         self,
         folder: str | os.PathLike[str],
         uploads: str | os.PathLike[str] | None,
         on_groups: Callable[[tuple[str, ...]], None] = lambda groups: None,
+        lock: FolderLock | None = None,
     ) -> None:
         super().__init__(folder, uploads)
-        self._on_groups = on_groups
+        self._on_groups, self._lock = on_groups, lock
         self._mark: AppMark | None = read_mark(os.path.join(folder, _INDEX))
         """The marker last read from the folder's index.html. It is kept while a bundler has deleted the file to rebuild
         it."""
@@ -50,11 +52,37 @@ class FolderPages(SiteFiles):
 
     async def _uncompressed(self, path: str, scope: Scope) -> Response:
         may_be_page = scope["method"] in ("GET", "HEAD") and MODULE_QUERY not in Request(scope).query_params
-        found = await asyncio.to_thread(self._resolve, Path(path), scope) if may_be_page else path
-        return found if isinstance(found, Response) else await super()._uncompressed(found, scope)
+        lock = None if self._lock is None or self._lock.admits(scope) else self._lock
+        found = await asyncio.to_thread(self._resolve, Path(path), scope, lock) if may_be_page else path
+        if isinstance(found, Response):
+            return found
+        if lock is not None and (refusal := await asyncio.to_thread(self._refusal, lock, Path(found), path, scope)):
+            return refusal
+        response = await super()._uncompressed(found, scope)
+        if lock is None and self._lock is not None and response.headers.get("Cache-Control") == "no-cache":
+            response.headers["Cache-Control"] = "private, no-cache"
+        return response
 
-    def _resolve(self, asked: Path, scope: Scope) -> Response | str:
-        """Return the page of an app, or the path of the file to serve."""
+    def _refusal(self, lock: FolderLock, path: Path, asked: str | Path, scope: Scope) -> Response | None:
+        """Return the refusal for a request without the link, or None if the file is public or missing. A folder stands
+        for its index.html, or for its list."""
+        try:
+            found, about = self.lookup_path(str(path))
+        except OSError, ValueError:  # a name that no file can have
+            return None
+        if about is None:
+            return None
+        file = path / _INDEX if os.path.isdir(found) else path
+        if self.real_path(file):
+            if lock.is_public(file, self._mark.base if self._mark else ()):
+                return None
+        elif os.path.exists(os.path.join(self._folder, _INDEX)):  # such a site has no lists
+            return None
+        return lock.refusal(path, _depth(Path(asked), scope), scope)
+
+    def _resolve(self, asked: Path, scope: Scope, lock: FolderLock | None) -> Response | str:
+        """Return the page of an app, or the path of the file to serve. ``lock`` is given for a request without the
+        link."""
         path, base = asked, Path(*self._mark.base) if self._mark else Path()
         if path.is_relative_to(base) and not self.real_path(path):
             path = path.relative_to(base)
@@ -62,7 +90,8 @@ class FolderPages(SiteFiles):
             return str(path)
         for folder in (path, *path.parents)[-_MAX_FOLDER_DEPTH:]:
             if page := self.real_path(folder / _INDEX):
-                return self._app_page(Path(page), folder, _depth(asked, scope), scope) or str(path)
+                answer = self._app_page(Path(page), folder, _depth(asked, scope), scope)
+                return (answer and lock and self._refusal(lock, folder, asked, scope)) or answer or str(path)
         if self._mark is None:
             return str(path)
         answer = refused(503, "being-built", _BUILDING)

@@ -1,7 +1,8 @@
 """Finds the files that a page refers to, such as its scripts and pictures, and the groups that it uses.
 
-This has two uses. A site that consists of one HTML file serves only the files that it refers to, because it may lie in
-any folder, even the home folder. And in development, a page is reloaded when one of its scripts or styles is saved.
+This has three uses. A site that consists of one HTML file serves only the files that it refers to, because it may lie
+in any folder, even the home folder. A folder serves only these files without the link. And in development, a page is
+reloaded when one of its scripts or styles is saved.
 """
 
 from __future__ import annotations
@@ -25,6 +26,11 @@ __all__ = ["CODE_TYPES", "PAGE_TYPES", "Sources", "decode_for_page", "is_page_gr
 PAGE_TYPES: Final = (".html", ".htm")
 #: Endings of the files that can name others.
 CODE_TYPES: Final = (*PAGE_TYPES, ".js", ".mjs", ".css")
+#: The manifest of a web app names its icons, which browsers load without cookies.
+_MANIFESTS: Final = (".webmanifest", "manifest.json")
+#: Endings of the files that a page may load by computed names before it joins, from a folder that it names. Import maps
+#: and the chunks of webpack work so.
+_CHUNK_TYPES: Final = (".js", ".mjs", ".css", ".wasm")
 #: Maximum number of pages, scripts and styles that are searched for one page, and of bytes that are read from each.
 _MAX_SOURCE_FILES: Final = 500
 _MAX_SOURCE_BYTES: Final = 16 << 20
@@ -35,6 +41,9 @@ _NAME: Final = re.compile(
     r"""(?=["'`]([^"'`\n<>]{1,255}?\.\w{1,12})["'`?#])|(?:url\(|\b(?:src|href|poster)=)([^\s"'`()<>?#]{1,255})""",
     re.IGNORECASE,
 )
+#: A link, which may lead to a folder, or a text that ends with "/".
+_FOLDER: Final = re.compile(r"""\bhref=["']([^"'\n<>?#]{1,255})|["'`]([\w./@-]{1,255}/)(?=["'`$])""", re.IGNORECASE)
+_SOURCE_SET: Final = re.compile(r"""srcset=["']([^"'<>]{1,2000})""", re.IGNORECASE)
 #: The first argument of ``join``, ``state`` and ``log``, if it is a text or a list.
 _CALL: Final = re.compile(r"""(?:(?<![.\w])join|\.state|(?<!console)\.log)\(\s*(\[[^\]]{1,999}\]|(["'`]).{1,255}?\2)""")
 _TEXT: Final = re.compile(r"""(["'`])([^"'`$\\]+)\1""")
@@ -86,29 +95,41 @@ class Sources:
         except UnicodeDecodeError:  # browsers assume this encoding, too
             text = data.decode("cp1252", "replace")
         names = {unquote(unescape(quoted or bare)) for quoted, bare in _NAME.findall(text)}
+        names |= {unquote(unescape(word)) for one in _SOURCE_SET.findall(text) for word in re.split(r"[\s,]+", one)}
+        for link, folder in _FOLDER.findall(text):
+            names.add(f"{unquote(unescape(link))}/index.html" if link else folder)
         if len(self._cache) >= 2 * _MAX_SOURCE_FILES:
             self._cache.clear()
         source = self._cache[path] = _Source(state, blake2b(data, digest_size=8).digest(), text, tuple(sorted(names)))
         return source
 
-    def _walk(self, page: Path, endings: tuple[str, ...]) -> dict[Path, _Source | None]:
-        """Return a page and the files that it names. Files with these ``endings`` are read, and searched, too."""
+    def _walk(
+        self, page: Path, endings: tuple[str, ...], built_for: tuple[str, ...] = ()
+    ) -> dict[Path, _Source | None]:
+        """Return a page and the files that it names. Files with these ``endings`` are read, and searched, too.
+        ``built_for`` is the path with which the absolute names of an app begin."""
+        prefix = "".join(f"/{part}" for part in built_for) + "/"
         found: dict[Path, _Source | None] = {page: self._read(page)}
         sources = [page] if found[page] else []
         for path in sources:
             source = found[path]
             for name in () if source is None else source.names:
-                for base in (self.folder,) if name.startswith("/") else (path.parent, page.parent):
-                    other = Path(os.path.normpath(base / name.lstrip("/")))
+                if name.startswith("/"):
+                    places = {self.folder / name.lstrip("/"), self.folder / name.removeprefix(prefix).lstrip("/")}
+                else:
+                    places = {path.parent / name, page.parent / name}
+                for other in sorted(Path(os.path.normpath(place)) for place in places):
                     if other not in found and other.is_relative_to(self.folder):
-                        is_read = other.suffix.lower() in endings and len(sources) < _MAX_SOURCE_FILES
+                        is_read = other.name.lower().endswith(endings) and len(sources) < _MAX_SOURCE_FILES
                         found[other] = self._read(other) if is_read else None
                         sources += [other] if found[other] else []
         return found
 
-    def names(self, page: Path, path: Path) -> bool:
+    def names(self, page: Path, path: Path, built_for: tuple[str, ...] = ()) -> bool:
         """Whether a page refers to the file ``path``, directly or through other pages, scripts and styles."""
-        return path in self._walk(page, CODE_TYPES)
+        found = self._walk(page, (*CODE_TYPES, *_MANIFESTS), built_for)
+        is_chunk = path.suffix.lower() in _CHUNK_TYPES
+        return path in found or (is_chunk and any(one in found for one in path.parents if one != self.folder))
 
     def version(self, page: Path) -> str:
         """Return a text that changes with a page, its scripts and its styles. It is empty if the page is missing."""

@@ -52,8 +52,8 @@ class LocalFiles(StaticFiles):
 
 
 class SiteFiles(LocalFiles):
-    """Serves the files of one folder, without a link. ``uploads`` is the shared folder, if there is one. Its files need
-    a link, so they are not served here even if they lie within ``folder``."""
+    """Serves the files of one folder. ``uploads`` is the shared folder, if there is one. Its files have routes of their
+    own, so they are not served here even if they lie within ``folder``."""
 
     def __init__(self, folder: str | os.PathLike[str], uploads: str | os.PathLike[str] | None = None) -> None:
         super().__init__(directory=folder, html=True)

@@ -26,6 +26,7 @@ from zyre.web.access.invitation import Invitation
 from zyre.web.connection.documents import Documents
 from zyre.web.connection.gateway import Gateway
 from zyre.web.connection.websocket import serve_page
+from zyre.web.files.folder_lock import FolderLock
 from zyre.web.files.folder_pages import FolderPages
 from zyre.web.files.library import LIBRARY_NAMES, Library, LibraryRoute
 from zyre.web.files.page_sources import Sources
@@ -63,7 +64,9 @@ class WebApp:
         store: str | os.PathLike[str] | None = None,
         develop: bool = False,
         proxy: Proxy | None = None,
+        is_open: bool = False,
     ) -> None:
+        self._is_open = is_open
         self.proxy = proxy or Proxy()
         self._folder = None if folder is None else user_path(folder)
         limits = limits or WebLimits()
@@ -114,21 +117,31 @@ class WebApp:
             shared_folder.reserved = LIBRARY_NAMES  # otherwise a guest could replace a script that the page imports
         return Mount("/", Public(pages))
 
+    def lock_folder(self, prefix: str, folder: Path) -> FolderLock | None:
+        """Return the lock for the folder of the page at ``prefix``, or None if the site is open to everyone."""
+        if self._is_open:
+            return None
+        lock = self.gateway.locks[prefix] = FolderLock(self.gateway.access, folder, prefix)
+        return lock
+
     def _page_routes(self, path: Path, uploads: str | None, develop: bool) -> list[BaseRoute]:
         """Return the routes for a folder with pages, or for a single one."""
         access, first = self.gateway.access, "index.html"
+        routes: list[BaseRoute] = []
         if path.is_file():
             page = path.resolve()
             sources, first = Sources(page.parent), page.name
             access.set_groups(sources.groups(page))
             pages: SiteFiles = SinglePage(page, sources, uploads, access.set_groups)
         else:
-            sources, pages = Sources(path), FolderPages(path, uploads, access.set_app_groups)
+            lock = self.lock_folder("", path)
+            sources, pages = Sources(path), FolderPages(path, uploads, access.set_app_groups, lock)
+            routes += [] if lock is None else [lock.route]
         if not develop:
-            return [self.mount_files("", pages)]
+            return [*routes, self.mount_files("", pages)]
         development = Development(sources, first)
         pages.edit_page = development.with_script
-        return [WebSocketRoute("/zyre.develop", development.serve), self.mount_files("", pages)]
+        return [*routes, WebSocketRoute("/zyre.develop", development.serve), self.mount_files("", pages)]
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         """Answer a request."""

@@ -77,16 +77,18 @@ class _Mounted:
     def routes(self) -> list[BaseRoute]:
         source, files = self._page.source, self._page.files
         pages: SiteFiles
+        lock = None if source.is_file() or source.parent == PAGES else self._app.lock_folder(self._prefix, source)
         if source.is_file():
             pages = SinglePage(source, Sources(source.parent), None, lambda groups: None)
         else:
-            pages = _PageFiles(source, None if files is None else files.folder)
+            pages = _PageFiles(source, None if files is None else files.folder, lock=lock)
         if source.parent == PAGES:
             pages.edit_page, pages.edits_always = linked_page, True
         pages.hidden = self._page.hidden
         mounts = [FolderMount(f"/{path}", self._with_link(app)) for path, app in self._page.mounts.items()]
         own_files = self._app.mount_files(self._prefix, pages)
-        return [self._calls.route, *mounts, *(() if files is None else files.routes), own_files]
+        unlocking = [] if lock is None else [lock.route]
+        return [self._calls.route, *unlocking, *mounts, *(() if files is None else files.routes), own_files]
 
     def _with_link(self, app: ASGIApp) -> ASGIApp:
         """Wrap an application that checks passwords of its own, so that it stops working when the guests' link
@@ -117,7 +119,12 @@ def _groups_of(page: Page) -> frozenset[str]:
 
 
 def serve_pages(
-    pages: Sequence[Page], invitation: Invitation, host_key: str, listening: Listening, history: LinkHistory
+    pages: Sequence[Page],
+    invitation: Invitation,
+    host_key: str,
+    listening: Listening,
+    history: LinkHistory,
+    is_open: bool = False,
 ) -> tuple[Site, Link]:
     """Serve the first page at the link, and the others below it. Returns the site, and the link for its host. Raises
     InvalidConfig, AddressInUse, NetworkError."""
@@ -131,7 +138,13 @@ def serve_pages(
     guests = replace(invitation, groups=frozenset().union(*groups.values()), only_own=True, open_groups=free - guarded)
     host = replace(guests, key=host_key, only_own=False, is_host=True, is_private=True)
     app = WebApp(
-        first.node, None, [guests, host], hosts=listening.hosts, store=first.surroundings.data, proxy=listening.proxy
+        first.node,
+        None,
+        [guests, host],
+        hosts=listening.hosts,
+        store=first.surroundings.data,
+        proxy=listening.proxy,
+        is_open=is_open,
     )
     for page in others:
         prefix = f"/{page.name}"

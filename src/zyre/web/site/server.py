@@ -80,7 +80,7 @@ def _check_pages(path: str, files: str | os.PathLike[str] | None) -> None:
             if files is not None and Path(path).resolve() == Path(user_path(files)).resolve():
                 result = "omits its shared files. Write a page that shows room.files"
             else:
-                result = "shows a list of its files. Anyone in this network can read them"
+                result = "shows a list of its files"
             _log.warning("%s has no index.html, so the link %s", path, result)
         elif is_unbuilt(path):
             _log.warning("%s has the sources of an app. Run 'npm run build', and serve its folder dist", path)
@@ -366,12 +366,16 @@ def serve(
     proxies: Iterable[str] = (),
     public_url: str | None = None,
     functions: Iterable[str] = (),
+    open: bool = False,
 ) -> Site:
     """Serve the pages in a folder, or one HTML file, and let them join the cluster as guests of a running node.
 
     The link in ``site.url`` and ``site.qr`` allows up to ``guests`` pages at a time to join ``groups``, for ``seconds``
     or without end, and to send unless ``read_only``. In the groups of ``latest``, a slow page gets only the newest
     message of each sender. Without ``groups``, one file gets those that it names, and one with its name in capitals.
+
+    The files in ``folder`` need the link, except for index.html and what it refers to. With ``open``, everyone in the
+    network can read them.
 
     Pages may call the functions and services that ``functions`` names, at this node or at any other that it would call.
     They can call no others, not even those of this node.
@@ -420,7 +424,7 @@ def serve(
     listening = Listening(port, address, check_collection("hosts", hosts), tls, tls_key, household, naming, proxy)
     ties, history = _program_ties(node, invitation, key is not None), LinkHistory(key is None and files is None)
     options = {"limits": limits, "latest": latest, "files": files, "store": store, "develop": develop}
-    return serve_folder(node, folder, invitation, listening, ties, history, **options)
+    return serve_folder(node, folder, invitation, listening, ties, history, is_open=open, **options)
 
 
 def _program_ties(node: BaseNode, invitation: Invitation, is_chosen: bool) -> Ties:
@@ -520,6 +524,7 @@ def app(
     store: str | os.PathLike[str] | None = None,
     public_url: str | None = None,
     functions: Iterable[str] = (),
+    open: bool = False,
 ) -> WebApp:
     """Return an ASGI application for a program with a web server of its own: ``fastapi.mount("/room", app(node))``.
 
@@ -531,5 +536,14 @@ def app(
     )
     invitations, proxy = [_for_page(invitation, folder, files)], Proxy((), public_url, is_mounted=True)
     return WebApp(
-        node, folder, invitations, hosts=hosts, limits=limits, latest=latest, files=files, store=store, proxy=proxy
+        node,
+        folder,
+        invitations,
+        hosts=hosts,
+        limits=limits,
+        latest=latest,
+        files=files,
+        store=store,
+        proxy=proxy,
+        is_open=open,
     )

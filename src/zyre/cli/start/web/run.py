@@ -233,7 +233,7 @@ def run_folder(
             kept.claim, kept.lineage, ties.circles, lambda: runtime_of(node).host.roster, screen.notice, owner
         )
         begin_lineage(node, lineage)
-        more = {"files": files, "store": kept.data, "develop": develop}
+        more = {"files": files, "store": kept.data, "develop": develop, "is_open": settings.settings.is_open}
         # Name a built app after its first group, because its folder is usually just called "dist".
         title = next(iter(app_groups(path)), path.stem)
         naming = Naming(title, "" if store else "\0".join([str(path), *sorted(groups)]), store)
@@ -309,7 +309,7 @@ def run_pages(
         invitation = new_invitation(seconds=settings.seconds, guests=settings.guests, key=key, functions=functions)
         naming = Naming(pages[0].name, "\0".join([*places, pages[0].group if is_named else ""]))
         listening = settings.listening(wifi, naming, pages[0].address)
-        site, link = serve_pages(pages, invitation, host_key, listening, history)
+        site, link = serve_pages(pages, invitation, host_key, listening, history, settings.settings.is_open)
         site.show_wifi(shown := None if settings.no_wifi else wifi)
         stack.callback(site.close)
         words = _FOR_HOST.get(name, _FOR_HOST["home"] if own else "")
