@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple, Protocol, TypeAlias
 
 from zyre.config import require_positive
 from zyre.errors import CallError, InvalidConfig, NodeStopped, UsageError
-from zyre.files.admission import Refusals, require_flag
+from zyre.files.admission import Refusals
 from zyre.files.choosing import choose_receivers
 from zyre.files.data_connection import DataServer
 from zyre.files.incoming import Incoming
@@ -31,6 +31,7 @@ from zyre.files.values import RECEIVES_NO_FILES, Begun, Offer
 from zyre.files.wire import ENDED, Message, decode
 from zyre.identity import PeerId
 from zyre.services.runtime import ServiceNode
+from zyre.services.trust import require_flag
 from zyre.support.disk.drives import DriveFolder
 from zyre.support.disk.textfiles import user_path
 from zyre.support.signals import ShieldedLock
