@@ -38,7 +38,7 @@ EXCEPTIONS = {
     "meets only the nodes that it has started": ("demo",),
     "prints only its own arguments and numbers": ("sockets pub", "sockets push", "jobs cancel"),
     "names of members cannot have such characters": (
-        *("invite", "enroll"),
+        *("invite", "enroll", "pair list", "pair remove"),
         *(f"private {verb}" for verb in ("invite", "join", "list", "remove", "off", "on")),
     ),
 }
