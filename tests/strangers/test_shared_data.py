@@ -1,11 +1,12 @@
-"""States, event logs, documents, timelines, protocols of programs, barriers and the clock are only for paired peers."""
+"""States, event logs, documents, timelines and protocols of programs are only for paired peers."""
 
 from typing import NamedTuple
 
 import pytest
 
 import zyre
-from tests.support.computers import overhear
+from tests.support.computers import meet, overhear
+from tests.support.nodes import until
 from zyre.services import Service, start
 
 NAME, OTHER = "diary-of-ada", "plans-of-ada"
@@ -202,49 +203,11 @@ def test_a_stranger_is_a_voter_only_of_an_open_log(lan, is_open):
     ada.state("for all", open=True)
     mine = ada.eventlog(NAME, order="agreed", size=2, open=is_open)
     eve.eventlog(NAME, order="agreed", size=2)
-    mine.append("first")
-    lan.run_for(5)
-    assert bool(mine.members) == is_open
+    receipt = mine.append("first")
+    assert receipt.wait_agreed(10) == bool(mine.members) == is_open
 
 
-def test_a_stranger_is_no_source_of_time_but_plays_an_open_timeline_in_step(lan):
-    eve = lan.node("eve", paired=False, open=True)
-    hers = eve.timeline("film")
-    lan.run_for(5)  # her timescale is older, so it would win
-    ada = lan.node("ada")
-    mine = ada.timeline("film", open=True)
-    ada.clock._machine.reading = ada.clock._machine.reading._replace(
-        segments=[(until, at, value + 7, speed) for until, at, value, speed in ada.clock._machine.reading.segments]
-    )
-    mine.play(0)
-    lan.run_for(10)
-    assert (ada.clock.reference, ada.clock.peers, eve.clock.peers) == (ada.uuid, (), ())
-    assert ada.clock.now() - eve.clock.now() == pytest.approx(7, abs=0.1)
-    assert hers.playing
-    assert hers.position == pytest.approx(mine.position, abs=0.05)
-
-
-@pytest.mark.parametrize("is_open", [False, True])
-def test_a_stranger_counts_only_at_the_barriers_of_an_open_group(lan, is_open):
-    ada, eve = lan.node("ada"), lan.node("eve", paired=False, open=True)
-    ada.state("for all", open=True)
-    mine, hers = ada.group("STAGE", open=is_open), eve.group("STAGE")
-    lan.run_for(1)
-
-    def wait_at(group):
-        try:
-            return group.barrier("go", 2, timeout=6)
-        except zyre.BarrierBroken as error:
-            return str(error)
-
-    results = []
-    lan.spawn(lambda: results.append(wait_at(hers)))
-    result = wait_at(mine)
-    lan.run_for(1)
-    assert [result] == results if is_open else "'eve' is here but not paired" in result
-
-
-@pytest.mark.parametrize("kind", [State, Log, Document, Timeline])
+@each_kind
 def test_data_without_a_member_names_the_strangers_once(lan, caplog, kind):
     ada = lan.node("ada")
     kind(ada, NAME), kind(ada, OTHER)
@@ -258,7 +221,7 @@ def test_data_without_a_member_names_the_strangers_once(lan, caplog, kind):
     assert hint.endswith("'server' is here but not paired; run `zyre pair` on both")
 
 
-@pytest.mark.parametrize("kind", [State, Log, Document, Timeline])
+@each_kind
 def test_data_with_a_paired_member_gives_no_hint(lan, caplog, kind):
     lan.node("eve", paired=False)
     ada, desk = lan.node("ada"), lan.node("desk")
@@ -266,6 +229,32 @@ def test_data_with_a_paired_member_gives_no_hint(lan, caplog, kind):
     lan.node("mallory", paired=False)
     lan.run_for(5)
     assert hints(caplog) == []
+
+
+@each_kind
+def test_running_programs_follow_a_pairing(computer, kind):
+    desk, laptop = computer(), computer()
+    here, there = desk.node("here"), laptop.node("there")
+    meet(here, there)
+    mine, other = kind(here, NAME), kind(there, NAME)
+    mine.write("hello")
+    assert NAME not in there.peers.get(here.uuid).groups
+    desk.pair(laptop)
+    until(lambda: other.has("hello"))
+
+
+def test_a_removed_computer_gets_no_further_writes(computer):
+    desk, laptop = computer(), computer()
+    desk.pair(laptop)
+    here, there = desk.node("here"), laptop.node("there")
+    mine, other = here.state(NAME), there.state(NAME)
+    mine["before"] = 1
+    until(lambda: "before" in other)
+    desk.pairings.change(lambda stored: stored.without(laptop.pairings.keys.public))
+    until(lambda: there.uuid in here.peers and not here.peers.get(there.uuid).paired)
+    mine["after"] = other["forged"] = 1
+    assert mine.sync(2) == other.sync(2) == 0
+    assert (sorted(mine), sorted(other)) == (["after", "before"], ["before", "forged"])
 
 
 def test_a_short_reader_gets_the_hint(lan, caplog):

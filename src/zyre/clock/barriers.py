@@ -11,6 +11,9 @@ its own arrival time.
 
 If a node dies at a barrier, either all other nodes get the same start time, or all keep waiting. A node that learns the
 start time too late still gets that time, although it has passed.
+
+Friends and strangers do not share the clock. If one is a party, the arrival times only identify the arrivals, and each
+node counts from the moment at which it learns of the last one.
 """
 
 from __future__ import annotations
@@ -19,10 +22,11 @@ from collections.abc import Callable, Collection
 from typing import Final, NamedTuple, TypeAlias
 
 from zyre.clock.wire import CODEC, Arrivals, Broken, Ready, Start
+from zyre.core.admission.trust import Item
 from zyre.core.timers import NEVER
 from zyre.identity import PeerId
 
-__all__ = ["LEAD", "Barriers", "Wait"]
+__all__ = ["LEAD", "Barriers", "Key", "Wait", "barrier_item"]
 
 #: Seconds from the arrival of the last node to the common start.
 LEAD: Final = 0.5
@@ -38,6 +42,11 @@ _KEEP_RESULT_SECONDS: Final = 60.0
 
 #: Group and name of a barrier.
 Key: TypeAlias = tuple[str, str]
+
+
+def barrier_item(key: Key) -> Item:
+    """The item that ``open=True`` opens. A friend is admitted by the name of the group instead."""
+    return "barrier", "\0".join(key)
 
 
 class Wait:
@@ -69,16 +78,19 @@ class _Result(NamedTuple):
 
 class Barriers:
     """The barriers at which one node waits. All times are those of the cluster's clock. ``members`` returns the other
-    nodes in a group, and ``guests`` the guests of all nodes in it."""
+    nodes that may wait at a barrier, and ``guests`` those guests of all nodes. ``has_other_time`` returns whether a
+    party does not share this node's clock."""
 
     def __init__(
         self,
         me: PeerId,
         send: Callable[[PeerId, bytes], None],
-        members: Callable[[str], Collection[PeerId]],
-        guests: Callable[[str], Collection[PeerId]] = lambda group: (),
+        members: Callable[[Key], Collection[PeerId]],
+        guests: Callable[[Key], Collection[PeerId]] = lambda key: (),
+        has_other_time: Callable[[PeerId], bool] = lambda party: False,
     ) -> None:
         self._me, self._send, self._members, self._guests = me, send, members, guests
+        self._has_other_time = has_other_time
         self._waits: dict[Key, Wait] = {}
         self._results: dict[Key, _Result] = {}
         self._next_reminder = NEVER
@@ -98,7 +110,7 @@ class Barriers:
             wait = self._waits[key] = Wait(size)
         before = self._results.get(key)
         wait.parties[party] = wait.arrivals[party] = time if before is None else max(time, before.last + 1e-6)
-        for peer in self._members(key[0]):
+        for peer in self._members(key):
             self._announce(peer, Ready, key, wait.arrivals)
         self._next_reminder = min(self._next_reminder, time + _RETRANSMIT_INTERVAL)
         self._decide(key, wait, time)
@@ -117,9 +129,9 @@ class Barriers:
         exception is a guest that has left the group: then the others keep waiting.
         """
         del wait.parties[guest or self._me]
-        if not wait.is_over and (guest is None or guest in self._guests(key[0])):
+        if not wait.is_over and (guest is None or guest in self._guests(key)):
             self._break(key, wait, time)
-            for peer in self._members(key[0]):
+            for peer in self._members(key):
                 self._announce(peer, Broken, key, wait.arrivals)
         if not wait.parties and self._waits.get(key) is wait:
             del self._waits[key]
@@ -146,12 +158,13 @@ class Barriers:
         elif isinstance(message, Start):
             if message.arrivals.items() & wait.parties.items():
                 wait.arrivals |= message.arrivals
-                self._end(key, wait, min(wait.start, message.start), time)
+                start = time + LEAD if self._has_other_time(peer) else message.start
+                self._end(key, wait, min(wait.start, start), time)
         elif wait.arrivals.items() & message.arrivals.items():  # another node has stopped waiting for the same start
             self._break(key, wait, time)
 
     def _on_ready(self, peer: PeerId, key: Key, wait: Wait, arrivals: dict[PeerId, float], time: float) -> None:
-        here = self._present(key[0])
+        here = self._present(key)
         before = self._results.get(key)
         for one, at in arrivals.items():
             if one not in here or (before is not None and at <= before.last):
@@ -164,15 +177,16 @@ class Barriers:
             self._announce(peer, Ready, key, wait.arrivals)
         self._decide(key, wait, time)
 
-    def _present(self, group: str) -> set[PeerId]:
-        return {*self._members(group), *self._guests(group)}
+    def _present(self, key: Key) -> set[PeerId]:
+        return {*self._members(key), *self._guests(key)}
 
     def _decide(self, key: Key, wait: Wait, time: float) -> None:
         if len(wait.arrivals) >= wait.size:  # guests that are gone do not count
-            here = self._present(key[0]) | {self._me}
+            here = self._present(key) | {self._me}
             wait.arrivals = {party: at for party, at in wait.arrivals.items() if party in here}
         if len(wait.arrivals) >= wait.size:
-            self._end(key, wait, sorted(wait.arrivals.values())[wait.size - 1] + LEAD, time)
+            is_mixed = any(map(self._has_other_time, wait.arrivals))
+            self._end(key, wait, (time if is_mixed else sorted(wait.arrivals.values())[wait.size - 1]) + LEAD, time)
 
     def _end(self, key: Key, wait: Wait, start: float, time: float) -> None:
         if wait.start == NEVER:
@@ -218,7 +232,7 @@ class Barriers:
         self._results = {key: result for key, result in self._results.items() if result.forget_at > time}
         waiting = {key: wait for key, wait in self._waits.items() if wait.start == NEVER and not wait.is_over}
         for key, wait in waiting.items():
-            members = sorted(self._members(key[0]))
+            members = sorted(self._members(key))
             if members:
                 self._reminded = next((peer for peer in members if peer > self._reminded), members[0])
                 self._announce(self._reminded, Ready, key, wait.arrivals)

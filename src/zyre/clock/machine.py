@@ -21,7 +21,7 @@ from collections.abc import Callable, Collection
 from itertools import chain
 from typing import Final, NamedTuple
 
-from zyre.clock.barriers import Barriers
+from zyre.clock.barriers import Barriers, Key, barrier_item
 from zyre.clock.offset import DRIFT, RESOLUTION, Bounds, Tracker
 from zyre.clock.schedule import Schedule, Timed
 from zyre.clock.steering import JUMP, Segments, jump, local_at, stand_still, steer, time_at
@@ -121,8 +121,9 @@ class ClockMachine(ServiceMachine):
         time: float,
         now: float,
         read: Callable[[], float],
-        guests: Callable[[str], Collection[PeerId]] = lambda group: (),
+        guests: Callable[[Key], Collection[PeerId]] = lambda key: (),
         is_large: Callable[[], bool] = lambda: False,
+        has_other_time: Callable[[PeerId], bool] = lambda party: False,
     ) -> None:
         super().__init__()
         self.was_large = False
@@ -162,7 +163,7 @@ class ClockMachine(ServiceMachine):
         """Local time at which ``Clock`` wants to be called, even if the machine has nothing to do."""
         self.due: list[Timed] = []
         """Messages that are due. ``Clock`` passes them to the program, or sends them."""
-        self.barriers = Barriers(me, self.send, self._clocks_in, guests)
+        self.barriers = Barriers(me, self.send, self._nodes_at, guests, has_other_time)
         self.timescale, self.born, self.reference, self.term, self.hops = timescale, time, me, 0, 0
         self.reading = Reading(jump(now, time, 1.0), Bounds(now, time - now, time - now, 0.0, 0.0))
         self._read = read
@@ -286,8 +287,8 @@ class ClockMachine(ServiceMachine):
         except DecodeError:
             return  # ignore it: a later version also sends the messages that this version knows
         if isinstance(message, Arrivals):
-            # The sender does not count as ``running``, because it may admit this node only to the barrier's group.
-            if self.may_use(peer, "group", message.group):
+            # The sender does not count as ``running``, because it may admit this node only to the barrier.
+            if self._may_wait(peer, (message.group, message.name)):
                 self.barriers.receive(peer, message, self.reading.time(now))
             return
         if peer in self.restricted:
@@ -539,9 +540,12 @@ class ClockMachine(ServiceMachine):
         self._show(self._tracker.bounds, now)
         self.settled = True
 
-    def _clocks_in(self, group: str) -> list[PeerId]:
+    def _nodes_at(self, barrier: Key) -> list[PeerId]:
         peers = chain(self.members.items(), self._outsiders.items())
-        return [peer for peer, groups in peers if group in groups and self.may_use(peer, "group", group)]
+        return [peer for peer, groups in peers if barrier[0] in groups and self._may_wait(peer, barrier)]
+
+    def _may_wait(self, peer: PeerId, barrier: Key) -> bool:
+        return self.may_use(peer, "group", barrier[0]) or self.may_use(peer, *barrier_item(barrier))
 
     # -- for programs --------------------------------------------------------------------------------------------------
 

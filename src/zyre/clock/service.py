@@ -11,7 +11,7 @@ from contextlib import contextmanager, suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-from zyre.clock.barriers import Wait
+from zyre.clock.barriers import Key, Wait, barrier_item
 from zyre.clock.events import Jumped, event_of
 from zyre.clock.machine import GROUP
 from zyre.clock.schedule import Timed
@@ -25,13 +25,16 @@ from zyre.engine.receiving.event_queue import EventQueue
 from zyre.engine.receiving.held_events import HeldEvents
 from zyre.errors import BarrierBroken, InvalidConfig, NodeStopped, RecvTimeout, UsageError
 from zyre.identity import PeerId
+from zyre.peer_versions import upgrade_advice
 from zyre.services.feed import Feed
-from zyre.services.group_admission import advice_for, is_admitted
+from zyre.services.group_admission import is_admitted
 from zyre.services.group_limit import GroupLimit
 from zyre.services.meeting.absence import add_refusal
+from zyre.services.meeting.pairing_hint import PairingHint, is_unpaired
 from zyre.services.runner import Runner
 from zyre.services.runtime import ServiceNode, runtime_of, service_of
 from zyre.services.tree.uses import uses_of
+from zyre.services.trust import open_item, pairing_advice, require_flag
 from zyre.support.deadline import deadline_of, seconds_until
 from zyre.valid_names import check_group, check_text
 from zyre.waiting.parkers import NewParker, blocking, run
@@ -39,6 +42,7 @@ from zyre.waiting.waits import SILENCE, checkpoint, explain_wait, new_async_park
 
 if TYPE_CHECKING:
     from zyre.clock.system_time import SystemTime
+    from zyre.roster import Peer
 
 __all__ = ["Clock", "ClockPeer", "clock_of"]
 
@@ -94,8 +98,17 @@ class Clock:
         me = node.uuid
         self._limit = GroupLimit(node, "group.barrier")
         self._has_joined = False
+        self._hint = PairingHint(node, "")
         self._machine = TreeClock(
-            me, me.octets[:8], born, self._local(), self._local, self._guests_in, self._is_large, uses_of(node)
+            me,
+            me.octets[:8],
+            born,
+            self._local(),
+            self._local,
+            self._guests_at,
+            self._is_large,
+            self._has_other_time,
+            uses_of(node),
         )
         self._event_queue: EventQueue | None = None
         """The event queue of the node, in which messages can wait for their moments; None in simulations."""
@@ -124,9 +137,19 @@ class Clock:
         second check needs the roster, which is copied after each change."""
         return len(self._host.machine.directory.listed) > self._limit.max_members or self._limit.is_large_cluster()
 
-    def _guests_in(self, group: str) -> list[PeerId]:
-        guests = (peer for peer in self._host.roster.in_group(group) if peer.via is not None)
-        return [guest.uuid for guest in guests if is_admitted(self._host, guest, group)]
+    def _guests_at(self, barrier: Key) -> list[PeerId]:
+        guests = (peer for peer in self._host.roster.in_group(barrier[0]) if peer.via is not None)
+        return [guest.uuid for guest in guests if self._may_wait(guest, barrier)]
+
+    def _may_wait(self, peer: Peer, barrier: Key) -> bool:
+        return is_admitted(self._host, peer, barrier[0]) or barrier_item(barrier) in self._host.machine.trust.opened
+
+    def _has_other_time(self, party: PeerId) -> bool:
+        roster = self._host.roster
+        peer = roster.get(party)
+        if peer is not None and peer.via is not None:  # a guest has the time of its gateway
+            peer = roster.get(peer.via)
+        return peer is not None and is_unpaired(self._host, peer)
 
     def _send_rest(self, timeout: float) -> None:
         """Before the node stops, wait up to ``timeout`` seconds until its scheduled outgoing messages have been sent.
@@ -314,14 +337,16 @@ class Clock:
         """Number of messages for a certain moment that were lost, because too many were waiting or a queue was full."""
         return self._machine.schedule.dropped
 
-    def barrier(self, group: str, name: str, size: int, timeout: float | None = None) -> float:
+    def barrier(self, group: str, name: str, size: int, timeout: float | None = None, *, open: bool = False) -> float:
         """Wait until ``size`` nodes wait at this barrier, and return a common start time; see ``Group.barrier``."""
-        return run(self._barrier_for(None, group, name, size, timeout, blocking(self._host)))
+        return run(self._barrier_for(None, group, name, size, timeout, blocking(self._host), is_open=open))
 
-    async def barrier_async(self, group: str, name: str, size: int, timeout: float | None = None) -> float:
+    async def barrier_async(
+        self, group: str, name: str, size: int, timeout: float | None = None, *, open: bool = False
+    ) -> float:
         """Like ``barrier``, for a task of asyncio or trio."""
         await checkpoint()
-        return await self._barrier_for(None, group, name, size, timeout)
+        return await self._barrier_for(None, group, name, size, timeout, is_open=open)
 
     async def _barrier_for(
         self,
@@ -331,11 +356,13 @@ class Clock:
         size: int,
         timeout: float | None,
         new_parker: NewParker = new_async_parker,
+        *,
+        is_open: bool = False,
     ) -> float:
         """Wait at a barrier as this node, or in the name of one of its guests."""
         now = self._host.now
         deadline = deadline_of(now, timeout)
-        key = self._approach(group, name, size)
+        key = self._approach(group, name, size, is_open)
         try:
             await self._settle(timeout, new_parker)
         except RecvTimeout:
@@ -354,7 +381,7 @@ class Clock:
             # the barrier, and wait for the result, which takes at most 0.2 s more.
             return await take_in_task(place.get_nowait, place, now, None, new_parker)
 
-    def _approach(self, group: str, name: str, size: int) -> tuple[str, str]:
+    def _approach(self, group: str, name: str, size: int, is_open: bool) -> Key:
         if isinstance(size, bool) or not isinstance(size, int) or not 1 <= size <= _MAX_BARRIER_NODES:
             raise InvalidConfig(
                 f"size is {size!r}; it must be the number of nodes that wait, from 1 to {_MAX_BARRIER_NODES}"
@@ -362,14 +389,14 @@ class Clock:
         key = check_group(group), check_text("barrier", name)
         require_started(self._host, "barrier")
         if self._limit.is_large_cluster():  # count ``size``, too, because some nodes may not have joined yet
-            self._limit.require_count(group, max(self._limit.count(group), size - 1 - len(self._guests_in(group))))
+            self._limit.require_count(group, max(self._limit.count(group), size - 1 - len(self._guests_at(key))))
+        if require_flag(is_open):
+            open_item(self._host, *barrier_item(key))
         self._host.join(group)
         return key
 
     @contextmanager
-    def _barrier(
-        self, key: tuple[str, str], size: int, guest: PeerId | None = None
-    ) -> Iterator[tuple[_Place[float], Wait]]:
+    def _barrier(self, key: Key, size: int, guest: PeerId | None = None) -> Iterator[tuple[_Place[float], Wait]]:
         with self._runner.use() as machine:
             wait = machine.barriers.enter(key, size, self.now(), guest)
         if wait is None:
@@ -385,16 +412,19 @@ class Clock:
         if wait.start == NEVER:
             raise self._broken(key, wait)
 
-    def _explain(self, key: tuple[str, str], wait: Wait) -> None:
+    def _explain(self, key: Key, wait: Wait) -> None:
         if len(wait.arrivals) < wait.size:
             explain_wait(self._broken(key, wait))
 
-    def _broken(self, key: tuple[str, str], wait: Wait) -> BarrierBroken:
+    def _broken(self, key: Key, wait: Wait) -> BarrierBroken:
         members = self._host.roster.in_group(key[0])
         missing = tuple(sorted(peer.name for peer in members if peer.uuid not in wait.arrivals))
         if len(wait.arrivals) >= wait.size:  # all nodes have arrived, but one gave up before it knew of all arrivals
             missing = ()
-        error = BarrierBroken(*key, len(wait.arrivals), wait.size, missing, advice_for(self._host, key[0]))
+        nodes = self._host.roster.nodes.in_group(key[0])
+        pairing = pairing_advice(peer for peer in nodes if not self._may_wait(peer, key))
+        advice = upgrade_advice(nodes) + (pairing and f"; {pairing}")
+        error = BarrierBroken(*key, len(wait.arrivals), wait.size, missing, advice)
         if len(wait.arrivals) + len(missing) < wait.size:  # a node is not in the group, or not in the cluster
             add_refusal(error, self._host.statistics().violations)
         return error
@@ -404,17 +434,20 @@ class Clock:
     def wait(self, timeout: float | None = None) -> float:
         """Wait until the clock is ``settled``, and return the time. Raises RecvTimeout, NodeNotStarted,
         NodeStopped."""
-        return run(self._settle(timeout, blocking(self._host)))
+        run(self._settle(timeout, blocking(self._host)))
+        self._hint.give_if_alone("this node's clock")
+        return self.now()
 
     async def wait_async(self, timeout: float | None = None) -> float:
         """Like ``wait``, for a task of asyncio or trio."""
         await checkpoint()
-        return await self._settle(timeout, new_async_parker)
+        await self._settle(timeout, new_async_parker)
+        self._hint.give_if_alone("this node's clock")
+        return self.now()
 
-    async def _settle(self, timeout: float | None, new_parker: NewParker) -> float:
+    async def _settle(self, timeout: float | None, new_parker: NewParker) -> None:
         with self._place(lambda: self.settled or None) as place:
             await take_in_task(place.get_nowait, place, self._host.now, timeout, new_parker)
-        return self.now()
 
     @contextmanager
     def _place[T](self, condition: Callable[[], T | None]) -> Iterator[_Place[T]]:

@@ -12,6 +12,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection
 from typing import TYPE_CHECKING, Final
 
+from zyre.clock.barriers import Key
 from zyre.clock.machine import BURST, MIN_PROBE_INTERVAL, POLL_INTERVAL, SYSTEM, ClockMachine
 from zyre.clock.wire import CLAIM, GREETING, Answer, Ask, Here
 from zyre.core.timers import NEVER
@@ -45,11 +46,12 @@ class TreeClock(ClockMachine):
         time: float,
         now: float,
         read: Callable[[], float],
-        guests: Callable[[str], Collection[PeerId]],
+        guests: Callable[[Key], Collection[PeerId]],
         is_large: Callable[[], bool],
+        has_other_time: Callable[[PeerId], bool],
         uses: Uses | None,
     ) -> None:
-        super().__init__(me, timescale, time, now, read, guests, is_large)
+        super().__init__(me, timescale, time, now, read, guests, is_large, has_other_time)
         self._uses, self._began = uses, now
         self._users: Users | None = None
         """None while the node connects to all peers."""

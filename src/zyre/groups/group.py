@@ -290,14 +290,17 @@ class Group(BaseGroup):
         the missing members, and NodeStopped."""
         return run(self._wait_for_all(timeout, self._blocking))
 
-    def barrier(self, name: str, size: int, timeout: float | None = None) -> float:
+    def barrier(self, name: str, size: int, timeout: float | None = None, *, open: bool = False) -> float:
         """Wait until ``size`` nodes, including this one, have called this method with the same ``name``. Returns a
         start time, which is equal on all nodes: half a second after the last call, by ``node.clock``.
+
+        Only paired nodes count. With ``open=True`` on all sides, strangers do, too. They have clocks of their own, so
+        each node then gets the start in its own time.
 
         Joins the group. If one node gives up after its ``timeout``, all get BarrierBroken with the names of the missing
         nodes. Raises InvalidName, InvalidConfig, NodeStopped, and UsageError for more than ``Limits.mesh`` other nodes.
         """
-        return self._cluster_clock.barrier(self.name, name, size, timeout)
+        return self._cluster_clock.barrier(self.name, name, size, timeout, open=open)
 
 
 class AsyncGroup(BaseGroup):
@@ -354,7 +357,7 @@ class AsyncGroup(BaseGroup):
         """Wait for all members that the peers know; see ``Group.wait_for_all``."""
         return await self._wait_for_all(timeout, new_async_parker)
 
-    async def barrier(self, name: str, size: int, timeout: float | None = None) -> float:
+    async def barrier(self, name: str, size: int, timeout: float | None = None, *, open: bool = False) -> float:
         """Wait until ``size`` nodes have called this method with the same ``name``. Returns their common start time.
         ``Group.barrier`` explains the details."""
-        return await self._cluster_clock.barrier_async(self.name, name, size, timeout)
+        return await self._cluster_clock.barrier_async(self.name, name, size, timeout, open=open)

@@ -16,9 +16,9 @@ import threading
 from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager
 from functools import partial
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
-from zyre.core.timers import Deadlines
+from zyre.core.timers import NEVER, Deadlines
 from zyre.errors import DecodeError, UsageError
 from zyre.identity import PeerId
 from zyre.services.group_machine import GroupMachine
@@ -28,6 +28,9 @@ from zyre.support.deadline import require_seconds
 from zyre.wire.codec import Codec
 from zyre.wire.fields import Cursor, pack_string
 from zyre.wire.services import CUSTOM
+
+if TYPE_CHECKING:
+    from zyre.services.meeting.pairing_hint import PairingHint
 
 __all__ = ["CustomServices", "Exchange"]
 
@@ -42,11 +45,14 @@ class Exchange:
     """Connects one service with the other members of its group that run it too. ``services`` manages all custom
     services of the node. Raises UsageError if the service's attribute ``messages`` is invalid."""
 
-    def __init__(self, service: Service, group: str, services: CustomServices) -> None:
+    def __init__(self, service: Service, group: str, services: CustomServices, *, is_open: bool = False) -> None:
         self.service, self.group, self.own, self.clock = service, group, services.own, services.clock
         self.name = service.name or type(service).__name__
         self.key = f"{group}\0{self.name}"
-        """The name of this service among those of the node, and the item that ``open=True`` opens."""
+        """The name of this service among those of the node."""
+        self.item = self.key if is_open else group
+        """The name to which a member must be admitted."""
+        self.subject = f"the service {self.name!r} of {group!r}"
         self.members: dict[PeerId, str] = {}
         self.has_changed = True
         """Whether the service may have changed since the threads that wait for it were last woken."""
@@ -167,15 +173,18 @@ class Exchange:
 
 class CustomServices(GroupMachine[Exchange]):
     """All services that the program of the node ``own`` has defined. ``clock`` returns the time. With ``is_strict``,
-    errors in their methods are raised, and not only logged."""
+    errors in their methods are raised, and not only logged. ``hint`` names unpaired nodes."""
 
     service = CUSTOM
     has_items = True
     kind = "protocol"
 
-    def __init__(self, own: PeerId, clock: Callable[[], float], *, is_strict: bool = False) -> None:
+    def __init__(
+        self, own: PeerId, clock: Callable[[], float], *, is_strict: bool = False, hint: PairingHint | None = None
+    ) -> None:
         super().__init__()
         self.own, self.clock, self.is_strict = own, clock, is_strict
+        self._hint = hint
         self.names: dict[PeerId, str] = {}
         """The names of all peers."""
         self._user = 0
@@ -201,9 +210,9 @@ class CustomServices(GroupMachine[Exchange]):
         if not (self.is_in_use or self.is_strict):
             raise UsageError(f"{name} runs on a node: call its methods within ``with running.use() as service:``")
 
-    def start(self, service: Service, group: str, now: float) -> Exchange:
+    def start(self, service: Service, group: str, now: float, *, is_open: bool = False) -> Exchange:
         """Begin the exchange of a service in a group, which this node has joined. Raises UsageError."""
-        exchange = Exchange(service, group, self)
+        exchange = Exchange(service, group, self, is_open=is_open)
         if any(other.name == exchange.name for other in self.protocols(group)):
             # Refuse a second service with the same name. Silently replacing the running one would lose its data.
             raise UsageError(
@@ -212,6 +221,8 @@ class CustomServices(GroupMachine[Exchange]):
             )
         service._exchange = exchange
         self.add(group, exchange, now, exchange.key)
+        if self._hint is not None:
+            self._hint.on_open(exchange.item, exchange.subject, now)
         exchange.call(service.started)
         return exchange
 
@@ -219,6 +230,8 @@ class CustomServices(GroupMachine[Exchange]):
         """End the exchange of a service."""
         exchange.stop()
         del self.groups[exchange.key]
+        if self._hint is not None:
+            self._hint.on_close(exchange.item)
 
     def admits(self, name: str, peer: PeerId) -> bool:
         """A program opens a single service, whereas a friend is paired for the name of its group."""
@@ -226,6 +239,19 @@ class CustomServices(GroupMachine[Exchange]):
 
     def _names_in(self, group: str) -> Collection[str]:
         return [key for key, exchange in self.groups.items() if exchange.group == group]
+
+    def stranger_entered(self, now: float) -> None:
+        if self._hint is not None:
+            self._hint.on_stranger(((one.item, one.subject) for one in self.groups.values() if not one.members), now)
+
+    @property
+    def next_timeout(self) -> float:
+        return min(super().next_timeout, NEVER if self._hint is None else self._hint.due_at)
+
+    def handle_timeout(self, now: float) -> None:
+        if self._hint is not None and self._hint.due_at <= now:
+            self._hint.check()
+        super().handle_timeout(now)
 
     def peer_entered(self, peer: PeerId, name: str, groups: Collection[str], now: float) -> None:
         """Ask a new peer for its services in all common groups."""
@@ -243,6 +269,8 @@ class CustomServices(GroupMachine[Exchange]):
             head = Cursor(bytes(frames[0]))
             exchange = self.groups.get(f"{head.string('group')}\0{head.string('service')}")
             if exchange is not None and exchange.group in self.peers[peer] and self.admits(exchange.key, peer):
+                if self._hint is not None:
+                    self._hint.lonely.pop(exchange.item, None)
                 exchange.receive(peer, bytes(frames[1]))
         except (DecodeError, IndexError) as error:
             self.refuse(peer, error)

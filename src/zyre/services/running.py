@@ -11,6 +11,7 @@ from zyre.errors import NodeStopped, UsageError
 from zyre.services.bell import Bell
 from zyre.services.custom_protocol import CustomServices, Exchange
 from zyre.services.group_limit import GroupLimit
+from zyre.services.meeting.pairing_hint import PairingHint
 from zyre.services.runner import Runner
 from zyre.services.runtime import ServiceNode, runtime_of, service_of
 from zyre.services.service import Service
@@ -33,7 +34,7 @@ class _Services:
         """Held while a service starts or stops, so that no thread leaves a group while another one is starting a
         service in it."""
         self.running: list[_Started] = []
-        self.machine = CustomServices(node.uuid, self.host.unadjusted_time)
+        self.machine = CustomServices(node.uuid, self.host.unadjusted_time, hint=PairingHint(node, CustomServices.kind))
         self.limit = self.machine.limit = GroupLimit(node, "zyre.services.start")
         self.runner = Runner(self.host, self.machine, self._after)
         runtime_of(node).last_messages.add(self.runner.send_rest)
@@ -160,11 +161,11 @@ def start[S: Service](node: ServiceNode, service: S, group: str, *, open: bool =
     services.refuse_in_use("start")
     services.limit.require_now(group)
     with services.guard, services.runner.use() as machine:
-        exchange = machine.start(service, group, services.host.unadjusted_time())
+        exchange = machine.start(service, group, services.host.unadjusted_time(), is_open=open)
         running = Running(services, service, exchange)
         services.running.append(running._started)
         if open:
-            open_item(services.host, machine.kind, exchange.key)
-        services.host.join(group, _USER, (machine.kind, exchange.key if open else group))
-        services.runner.other_versions.watch(group, f"the service {exchange.name!r} of {group!r}")
+            open_item(services.host, machine.kind, exchange.item)
+        services.host.join(group, _USER, (machine.kind, exchange.item))
+        services.runner.other_versions.watch(group, exchange.subject)
     return running

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from zyre.core.host import Host
     from zyre.roster import Peer
 
-__all__ = ["PairingHint", "omit_pairing_hints", "is_unpaired", "unpaired_nodes"]
+__all__ = ["PairingHint", "is_unpaired", "omit_pairing_hints", "unpaired_nodes"]
 
 #: Seconds for which paired members may still appear and reply, after data was opened or a stranger has entered.
 _HINT_DELAY: Final = 2.0
@@ -80,6 +80,14 @@ class PairingHint:
         if self.due_at == NEVER and not self._is_given:
             self.lonely, self.due_at = dict(lonely), now + _HINT_DELAY
 
+    def give_if_alone(self, subject: str) -> None:
+        """Give the hint about a service of the whole node, if all other nodes are strangers. A program that has opened
+        an item expects strangers, and gets no hint."""
+        host = self._host
+        others = (peer for peer in host.roster.nodes if peer.extensions)
+        if not host.machine.trust.opened and all(is_unpaired(host, peer) and not peer.paired_for for peer in others):
+            self._warn("", subject)
+
     def check(self) -> None:
         self.due_at = NEVER
         for name, subject in self.lonely.copy().items():
@@ -87,7 +95,11 @@ class PairingHint:
 
     def _give(self, name: str, subject: str) -> None:
         is_early = self._host.unadjusted_time() < self._host.started_at + DISCOVERY_PERIOD
-        if not self._has_met_stranger or self._is_given or self._settings.is_omitted or is_early:
+        if self._has_met_stranger and not is_early:
+            self._warn(name, subject)
+
+    def _warn(self, name: str, subject: str) -> None:
+        if self._is_given or self._settings.is_omitted:
             return
         if advice := pairing_advice(unpaired_nodes(self._host, self._kind, name)):
             self._is_given = True
