@@ -51,7 +51,9 @@ VIEWS = {
 
 def test_each_service_that_answers_by_itself_is_checked(monkeypatch):
     services = set()
-    monkeypatch.setattr(on_demand.OnDemand, "__init__", lambda self, node, service, start: services.add(service))
+    monkeypatch.setattr(
+        on_demand.OnDemand, "__init__", lambda self, node, service, start, **options: services.add(service)
+    )
     zyre.Node(port=0)
     assert services == VIEWS.keys()
 
@@ -72,7 +74,10 @@ def test_a_view_shows_a_peer_no_more_than_it_may_see(service, asker, may_see, po
     keys = {} if asker == "stranger" else dict(memberships(tmp_path))
 
     def node(name, *groups):
-        return zyre.Node(name, port=port, interface="lo", groups=groups, membership=keys.get(name))
+        if name == "stranger":  # it gets an answer only because all nodes are open
+            monkeypatch.setenv("ZYRE_PAIRINGS", str(tmp_path / name))
+        options = {"membership": keys[name]} if keys else {"open": True}
+        return zyre.Node(name, port=port, interface="lo", groups=groups, **options)
 
     with node("payroll", "STAFF") as payroll, node("office") as office:
         office.group("STAFF").wait_for(1, PATIENCE)

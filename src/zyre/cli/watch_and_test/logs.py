@@ -25,7 +25,7 @@ from zyre.logs.levels import level_number
 from zyre.logs.merging import ClockOff, Entry, Line, Missing, Private
 from zyre.logs.sender import LOWERED
 from zyre.peer_versions import upgrade_notice
-from zyre.services.meeting.pairing_hint import unpaired_nodes
+from zyre.services.meeting.pairing_hint import is_unpaired
 from zyre.services.runtime import runtime_of
 from zyre.services.trust import pairing_advice
 from zyre.support.event_json import json_line, timestamp
@@ -102,6 +102,7 @@ def logs(
     ^  marks a line that came too late, and belongs further up
 
     The nodes apply the filters, and send lines only while such a command runs. Runs until Ctrl-C, --count or --for.
+    Exit code 1 if it has then found only unpaired nodes.
     """
     output = make_output(as_json)
     printer = _JsonPrinter() if as_json else _Printer()
@@ -113,7 +114,17 @@ def logs(
         with view:
             asked = ", ".join(wanted) or "all nodes"
             output.hint(f"{node.name} asks {asked} for log lines; press Ctrl-C to stop")
-            printed = _print_all(node, view, wanted, printer, output, count, deadline_after(seconds), bool(level))
+            printed = _print_all(
+                node,
+                view,
+                wanted,
+                printer,
+                output,
+                count,
+                deadline_after(seconds),
+                has_level=bool(level),
+                follows=not no_follow,
+            )
         _explain(node, view, wanted, printed, count, is_over=no_follow)
 
 
@@ -125,7 +136,9 @@ def _print_all(
     output: Output,
     count: int | None,
     deadline: float | None,
+    *,
     has_level: bool,
+    follows: bool,
 ) -> int:
     """Print entries until the view ends, and return how many lines there were."""
     printed = 0
@@ -137,10 +150,11 @@ def _print_all(
             break
         if view.is_gathered and not is_asked:
             is_asked = True
-            if not view.answered:
-                output.hint(f"{_why_no_answer(node, view, wanted)}; waiting")
-            elif notice := _about_left_out(node, wanted):
+            # If no node answers a view that does not follow, its error names the nodes.
+            if (follows or view.answered) and (notice := _about_left_out(node, wanted)):
                 warn(f"zyre: {notice}")
+            elif not view.answered:
+                output.hint(f"{_why_no_answer(node, view, wanted)}; waiting")
         if now > levels_end:
             levels_end = math.inf
             output.hint("the nodes log at their own levels again; to lower them for 10 more minutes, start again")
@@ -179,18 +193,27 @@ def _explain(
         if view.answered:
             raise NoResult("no line of the nodes passes these filters")
         raise NoResult(_why_no_answer(node, view, wanted))
+    if not printed and _are_all_unpaired(node, wanted):
+        raise NoResult(_why_no_answer(node, view, wanted))
     if count is not None and printed < count:
         raise NoResult(f"only {printed} of {count} lines came")
 
 
+def _wanted_peers(node: zyre.Node, wanted: Sequence[str]) -> list[zyre.Peer]:
+    patterns = [pattern.casefold() for pattern in wanted] or ["*"]
+    return [peer for peer in node.peers.nodes if matches(peer.name.casefold(), patterns)]
+
+
+def _are_all_unpaired(node: zyre.Node, wanted: Sequence[str]) -> bool:
+    peers = [peer for peer in _wanted_peers(node, wanted) if peer.extensions]
+    return bool(peers) and all(is_unpaired(runtime_of(node).host, peer) for peer in peers)
+
+
 def _about_left_out(node: zyre.Node, wanted: Sequence[str]) -> str:
     """Name the wanted nodes that cannot show their lines, because they must be upgraded or paired."""
-    patterns = [pattern.casefold() for pattern in wanted] or ["*"]
-    others, unpaired = (
-        [peer for peer in peers if matches(peer.name.casefold(), patterns)]
-        for peers in (node.peers.nodes, unpaired_nodes(runtime_of(node).host))
-    )
-    return "; ".join(filter(None, (upgrade_notice(others), pairing_advice(unpaired))))
+    peers = _wanted_peers(node, wanted)
+    unpaired = (peer for peer in peers if is_unpaired(runtime_of(node).host, peer))
+    return "; ".join(filter(None, (upgrade_notice(peers), pairing_advice(unpaired))))
 
 
 def _why_no_answer(node: zyre.Node, view: zyre.logs.View, wanted: Sequence[str]) -> str:
