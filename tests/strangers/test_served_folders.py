@@ -24,7 +24,7 @@ PUBLIC = {
 }
 LOCKED = ["grades.csv", "answers.js", "js/other.js", "lib/notes.txt", "other.html", "old/index.html", "zyre-kit.js"]
 APP = '<meta name="zyre" content="GAME" data-base="/game/"><script type="module" src="/game/assets/a.js"></script>'
-HTML = {"Accept": "text/html"}
+HTML = {"Accept": "text/html", "User-Agent": "Mozilla/5.0"}
 
 
 def write(folder, files):
