@@ -12,6 +12,7 @@ import pytest
 
 from tests.private.conftest import at  # noqa: F401  # a fixture
 from tests.private.test_computers import private_alone
+from tests.support.pairing import pair, pairings_in
 from tests.support.patience import PATIENCE
 
 pytestmark = [pytest.mark.slow, pytest.mark.lan]
@@ -78,16 +79,18 @@ def captured(tap):
     return b"".join(packets)
 
 
-@pytest.mark.parametrize("protection", ["none", "ZYRE_SECRET", "zyre private"])
-def test_a_program_is_encrypted_without_a_change(made, start, at, protection):  # noqa: F811
+@pytest.mark.parametrize("protection", ["none", "ZYRE_SECRET", "zyre private", "zyre pair"])
+def test_a_program_is_encrypted_without_a_change(made, start, at, tmp_path, protection):  # noqa: F811
     at("open")
     variables = {"ZYRE_SECRET": "correct horse battery staple"} if protection == "ZYRE_SECRET" else {}
     if protection == "zyre private":
         private_alone(at, "desk")
+    if protection == "zyre pair":
+        pair(pairings_in(tmp_path / "ann"), pairings_in(tmp_path / "ben"))
     hosts = made.host("ann", "lan"), made.host("ben", "lan")
     with socket.socket(socket.AF_PACKET, socket.SOCK_RAW) as tap:
         tap.bind((hosts[0].cables[0].plug, ALL_PROTOCOLS))
-        meet_and_talk(*(start(host, **variables) for host in hosts))
+        meet_and_talk(*(start(host, ZYRE_PAIRINGS=str(tmp_path / host.name), **variables) for host in hosts))
         traffic = captured(tap)
     assert traffic
     assert (b"swordfish" in traffic) == (protection == "none")

@@ -2,6 +2,7 @@
 
 import errno
 import itertools
+import json
 import os
 import random
 import re
@@ -12,6 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from functools import cache
 from types import SimpleNamespace
+from unittest.mock import ANY
 
 import pytest
 
@@ -52,7 +54,7 @@ def meet(one, other):
         receiver.learn(sender.keys.public, sender.introduction)
     for receiver, sender in ((one, other), (other, one)):
         if sender.has_other_list(receiver.keys.public, receiver.introduction):
-            receiver.take_list(sender.keys.public, sender.shared_list)
+            receiver.take_list(sender.keys.public, sender.list_for(receiver.keys.public))
 
 
 def remove(at, other):
@@ -132,6 +134,25 @@ def test_a_removal_also_ends_what_the_thief_has_added_at_a_computer_that_did_not
     assert knows(pi, thief)
     meet(desk, pi)
     assert names(desk) == names(pi) == ["desk", "pi"]
+
+
+def test_a_removed_computer_learns_only_of_its_removal_and_keeps_its_friends(at):
+    desk, laptop, pi, shed, bob = at("desk", "laptop", "pi", "shed", "bob")
+    pair(desk, pi)
+    pair(desk, laptop)
+    pair(laptop, bob, ["photos"])
+    remove(desk, laptop)
+    pair(desk, shed)
+    notice = desk.list_for(laptop.keys.public)
+    assert json.loads(notice) == {"vouchers": [], "removals": {laptop.keys.public: ANY}, "names": {}}
+    assert desk.list_for(bob.keys.public) == b""
+    meet(desk, laptop)
+    assert names(laptop) == ["bob", "laptop"]
+    pair(pi, laptop)  # pi has not heard of the removal
+    laptop.take_list(desk.keys.public, notice)
+    meet(desk, laptop)
+    assert names(desk) == ["desk", "laptop", "pi", "shed"]
+    assert names(laptop) == ["bob", "desk", "laptop", "pi", "shed"]
 
 
 def test_computers_that_have_removed_each_other_can_pair_again(at):

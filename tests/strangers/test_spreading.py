@@ -1,5 +1,8 @@
 """Running nodes pass additions and removals on to the user's other computers."""
 
+import pytest
+
+import zyre
 from tests.support.computers import meet
 from tests.support.nodes import until
 from zyre.wire.services import MARK, PAIRINGS
@@ -34,6 +37,23 @@ def test_a_removal_reaches_running_programs_and_a_computer_that_was_off(home, co
     until(lambda: lost.uuid in on_shed.peers and not is_paired(on_shed, lost))
     pi.pair(laptop)
     until(lambda: is_paired(on_shed, lost))
+
+
+@pytest.mark.parametrize("is_running", [False, True])
+def test_the_call_of_a_removed_computer_names_the_remedy(home, computer, is_running):
+    home.pair(laptop := computer())
+    server = home.node("server")
+    server.function(name="add")(lambda x, y: x + y)
+    if is_running:
+        meet(server, laptop.node("running"))
+    remove(home, laptop)
+    caller = laptop.node("caller")
+    until(lambda: server.uuid in caller.peers and not is_paired(caller, server))
+    with pytest.raises(zyre.NotPaired, match="zyre pair"):
+        caller.call("add", 1, y=2)
+    laptop.pair(home)
+    until(lambda: is_paired(caller, server) and is_paired(server, caller))
+    assert caller.call("add", 1, y=2) == 3
 
 
 def test_an_open_node_takes_no_list_from_a_friend(home, computer):

@@ -154,6 +154,18 @@ class OwnComputers:
         removal = Removal(max(voucher.generation for voucher in for_it), kept)
         return replace(self, removals={**self.removals, key: removal})._reachable(lambda voucher: True)
 
+    def notice_for(self, key: str) -> OwnComputers:
+        """The list that tells a removed computer of its removal, and of nothing else."""
+        return OwnComputers(self.me, removals={key: self.removals[key]})
+
+    def after_own_removal(self) -> OwnComputers:
+        """Drop all other members if they have removed this computer. It then reports them as not paired, instead of
+        waiting for services that they hide from it."""
+        key = self.me.key
+        if key not in self.removals or any(one.computer.key == key and self._admits(one) for one in self.vouchers):
+            return self
+        return replace(self, vouchers=frozenset())._reachable(lambda voucher: True)
+
     def voucher_for(self, computer: Computer, other: OwnComputers) -> Voucher:
         """An unsigned voucher that no removal in this list or in ``other`` cancels."""
         removals = (one.removals.get(computer.key) for one in (self, other))

@@ -28,7 +28,7 @@ def with_refusal(node: zyre.Node, sentence: str) -> str:
     why = why_absent(statistics.violations)
     if not why and statistics.pending and not node.peers:
         why = "a known node does not answer: `zyre doctor` finds out why"
-    return f"{sentence}; {why}" if why else sentence
+    return sentence if why in sentence else f"{sentence}; {why}"
 
 
 @contextmanager

@@ -112,8 +112,8 @@ async def show_and_wait[T](
 def _show(code: str, address: str, tcp: int, output: Output, command: str) -> None:
     lines = (
         f"code: {code}",
-        f"on the other machine, run '{command}' and enter the code; if it does not "
-        f"find this machine, run '{command} --host {address}:{tcp}'",
+        f"On the other computer, run '{command}' and type this code.",
+        f"If it finds no invitation, run '{command} --host {address}:{tcp}'.",
     )
     output.result("invitation", safe_join(lines), code=code, host=f"{address}:{tcp}")
 

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Iterable
 
 import click
 
 import zyre
+from zyre.cli.common.line_wrapping import fit
 from zyre.cli.common.options import json_option
 from zyre.cli.common.output import Output, make_output
 from zyre.cli.common.terminal import warn
@@ -152,7 +154,7 @@ def list_computers(output: Output, interface: str | None, port: int) -> None:
     pairings.writable_folder()  # raises if the key exists only in this process
     online = _meet_computers(interface, port) if len(pairings.grants) > 1 else set()
     if pairings.problem:
-        warn(f"zyre: {pairings.problem}")
+        warn(fit(f"zyre: {pairings.problem}", sys.stderr))
     own_key = pairings.keys.public
     names = {own_key: default_name()} if pairings.stored is None else pairings.stored.names()
     width = max(map(len, names.values()))

@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 import zyre
+from zyre.cli.common.line_wrapping import fit
 from zyre.cli.common.output import Output
 from zyre.cli.common.terminal import warn
 from zyre.cli.security_and_network.invite_and_enroll import show_and_wait
@@ -94,7 +95,7 @@ class Dialogue:
             except (EnrolmentFailed, zyre.InvalidConfig, zyre.NetworkError) as error:
                 if not sys.stdin.isatty():
                     raise
-                warn(f"zyre: {error}")
+                warn(fit(f"zyre: {error}", sys.stderr))
         return await asyncio.Future[Paired]()
 
 

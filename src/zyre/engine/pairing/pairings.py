@@ -102,7 +102,7 @@ class Pairings:
             remedy = "Restart this program" if is_new_key else _PAIR_AGAIN
             stored, self._list_problem = None, f"the pairings in {folder.path} belong to another key. {remedy}"
         if stored is not None and self._unsaved is not None:
-            stored = stored.with_own(stored.own.merged(self._unsaved, lambda voucher: True))
+            stored = stored.with_own(stored.own.merged(self._unsaved, lambda voucher: True).after_own_removal())
         self._use(stored)
         self._state = state
 
@@ -147,8 +147,17 @@ class Pairings:
         return key != self.keys.public and self.grants.get(key) == PAIRED
 
     def has_other_list(self, key: str, introduction: str) -> bool:
-        """Whether an introduction comes from another computer of this user, whose list differs from ours."""
-        return self.is_other_own(key) and introduction.partition(" ")[0] != self._digest_for(key)
+        """Whether an introduction comes from another computer of this user whose list differs from ours, or from one
+        that was removed."""
+        if not self.is_other_own(key):
+            return bool(self.list_for(key))
+        return introduction.partition(" ")[0] != self._digest_for(key)
+
+    def list_for(self, key: str) -> bytes:
+        """What the computer with this key may learn of the list: all of it, only its own removal, or nothing."""
+        if (stored := self.stored) is not None and key in stored.own.removals and key not in self.grants:
+            return stored.own.notice_for(key).encode()
+        return self.shared_list if self.is_other_own(key) else b""
 
     # -- changes by the user's commands ----------------------------------------------------------------------------
 
@@ -215,7 +224,7 @@ class Pairings:
         def edit(stored: PairingList | None) -> PairingList | None:
             if stored is None:
                 return None
-            merged = stored.own.merged(other, is_genuine)
+            merged = stored.own.merged(other, is_genuine).after_own_removal()
             return stored.with_own(merged) if counts(stored.own, merged) else stored
 
         try:

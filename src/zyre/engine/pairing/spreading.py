@@ -1,7 +1,9 @@
 """Keeps the list of own computers the same on all of them.
 
 A node sends its whole list when it has changed, and when another computer shows an older or different one.
-Otherwise it sends nothing. Specified in docs/reference/protocol/wire-pairing-lists.md.
+A removed computer that still connects as a paired one gets only its removal. Otherwise a node sends nothing.
+
+Specified in docs/reference/protocol/wire-pairing-lists.md.
 """
 
 from __future__ import annotations
@@ -44,8 +46,8 @@ class Spreading:
         self._is_blocked = False
 
     def send_soon(self, keys: Iterable[str]) -> None:
-        """Send the list to those of these computers that are the user's. This never waits."""
-        if due := set(filter(self._pairings.is_other_own, keys)):
+        """Send the list to those of these computers that may learn something of it. This never waits."""
+        if due := set(filter(self._pairings.list_for, keys)):
             with self._lock:
                 was_idle = not self._due
                 self._due |= due
@@ -54,9 +56,9 @@ class Spreading:
 
     def _send(self) -> None:
         with suppress(NodeStopped, NodeNotStarted):
-            if receivers := self._host.ask(self._take_receivers):
-                message = MARK + bytes((PAIRINGS,)), self._pairings.shared_list
-                self._is_blocked |= bool(self._host.sending.tell(receivers, message))
+            for key, receivers in self._host.ask(self._take_receivers).items():
+                if receivers and (text := self._pairings.list_for(key)):
+                    self._is_blocked |= bool(self._host.sending.tell(receivers, (MARK + bytes((PAIRINGS,)), text)))
 
     def retry(self) -> None:
         """Send the list again if a peer's queue was full. A removal must not be lost."""
@@ -64,15 +66,15 @@ class Spreading:
             self._is_blocked = False
             self.send_soon(self._pairings.grants)
 
-    def _take_receivers(self, machine: NodeMachine) -> list[PeerId]:
+    def _take_receivers(self, machine: NodeMachine) -> dict[str, list[PeerId]]:
         with self._lock:
             due, self._due = self._due, set()
-        nodes: dict[str, list[PeerId]] = {key: [] for key in due if self._pairings.is_other_own(key)}
+        nodes: dict[str, list[PeerId]] = {key: [] for key in due}
         for record in machine.directory:
             if record.state is READY and "services" in record.extensions and record.endpoint.public_key in nodes:
                 nodes[record.endpoint.public_key].append(record.peer)
         choose = random.SystemRandom().sample  # leaves the program's random numbers alone
-        return [peer for peers in nodes.values() for peer in choose(peers, min(len(peers), _RECEIVERS))]
+        return {key: choose(peers, min(len(peers), _RECEIVERS)) for key, peers in nodes.items()}
 
     def receive(self, peer: PeerId, frames: Sequence[bytes]) -> None:
         """Take a peer's message. The caller holds the node's lock."""
