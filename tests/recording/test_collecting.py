@@ -179,19 +179,23 @@ def test_the_state_comes_first_and_the_next_seconds_are_included(path):
 @pytest.mark.parametrize(
     ("options", "texts"),
     [
-        ({}, ["shout of asking"]),
+        ({"open": True}, ["shout of asking"]),
+        ({}, ["shout of asking", "whisper of asking"]),
         pytest.param(
             {"secret": "open sesame, and five more words"},
             ["shout of asking", "whisper of asking"],
             marks=pytest.mark.slow,
         ),
     ],
-    ids=["open", "secured"],
+    ids=["stranger", "paired", "secured"],
 )
-def test_private_nodes_and_whispers_keep_their_text(path, options, texts):
+def test_private_nodes_and_whispers_keep_their_text(path, options, texts, monkeypatch):
     options |= {"port": unused_port(), "interface": "lo", "groups": ["G"]}
+    asking = zyre.Node("asking", **options)
+    if "open" in options:
+        monkeypatch.setenv("ZYRE_PAIRINGS", str(path.with_name("pairings")))
     with (
-        zyre.Node("asking", **options) as asking,
+        asking,
         zyre.Node("bob", **options) as bob,
         zyre.Node("shy", private=True, **options) as shy,
         zyre.Node("off", config=zyre.NodeConfig(flight_recorder=False), **options) as off,

@@ -257,6 +257,25 @@ def test_a_removed_computer_gets_no_further_writes(computer):
     assert (sorted(mine), sorted(other)) == (["after", "before"], ["before", "forged"])
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("kind", [State, Log, Document])
+def test_a_large_cluster_keeps_strangers_out_and_serves_a_friend_in_a_small_group(lan, caplog, kind):
+    config = zyre.NodeConfig(limits=zyre.Limits(mesh=8))
+    nodes = [lan.node(f"n{number}", config=config) for number in range(12)]
+    eve, bob = lan.node("eve", paired=False, open=True), lan.node("bob", paired_for=[OTHER])
+    heard = overhear(lan, eve)
+    kind(nodes[0], "for all", open=True)
+    ours, hers = [kind(node, NAME) for node in nodes], kind(eve, NAME)
+    lan.run_for(15)
+    assert not passes(lan, ours[0], hers, "my secret")
+    assert all(one.has("my secret") for one in ours)
+    assert not passes(lan, hers, ours[0], "forged")
+    assert b"my secret" not in heard
+    is_small = kind is not Document  # the group of a document is the whole cluster
+    assert passes(lan, kind(nodes[0], OTHER), kind(bob, OTHER), "hello") == is_small
+    assert is_small or f"{OTHER!r} is not shared with bob" in caplog.text
+
+
 def test_a_short_reader_gets_the_hint(lan, caplog):
     lan.node("server", paired=False)
     ada = lan.node("ada")

@@ -19,6 +19,7 @@ def crowd(count=1000):
             "introduced",
             frozenset(["services"]),
             "on demand",
+            paired=True,
         )
         for number in range(count)
     ]

@@ -166,7 +166,7 @@ def test_a_refused_node_is_explained_while_others_are_awaited(make_node, place):
     with Command("top", *place, "--json") as command:
         error = command.process.stderr
         assert select.select([error], [], [], PATIENCE)[0]
-        assert b"was refused: It requires encryption" in error.readline()
+        assert b"was refused: It is private or secured" in error.readline()
 
 
 @pytest.mark.full
@@ -174,4 +174,4 @@ def test_a_refused_node_is_explained(make_node, place):  # noqa: F811
     make_node("secured", secret="a long secret of this cluster")
     code, _, error = run("top", *place, "--count", round(tolerance(1.5)))
     assert code == 1
-    assert "was refused: It requires encryption" in error
+    assert "was refused: It is private or secured" in error
