@@ -3,16 +3,15 @@
 import pytest
 
 from zyre.core.driver import Driver
-from zyre.core.peers.groups import Groups
 from zyre.sim import CheckFailed, World, all_checkers
 from zyre.sim.checks.protocol_checker import DeadPeers
 
 
-def test_a_wrong_group_counter_is_detected(monkeypatch):
+def test_a_wrong_group_counter_is_detected():
     world = World(seed=1, checkers=all_checkers())
-    _, b = (world.node(name, groups=["G"]) for name in "ab")
+    a, b = (world.node(name, groups=["G"]) for name in "ab")
     world.run_for(2)
-    monkeypatch.setattr(Groups, "_increment_status", lambda groups: None)
+    b.machine.views.of(b.machine.directory.by_id[a.uuid]).status += 1
     b.join("H")
     with pytest.raises(CheckFailed, match=r"no violations between our own nodes: a has counted .*status_wrong"):
         world.run_for(2)

@@ -151,13 +151,14 @@ def test_one_known_node_leads_to_all_others_and_may_leave_then():
     lan.run_until(lambda: all(len(node.peers) == 4 for node in (*others, late)), within=5.0)
 
 
-def test_an_endpoint_that_is_too_long_with_its_key_is_left_out(made):
+def test_an_endpoint_that_is_too_long_with_its_key_is_left_out():
     """Regression test: the answer could not be encoded, and the node ended."""
-    far = Foreign(made, 4)
-    made.machine.connect(Endpoint.parse(f"tcp://{'h' * 230}:5670").with_key(PUBLIC), far.id, made.now)
-    far.hello(headers=HEADERS)
-    assert made.state(far.id) is PeerState.READY
-    peer = dialled(made)
+    made = Rig(extensions=["introduce"], port=0, public_key=PUBLIC)
+    far, peer = Foreign(made, 4), Foreign(made, 1)
+    for one, endpoint in ((far, f"tcp://{'h' * 230}:5670"), (peer, peer.endpoint)):
+        made.machine.connect(Endpoint.parse(endpoint).with_key(PUBLIC), one.id, made.now)
+        one.hello(headers={**HEADERS, "X-PUBLICKEY": PUBLIC})
+        assert made.state(one.id) is PeerState.READY
     made.effects()
     peer.send(introductions.ASK)
     (answer,) = made.sent(peer)

@@ -167,14 +167,14 @@ def test_a_node_with_half_of_its_neighbours_silent_starts_again_once_a_minute(ri
 def test_a_plain_peer_is_pinged_and_introduced_at_intervals(rig, peer, message_id, interval):
     rig.ready(2)
     for later, messages in ((0.0, 1), (interval - 0.5, 0), (interval, 1)):
-        rig.outsiders.poll(rig.now + later)
+        rig.outsiders.poll(rig.now + later, has_rare_beacons=False)
         assert len(rig.told(message_id)) == messages
 
 
 def test_only_endpoints_that_a_neighbour_can_use_are_introduced(rig, peer):
     plain = rig.ready(2)
     rig.ready(3, endpoint="tcp://127.0.0.1:5")
-    rig.outsiders.poll(rig.now)
+    rig.outsiders.poll(rig.now, has_rare_beacons=False)
     assert rig.told(OTHERS) == [Introduce([Introduced(plain.id.octets, plain.endpoint)])]
 
 
