@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 
+from tests.core.guests.test_routing import describe
 from tests.core.rig import LOCALITY, OWN, Foreign, Rig, names
 from zyre.core.circuits.effects import Reply
 from zyre.core.effects import HelloFrom, OpenLink, PairingsChanged, Redirected, Warn
@@ -11,7 +12,7 @@ from zyre.core.overlay.entry import entry_of
 from zyre.core.states import ABSENT, PENDING, READY
 from zyre.endpoint import Endpoint
 from zyre.security.grants import PAIRED, STRANGER, Grant
-from zyre.wire import roster, zre
+from zyre.wire import guests, roster, zre
 from zyre.wire.extensions import EXTENSION_HEADER
 from zyre.wire.incarnations import INCARNATION_HEADER, format_incarnation
 from zyre.wire.security.pairing import PAIRING_HEADER, decode_redirect
@@ -242,6 +243,28 @@ def test_a_listed_member_is_reached_only_by_its_key(rig):
     rig.run_for(1)
     rig.effects()
     assert (list(rig.links.values()), desk.record.paired) == ([desk.contact], True)
+
+
+@pytest.mark.parametrize("is_listed_first", [True, False])
+def test_a_stranger_cannot_speak_for_a_listed_member_as_its_guest(rig, is_listed_first):
+    desk, eve = Remote(rig, DESK), Remote(rig, NEIGHBOUR, 2)
+    eve.greet(encrypted=False)
+    if is_listed_first:
+        announce(rig, desk)
+    eve.whisper(*guests.encode(guests.Guests(1, guests.FIRST | guests.LAST, 1)), describe(desk.id))
+    if not is_listed_first:
+        announce(rig, desk)
+    rig.events()
+    eve.whisper(*guests.encode(guests.RelayedWhisper(desk.id.octets, OWN.octets)), b"forged")
+    assert rig.events() == []
+    assert rig.count("guest_refused") == 1 + is_listed_first
+
+
+def test_a_plain_stranger_cannot_declare_the_cluster_large(rig):
+    eve = Remote(rig, NEIGHBOUR)
+    eve.hello()
+    eve.send(roster.STATUS, bytes([roster.SPARSE]) + (300).to_bytes(4) + bytes(25))
+    assert not rig.machine.overlay.is_running
 
 
 def test_the_entry_of_an_unpaired_computer_is_listed_only_after_pairing(rig):

@@ -248,13 +248,17 @@ class Gateways(Component):
 
     def has_rights_of(self, record: PeerRecord, guest: GuestRecord) -> bool:
         """Whether a node has all rights of a guest. No other node may take the guest over, or send in its name."""
-        return self._directory.trust.admits(record) or (not guest.paired and guest.paired_for <= record.paired_for)
+        if self._directory.trust.admits(record):
+            return True
+        return not guest.paired and guest.paired_for <= record.paired_for and guest.peer not in self._directory.listed
 
     def _may_speak(self, record: PeerRecord, guest: PeerId, known: GuestRecord | None, state: GuestState) -> bool:
         """Whether to accept that a node represents a guest. The guest must not have the identity of a node. If another
         connected node also claims the guest, the claim with the later connection time wins."""
         if guest == self._identity or self._is_here(guest):
             return False
+        if guest in self._directory.listed and not self._directory.trust.admits(record):
+            return False  # its messages would count as those of a paired member that has no connection at the moment
         if known is None or known.peer.via == record.peer:
             return True
         if known.peer.via != self._identity and not self._is_here(known.peer.via):

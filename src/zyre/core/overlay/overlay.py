@@ -274,7 +274,7 @@ class Overlay(Part, LargeCluster):
 
     def _on_status(self, record: PeerRecord, frames: Sequence[bytes], now: float) -> None:
         flags, members = roster.decode_size(frames[1])
-        if record.peer in self._unpaired:
+        if record.overlay is None and not self._directory.trust.shares_roster(record):
             return
         self.connections.now = now
         if not self.is_running and self._is_able:
