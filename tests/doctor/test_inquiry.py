@@ -26,7 +26,7 @@ class Path:
     """The clock and the sockets of ann's inquiry. Only the addresses and endpoints in ``ways`` lead to bob."""
 
     def __init__(self, ways, secret, duration, proofs):
-        self.now, self.ways, self.duration, self.dialled, self.replies = 100.0, ways, duration, set(), []
+        self.now, self.ways, self.duration, self.dialled = 100.0, ways, duration, set()
         self.report = replace(BOB, uuid=UUID, security="secret" if secret else "")
         security = {"secured": bool(secret), "prove": prover(secret), "proofs": proofs, "is_open": False}
         self.bob = DiagnosisMachine(UUID, "bob", b"key", {}.get, lambda: self.report, None, **security)
@@ -48,20 +48,34 @@ class Path:
             raise BlockingIOError
         return self.bob.datagrams.pop()[0], (ADDRESS, 5670)
 
-    def send_multipart(self, frames, flags):
-        if self.dialled & self.ways:
-            self.replies.append([encode_json(self.bob.answer_stranger(read_json(frames[1]), self.now))])
-
-    def recv_multipart(self, flags):
-        if not self.replies:
-            raise zmq.Again
-        return self.replies.pop()
-
     def is_heard(self):
         return self.bob.tasks or "from bob" in self.ways
 
     def reach(self, endpoints):
         return {endpoint: "refuses" if f"no {endpoint}" in self.ways else "nothing" for endpoint in endpoints}
+
+
+class Dealer:
+    """A TCP connection of ann's inquiry."""
+
+    def __init__(self, path):
+        self._path, self._place, self._replies = path, "", []
+
+    def connect(self, place):
+        self._place = place
+        self._path.dialled.add(place)
+
+    def send_multipart(self, frames, flags):
+        if self._place in self._path.ways:
+            self._replies.append([encode_json(self._path.bob.answer_stranger(read_json(frames[1]), self._path.now))])
+
+    def recv_multipart(self, flags):
+        if not self._replies:
+            raise zmq.Again
+        return self._replies.pop()
+
+    def close(self, linger=None):
+        pass
 
 
 def prover(secret):
@@ -77,10 +91,10 @@ def examine(port, monkeypatch):
         path = Path(ways, other, duration, None if other else proofs)
         if own:
             service.proofs = None
-        calls = ("select", "sendto", "recvfrom", "send_multipart", "recv_multipart")
-        system = Mock(connect=path.dialled.add, **{name: getattr(path, name) for name in calls})
+        calls = ("select", "sendto", "recvfrom")
+        system = Mock(**{name: getattr(path, name) for name in calls})
         system.configure_mock(monotonic=lambda: path.now, socket=lambda *_: system, DefaultSelector=lambda: system)
-        fakes = {"new_socket": system.socket, "reach": path.reach, "look_up": lambda name: ()}
+        fakes = {"new_socket": lambda kind: Dealer(path), "reach": path.reach, "look_up": lambda name: ()}
         for name, fake in (fakes | dict.fromkeys(("time", "socket", "selectors"), system)).items():
             monkeypatch.setattr(inquiry, name, fake)
         monkeypatch.setattr("zyre.doctor.consultation.examine", lambda host, seconds: local)

@@ -77,18 +77,6 @@ def test_the_doctor_names_a_stranger_and_tells_it_nothing(own, stranger, questio
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("is_paired", [True, False])
-def test_two_computers_that_are_not_connected(is_paired, home, computer):
-    desk = computer()
-    if is_paired:
-        home.pair(desk)
-    ann, bob = home.node("ann", cluster="one"), desk.node("bob", cluster="another")
-    findings = ann.diagnose(0.5, peer=bob.endpoint).findings
-    assert ("other-cluster" if is_paired else "not-paired") in {one.code for one in findings}, findings
-    assert any("cluster 'another'" in one.sentence for one in findings) is is_paired
-
-
-@pytest.mark.slow
 def test_the_list_of_peers_shows_who_is_paired(own, stranger, friend, port):
     own("ann"), stranger("eve"), friend("bob", ["photos"])
     result = CliRunner().invoke(peers, ["--port", str(port), "--interface", "lo", "--wait", "1", "--json"])

@@ -178,8 +178,10 @@ class Inquiry:
                 next_at = now + _RETRANSMIT_INTERVAL
                 self._ask(has_time=now > began + _TCP_DELAY)
             ready_keys(self._selector, 0.05)
-            before = self.theirs
+            before, proven = self.theirs, len(self._proofs)
             self._collect()
+            if len(self._proofs) > proven:
+                next_at = now  # the proof has cost a round trip, so don't also wait for the next retransmission
             if before is None and self.theirs is not None:
                 self._service.station.begin(Examination(self._id, 0, self.mine, self.theirs), self._seconds, self._keep)
                 deadline = time.monotonic() + self._seconds + _RESULT_TIMEOUT

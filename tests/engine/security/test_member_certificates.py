@@ -137,8 +137,8 @@ def test_certificates_contain_permissions(nodes, lab):
 
 @pytest.mark.parametrize("mode", ["reliable", "durable"])
 def test_a_certificate_limits_confirmed_shouts_too(nodes, lab, mode, tmp_path):
-    one = nodes("one", groups=["lab-1", "secret"], store=tmp_path / "one")
-    guest = nodes("guest", membership=lab.member("guest", groups="lab-*"), store=tmp_path / "guest")
+    one = nodes("one", groups=["lab-1", "secret"], store=tmp_path / "one.db")
+    guest = nodes("guest", membership=lab.member("guest", groups="lab-*"), store=tmp_path / "guest.db")
     until(lambda: guest.peers_in("secret") and guest.peers_in("lab-1"))
     for group in ("secret", "lab-1"):
         guest.shout(group, "x", mode=mode)

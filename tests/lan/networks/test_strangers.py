@@ -10,11 +10,11 @@ from tests.support.pairing import pair, pairings_in
 pytestmark = [pytest.mark.slow, pytest.mark.lan]
 
 
-def start(network, layout):
+def start(network, layout, **variables):
     """Start nodes on computers that are not paired."""
     for computer in network.build(layout).lab.hosts.values():
         computer.environment["ZYRE_PAIRINGS"] = str(computer.home / "pairings")
-    return network.start_nodes()
+    return network.start_nodes(**variables)
 
 
 def pair_nodes(one, other):
@@ -27,6 +27,21 @@ def talk(one, other, *, paired):
     for sender, receiver in ((one, other), (other, one)):
         sender.ask(f"node.whisper({receiver.name!r}, '{paired}', mode='reliable')")
         wait_until(lambda receiver=receiver: str(paired) in receiver.whispers, "the message")
+
+
+def diagnose(node, peer, **variables):
+    records = map(json.loads, node.computer.zyre("doctor", "--json", peer, **variables).splitlines())
+    return {one["code"]: one for one in records if one["type"] == "finding"}
+
+
+def test_the_doctor_of_another_cluster_learns_its_name_only_after_pairing(network):
+    a, b, _ = start(network, "lan", ZYRE_CLUSTER="robots")
+    meet(a, b)
+    findings = diagnose(a, b.computer.address, ZYRE_CLUSTER="lab")
+    assert ("not-paired" in findings, "robots" in str(findings)) == (True, False), findings
+    pair_nodes(a, b)
+    talk(a, b, paired=True)
+    assert "robots" in diagnose(a, b.computer.address, ZYRE_CLUSTER="lab")["other-cluster"]["sentence"]
 
 
 @pytest.mark.parametrize("layout", ["isolated", "nat-alone"])
@@ -42,8 +57,8 @@ def test_a_computer_in_two_networks_joins_them_once_all_are_paired(network):
     pair_nodes(a, b)
     talk(a, b, paired=True)
     meet(b, c)
-    findings = [one for one in map(json.loads, a.computer.zyre("doctor", "--json", "C").splitlines()) if "code" in one]
-    assert any("zyre pair" in one["remedy"] for one in findings), findings
+    findings = diagnose(a, "C")
+    assert any("zyre pair" in one["remedy"] for one in findings.values()), findings
     assert c.sees == {"B"}
     pair_nodes(b, c)
     talk(a, c, paired=True)
