@@ -17,9 +17,9 @@ from zyre.files.values import Progress
 #: Code that lets ``zyre send`` wait for both members of the group.
 UNTIL_BOTH = """if True:
     import zyre.cli.files.send as command
-    def wait(node, *arguments, wait=command.discover_members):
+    def wait(node, *arguments, wait=command.discover_members, **options):
         while len(node.peers_in("LAB")) < 2:
-            wait(node, *arguments)
+            wait(node, *arguments, **options)
         return []
     command.discover_members = wait
 """

@@ -27,7 +27,10 @@ class OfflineNode:
         self._host = MagicMock(spawn=lambda job: job())
         self._host.sending.whisper_nowait = lambda peer, frames: site[peer].files.take(self.uuid, frames[1:])
         self._host.machine.counters = Mock(sent=0, received=0)
+        self._host.machine.directory.endpoint_of.return_value.is_paired_port = False
+        self._host.ask = lambda question: question(self._host.machine)
         self._node_runtime = Runtime(self._host, NodeConfig(), None, is_async=False)
+        self._node_runtime.made_calls = Mock(offer=lambda name, function, **_: setattr(self, "serve", function))
         self.files = Files(self)
         self.files.own_node.spawn, self.files.own_node.request = self.jobs.append, self.request
         site[self.uuid] = self
@@ -38,9 +41,6 @@ class OfflineNode:
 
     def _stand_in(self):
         return self
-
-    def service(self, name):
-        return lambda function: setattr(self, "serve", function)
 
     def request(self, peer, message, timeout=1.0):
         self.requests.append(message.do)

@@ -27,7 +27,7 @@ from zyre.services.runtime import runtime_of
 from zyre.wire.direct_stream import HEADER
 
 
-@pytest.fixture(params=[None, "a secret of this test"], ids=["open", "secured"])
+@pytest.fixture(params=[None, "a secret of this test"], ids=["paired", "secured"])
 def pair(request):
     with meeting("a", "b", secret=request.param) as (a, b):
         a.whisper("b", b"hello")  # the first message opens the direct link

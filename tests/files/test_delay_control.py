@@ -69,7 +69,7 @@ def test_a_single_piece_uses_the_whole_budget_unless_messages_would_wait(has_mes
 
 def test_missing_connections_are_opened_together_and_not_again_after_a_refusal(clock):
     jobs = []
-    connections = DataConnections(Mock(spawn=jobs.append, records_secrets=False), "transfer")
+    connections = DataConnections(Mock(spawn=jobs.append, records_secrets=lambda peer: False), "transfer")
     connections._used[Mock()], connections._open = "a", Mock(side_effect=OSError)
     for _ in range(2):
         connections._open_more("a", Mock(connections=8))

@@ -16,6 +16,7 @@ from zyre.files.incoming import Incoming
 from zyre.files.partial import PartialFile
 from zyre.files.pieces import PIECE
 from zyre.files.receiving.status import Status
+from zyre.files.service import ServedFolder
 from zyre.files.source import Source
 from zyre.files.wire import ENDED, Message, decode_news
 
@@ -137,7 +138,8 @@ def test_only_receivers_learn_of_each_other_and_of_the_digests_of_sent_pieces(si
 
 
 def test_a_shared_folder_answers_members_of_its_group_with_up_to_a_mebibyte(a, b):
-    a.files.folders |= dict.fromkeys(("LAB", "OTHER"), lambda peer, message: (b"data",))
+    for group, is_member in {"LAB": True, "OTHER": False}.items():
+        a.files.folders[group] = ServedFolder({b.uuid: is_member}.get, lambda peer, message: (b"data",))
     assert b.request(a.uuid, Message("read", "LAB", length=MIB)) == (b"data",)
     assert b.request(a.uuid, Message("read", "OTHER"))[0] == ENDED
     with pytest.raises(ServiceError, match="at most 1048576 bytes"):

@@ -77,7 +77,7 @@ def test_only_members_of_the_group_can_read_a_folder(hall):
     stranger = hall.node("stranger")
     hall.until(lambda: stranger.peers)
     (peer,) = stranger.peers
-    members = Members(stranger, "photos", print, print)
+    members = Members(stranger, "photos", print, print, print)
     questions = ShareRequest("changes", "photos"), ShareRequest("small", "photos", digests=("unknown", digest))
     read = Message("read", members.group, content=digest, length=4)
     assert [members.request(peer.uuid, question, PATIENCE) for question in questions] == [(), ()]

@@ -5,6 +5,7 @@ import select
 import subprocess
 import sys
 from contextlib import contextmanager
+from functools import partial
 
 import click
 import pytest
@@ -15,6 +16,7 @@ from tests.share.hall import content, fill
 from tests.support.computers import meet
 from tests.support.nodes import PATIENCE, until
 from zyre.cli import cli
+from zyre.files import data_connection
 from zyre.files.pieces import PIECE
 from zyre.files.wire import ENDED, Message
 from zyre.share.own_node import GROUP
@@ -91,6 +93,12 @@ def test_an_open_folder_meets_an_open_node_and_opens_nothing_else(own, stranger,
     assert eve.peers[ann.uuid].groups == {GROUP + "photos"}
 
 
+def test_an_open_node_names_a_closed_one_that_does_not_share(own, stranger, folder, caplog):
+    own("ann", open=True).files.share(folder("ann"), "photos")
+    stranger("eve")
+    until(lambda: f"the folder 'photos' is not shared: {NOT_PAIRED}" in caplog.text)
+
+
 def test_a_running_folder_follows_a_pairing(home, computer, folder):
     desk = computer()
     ann, bob = home.node("ann"), desk.node("bob")
@@ -146,6 +154,14 @@ def test_a_stranger_s_offer_is_refused_and_reported_once(accept, own, stranger, 
     assert (ann.files.offers, content(inbox.folder), caplog.text.count(NOT_PAIRED)) == ((), {}, 1)
 
 
+def test_a_sender_learns_that_a_node_without_an_inbox_is_not_paired(own, stranger, letter):
+    ann, eve = own("ann"), stranger("eve")
+    ann.service("echo")(print)
+    meet(ann, eve)
+    transfer = eve.files.send("ann", letter, open=True)
+    assert (results_of(transfer), "run `zyre pair` on both" in transfer.reasons["ann"]) == ({"ann": "refused"}, True)
+
+
 def test_a_stranger_does_not_take_the_place_of_a_receiver_that_has_left(own, stranger, folder, letter):
     ann, archive, eve = own("ann"), own("archive"), stranger("archive")
     archive.files.receive(folder("archive"))
@@ -170,6 +186,23 @@ def test_receivers_swap_no_pieces_with_a_stranger(own, stranger, folder):
     assert eve.files.own_node.request(bob.uuid, Message("have", transfer.transfer), PATIENCE) == (b"[]",)
     with pytest.raises(zyre.ServiceError, match="no such transfer"):
         eve.files.own_node.request(bob.uuid, Message("relay", transfer.transfer), PATIENCE)
+
+
+@pytest.mark.parametrize("has_journal", [False, True])
+def test_files_between_paired_computers_are_encrypted(has_journal, friend, own, folder, tmp_path, monkeypatch):
+    """A journal would record the secrets of a data connection, so the files then stay in the node's own connection."""
+    handshakes = []
+    for kind in (data_connection.Offering, data_connection.SecuredOffering):
+        note = partial(lambda kind, *parties: handshakes.append(kind) or kind(*parties), kind)
+        monkeypatch.setattr(data_connection, kind.__name__, note)
+    ann = own("ann", journal=tmp_path / "journal" if has_journal else None)
+    bob = friend("bob", ["photos"])
+    film = {"film": os.urandom(16 * PIECE)}
+    ann.files.share(folder("ann", film), "photos")
+    copy = bob.files.share(folder("bob"), "photos")
+    until(lambda: (copy.path / "film").exists() and handshakes)
+    assert {kind.__name__ for kind in handshakes} == {"SecuredOffering"}
+    assert ann.files.own_node.records_secrets(bob.uuid) == has_journal
 
 
 # -- commands ---------------------------------------------------------------------------------------------------------
@@ -233,13 +266,25 @@ def test_a_script_sends_nothing_to_a_stranger(target, place, stranger, folder, l
 
 @pytest.mark.full
 @pytest.mark.skipif(not hasattr(os, "openpty"), reason="needs a pseudo-terminal")
-def test_two_strangers_at_terminals_are_both_asked(place, computer, folder, letter):
+def test_one_file_for_a_stranger_needs_a_yes_at_both_terminals(place, computer, folder, letter):
     inbox = folder("eve")
     with (
         at_terminal("send", letter, "eve", "--timeout", str(PATIENCE), *place) as ann,
         computer().logged_in(),
-        at_terminal("receive", "--name", "eve", "--into", inbox, *place) as eve,
+        at_terminal("receive", "--open", "--name", "eve", "--into", inbox, *place) as eve,
     ):
         ann(b"is not paired with this computer. Send anyway?", b"y\n")
         eve(b"not paired) sends letter", b"y\n")
         until(lambda: content(inbox) == {"letter": b"text"})
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(not hasattr(os, "openpty"), reason="needs a pseudo-terminal")
+def test_a_stranger_makes_no_question_appear(place, stranger, folder, letter):
+    eve = stranger("eve", open=True)
+    with at_terminal("receive", "--name", "ann", "--into", folder("ann"), *place) as ann:
+        ann(b"receives files", b"")
+        transfer = eve.files.send(eve.wait_for("ann", PATIENCE), letter)
+        assert results_of(transfer) == {"ann": "refused"}
+        assert "`zyre receive --open` there" in transfer.reasons["ann"]
+        ann(NOT_PAIRED.encode(), b"")

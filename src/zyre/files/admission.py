@@ -10,7 +10,7 @@ from zyre.services.trust import pairing_advice
 if TYPE_CHECKING:
     from zyre.roster import Peer
 
-__all__ = ["FILES_KIND", "Refusals", "computer_of"]
+__all__ = ["FILES_KIND", "Refusals", "computer_of", "only_for_paired"]
 
 #: The kind of item that a transfer is; see ``zyre.services.trust``. Its name is the group to which the files are sent,
 #: and is empty if they are sent to one peer.
@@ -24,6 +24,11 @@ _log = logging.getLogger("zyre")
 def computer_of(peer: Peer) -> str:
     """A peer's address without its port. It tells computers apart, but proves nothing."""
     return peer.address.rpartition(":")[0]
+
+
+def only_for_paired(receiver: str) -> str:
+    """The reason that a sender gets if the receiver with this name does not admit it."""
+    return f"{receiver} takes files only from paired computers; run `zyre pair` on both, or `zyre receive --open` there"
 
 
 class Refusals:

@@ -227,7 +227,7 @@ class DataServer:
             handshake.accept(bytes.fromhex(acceptance))
         except DecodeError, ValueError:
             return ()
-        if own_node.records_secrets or not self._acquire_slot():
+        if own_node.records_secrets(peer) or not self._acquire_slot():
             return ()
         listening = ExitStack()
         try:
@@ -455,7 +455,7 @@ class DataConnections:
         In the second case, a new connection is opened for later requests. That happens in the background, because the
         attempt takes seconds if a firewall drops the packets.
         """
-        if self._own_node.records_secrets or self._own_node.peers.get(peer) is None:
+        if self._own_node.records_secrets(peer) or self._own_node.peers.get(peer) is None:
             return None
         with self._guard:
             # Prefer the most recently used connection, because TCP falls back to slow start on one that has been idle.
@@ -487,7 +487,7 @@ class DataConnections:
                 with self._guard:
                     self._opening.remove(peer)
 
-        if self._own_node.records_secrets or not self._own_node.has_direct_link(peer):
+        if self._own_node.records_secrets(peer) or not self._own_node.has_direct_link(peer):
             return
         with self._guard:
             if self._is_closed or peer in self._opening or time.monotonic() < self._next_try.get(peer, 0.0) < math.inf:

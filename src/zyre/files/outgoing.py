@@ -15,8 +15,8 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 from typing import Final
 
-from zyre.errors import CallError, NodeStopped, NoSuchService, RequestTimeout
-from zyre.files.admission import computer_of
+from zyre.errors import CallError, NodeStopped, NoSuchService, NotPaired, RequestTimeout
+from zyre.files.admission import computer_of, only_for_paired
 from zyre.files.checksums import checksum, digest, without_zeros
 from zyre.files.own_node import OwnNode
 from zyre.files.pieces import PIECE, Digests, Pieces
@@ -80,6 +80,8 @@ class _Receiver:
     """Whether its node is known to understand offers of files."""
     ignores_offers: bool = False
     """Whether its program has ignored the offer so far, so that it probably receives no files."""
+    wants_pairing: bool = False
+    """Whether its node has refused the offer unread, because it is not paired with this one."""
     last_request_at: float = 0.0
     """Time of the receiver's last request."""
     offer_at: float = float("inf")
@@ -242,6 +244,8 @@ class Outgoing(Tracked):
             # offer the files again later.
             if receiver.last_request_at:
                 receiver.offer_at = time.monotonic() + _OFFER_RETRY_DELAY
+            elif receiver.wants_pairing:
+                self._end(receiver, "refused", only_for_paired(receiver.name))
             else:
                 remedy = "run 'zyre receive' there"
                 if self._own_node.is_in_site(receiver.peer) and not self._own_node.is_ours(receiver.peer):
@@ -257,7 +261,8 @@ class Outgoing(Tracked):
         """
         try:
             reply = self._own_node.request(receiver.peer, offer, _OFFER_TIMEOUT)
-        except NoSuchService:
+        except NoSuchService as error:
+            receiver.wants_pairing = isinstance(error, NotPaired)
             receiver.ignores_offers = not receiver.last_request_at
             self.wait(_RECEIVER_POLL_INTERVAL)
         except RequestTimeout:

@@ -215,14 +215,14 @@ class OwnNode:
             raise OSError("a simulated node has no ports")
         return listen_tcp(host.transport.listening_hosts(), peer_ports(host.transport.beacon_port))
 
-    @property
-    def records_secrets(self) -> bool:
-        """Whether this node must not use data connections, because it is secured and writes a journal.
+    def records_secrets(self, peer: PeerId) -> bool:
+        """Whether this node must not use data connections to a peer, because they are encrypted and it writes a
+        journal.
 
         The secrets for an encrypted data connection are exchanged in ordinary messages, which the journal would record.
         """
         host = runtime_of(self._node).host
-        return self.is_secured and isinstance(host, NodeHost) and host.has_journal
+        return isinstance(host, NodeHost) and host.has_journal and self.encrypts_to(peer)
 
     def parties(self, peer: PeerId) -> Parties:
         """Return the inputs for deriving the keys of a data connection: the uuids of both nodes, and an attempt number.
@@ -269,8 +269,8 @@ class OwnNode:
             pass
 
     def serve(self, function: Callable[[Request], Any]) -> None:
-        """Let ``function`` answer the requests of peers."""
-        self._node.service(SERVICE)(function)
+        """Let ``function`` answer the requests of all peers. It must check whether each is admitted."""
+        runtime_of(self._node).calls.offer(SERVICE, function, checks_callers=True)
 
     def spawn(self, job: Callable[[], object]) -> None:
         """Run ``job`` in a new thread, which does not keep the program from exiting."""

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple, Protocol, TypeAlias
 
 from zyre.config import require_positive
 from zyre.errors import CallError, InvalidConfig, NodeStopped, UsageError
-from zyre.files.admission import Refusals
+from zyre.files.admission import Refusals, only_for_paired
 from zyre.files.choosing import choose_receivers
 from zyre.files.data_connection import DataServer
 from zyre.files.incoming import Incoming
@@ -363,7 +363,7 @@ class Files:
             return ""
         if (sender := self.own_node.peers.get(offer.peer)) is not None:
             self._refusals.report(sender)
-        return f"{self.own_node.name} takes files only from paired computers; run `zyre pair` on both"
+        return only_for_paired(self.own_node.name)
 
     def _await_inbox(self) -> bool:
         return self._has_inbox.wait(max(0.0, self._began + _INBOX_TIMEOUT - time.monotonic()))

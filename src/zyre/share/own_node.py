@@ -20,6 +20,7 @@ from zyre.peer_versions import speaks_other_protocol
 from zyre.requests import outgoing_requests
 from zyre.services.circles import circles_of
 from zyre.services.group_limit import GroupLimit
+from zyre.services.meeting.pairing_hint import unpaired_nodes
 from zyre.services.runtime import runtime_of
 from zyre.services.sending import send_to
 from zyre.services.trust import open_item
@@ -46,7 +47,7 @@ _MAX_TIMEOUT_FACTOR: Final = 4
 
 class Members:
     """The interface to the other nodes that share a folder. All of them join one group. ``on_join`` is called with each
-    new member, ``on_stranger`` when a peer appears that is not admitted, and ``on_end`` when the node stops."""
+    new member, ``on_stranger`` when a peer appears that is not paired, and ``on_end`` when the node stops."""
 
     def __init__(
         self,
@@ -119,10 +120,9 @@ class Members:
         A stranger hides its folders from this node, unless they are open. So while this folder has no other member, any
         stranger may be the one for which the user waits.
         """
-        own_node, is_alone = self._node.files.own_node, not self.peers
-        here = self._node.peers.nodes if is_alone else self._node.peers.in_group(self.group)
-        for peer in here:
-            if peer.extensions and not own_node.admits(peer, _KIND, self.name):
+        members = {peer.uuid for peer in self.peers}
+        for peer in unpaired_nodes(runtime_of(self._node).host, _KIND, self.name):
+            if peer.uuid not in members and (not members or self.group in peer.groups):
                 self._refusals.report(peer)
 
     def request(self, peer: PeerId, request: ShareRequest, timeout: float, reach: bytes = b"") -> tuple[bytes, ...]:
@@ -192,9 +192,10 @@ class Members:
             is_member = isinstance(event, Join) and event.group == self.group
             if is_member or isinstance(event, Enter):
                 record = machine.directory.by_id.get(event.peer)
-                if record is not None and not machine.trust.admits(record, _KIND, self.name):
+                if record is not None and not record.paired:
                     self._on_stranger()
-                elif is_member and self._circles.admits(self.group, event.peer):
+                is_trusted = record is None or machine.trust.admits(record, _KIND, self.name)
+                if is_member and is_trusted and self._circles.admits(self.group, event.peer):
                     self._on_join(event.peer)
 
     def ended(self, defect: BaseException | None) -> None:

@@ -19,7 +19,7 @@ from zyre.cli.common.output import Output, counted, make_output
 from zyre.cli.common.progress import asking, follow, readable
 from zyre.cli.common.refused_nodes import refusals_reported
 from zyre.cli.common.sending import EVENT_DISCARD_INTERVAL, forget_events
-from zyre.cli.common.terminal import confirm, is_interactive, warn
+from zyre.cli.common.terminal import confirm, warn
 from zyre.cli.common.waiting import deadline_after
 from zyre.files.incoming import Incoming
 from zyre.files.values import Offer, Progress
@@ -45,7 +45,7 @@ _FINAL_OUTPUT_TIMEOUT: Final = 3.0
     help="Folder for the files.",
 )
 @click.option("--group", "groups", multiple=True, metavar="GROUP", help="Join this group; may be given several times.")
-@click.option("--yes", is_flag=True, help="Accept all files of paired computers without a question.")
+@click.option("--yes", is_flag=True, help="Accept all offers without a question.")
 @ending_options("transfers")
 @node_options
 def receive(
@@ -60,7 +60,7 @@ def receive(
     """Receive files that others send with 'zyre send', until Ctrl-C. Asks before each transfer, unless --yes is given.
 
     Nothing is overwritten: a file whose name is taken gets a number. An interrupted transfer continues when it is
-    repeated. A computer that is not paired can offer files only while this command asks at a terminal, or with --open.
+    repeated. Only paired computers can offer files, unless --open is given.
     """
     if as_json and not yes:
         raise click.UsageError("--json cannot ask questions: add --yes")
@@ -72,7 +72,7 @@ def receive(
     deadline = deadline_after(seconds)
     reports = _Reports(output, deadline, as_json=as_json)
     with reports, settings.node("receive", groups) as node, refusals_reported(node):
-        inbox = node.files.receive(folder, "always" if yes else partial(_ask, node), open=not yes and is_interactive())
+        inbox = node.files.receive(folder, "always" if yes else partial(_ask, node))
         output.hint(f"{node.name} receives files into {inbox.folder}; Ctrl-C ends it")
         while reports.received < (count or float("inf")):
             forget_events(node)
@@ -155,7 +155,7 @@ def while_it_runs(transfer: Iterable[Progress], deadline: float | None) -> Itera
 def _ask(node: zyre.Node, offer: Offer) -> bool:
     names, sender = ", ".join(offer.names), node.peers.get(offer.peer)
     who = offer.name
-    if sender is not None and not node.files.own_node.admits(sender):
+    if sender is not None and not (sender.paired or sender.paired_for):
         who += f" (at {sender.address}, not paired)"
     return ask(f"{who} sends {names}: {counted(offer.files, 'file')}, {readable(offer.size)}.")
 
