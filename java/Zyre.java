@@ -95,7 +95,7 @@ public final class Zyre implements AutoCloseable {
                 "patterns", patterns, "longest", MAX_VALUE_BYTES, "cluster", "", "port", 5670);
     }
 
-    /** Joins a secured cluster, with a key from {@code zyre keys device}. */
+    /** Uses a key from {@code zyre keys device}. Calls and states need one, unless the host is open. */
     public Zyre key(String key) {
         String[] parts = key.trim().split("\\.");
         require(parts.length == 2 && parts[0].matches("[0-9a-f]{32}"), "this is no key from 'zyre keys device'");

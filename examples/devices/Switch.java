@@ -1,4 +1,4 @@
-// A light switch: each line that you type toggles the bulb. Run "zyre devices" and a bulb, and then:
+// A light switch: each line that you type toggles the bulb. Run "zyre devices --open" and a bulb, and then:
 //     javac -d build java/Zyre.java examples/devices/Switch.java && java -cp build Switch
 
 import java.util.Scanner;

@@ -1,4 +1,4 @@
-"""A light bulb, for MicroPython. Switch it with: zyre state HOME set light true"""
+"""A light bulb, for MicroPython. Run "zyre devices --open", and switch it with: zyre state HOME set light true"""
 
 import zyre
 

@@ -24,12 +24,12 @@ BROKERS = pytest.mark.parametrize(("start", "bridge"), [(Broker, MqttBridge), (N
 
 
 @contextmanager
-def two_clusters(broker, bridge, west=None, **options):
+def two_clusters(broker, bridge, west=None, is_open=False, **options):
     """A lamp and a camera in clusters that meet only at the broker, and the node with the camera's bridge."""
     east, west = unused_port(), west or unused_port()
     with ExitStack() as stack:
         stack.callback(broker.stop)
-        lamp = stack.enter_context(zyre.Node("lamp", port=east, interface="lo", groups=["lab-1"]))
+        lamp = stack.enter_context(zyre.Node("lamp", port=east, interface="lo", groups=["lab-1"], open=is_open))
         camera = stack.enter_context(zyre.Node("camera", port=west, interface="lo", groups=["lab-1"]))
         gateway = stack.enter_context(zyre.Node("gateway", port=west, interface="lo"))
         expect(gateway, zyre.Enter, name="camera")
@@ -40,8 +40,22 @@ def two_clusters(broker, bridge, west=None, **options):
 
 
 @BROKERS
+def test_peers_behind_a_broker_are_strangers(start, bridge, tmp_path):
+    """Any client of the broker could claim their identities."""
+    with two_clusters(start(tmp_path), bridge) as (lamp, camera, _, _):
+        lamp.function(name="unlock")(lambda: "unlocked")
+        lamp.service("double", open=True)(lambda request: str(2 * int(request.text)))
+        lamp.set_header("room", "hall")
+        until(lambda: "room" in camera.peers["lamp"].headers)
+        assert (camera.peers["lamp"].paired, "X-FUNCTIONS" in camera.peers["lamp"].headers) == (False, False)
+        with pytest.raises(zyre.NotPaired):
+            camera.request("lamp", "unlock", "[]", timeout=PATIENCE)
+        assert camera.request("lamp", "double", "21", timeout=PATIENCE).text == "42"
+
+
+@BROKERS
 def test_whispers_and_requests_reach_peers_of_other_clusters(start, bridge, tmp_path):
-    with two_clusters(start(tmp_path), bridge) as (lamp, camera, gateway, _):
+    with two_clusters(start(tmp_path), bridge, is_open=True) as (lamp, camera, gateway, _):
         camera.whisper("lamp", "on", b"\0")
         event = expect(lamp, zyre.Whisper)
         assert (event.peer, event.name, event.content) == (camera.uuid, "camera", (b"on", b"\0"))

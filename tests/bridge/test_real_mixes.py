@@ -50,7 +50,7 @@ def talk(*members):
     """Check that equal shouts arrive as often as they are sent, and that requests are answered."""
     for one, other in permutations(members):
         until(lambda one=one, other=other: one.uuid in other.peers and other.uuid in one.peers, "the members meet")
-        other.service("echo")(lambda request: request.text)
+        other.service("echo", open=True)(lambda request: request.text)
         for text in ("open", "open", "last"):
             one.shout("lab-1", text)
         assert one.request(other.uuid, "echo", "hello", timeout=PATIENCE).text == "hello"

@@ -36,10 +36,12 @@ def build(client, folder):
 def test_a_device_has_topics_functions_and_state(client, stack, tmp_path, port, monkeypatch):
     monkeypatch.setattr(puppets, "ROOT", RELEASE)  # for java/Zyre.java
     command = build(client, tmp_path)
-    hall, laptop = stack.enter_context(meeting("hall", "laptop", port=port, groups=["HOME"]))
+    laptop = stack.enter_context(zyre.Node("laptop", port=port, interface="lo", groups=["HOME"]))
     laptop.function(name="double")(lambda number: 2 * number)
     pressed, state = laptop.subscribe("bulb/pressed"), laptop.state("HOME")
-    stack.enter_context(zyre.devices.serve(hall))
+    host = stack.enter_context(zyre.Node("host", port=port, interface="lo", open=True))  # its devices need no key
+    host.wait_for("laptop", timeout=PATIENCE)
+    stack.enter_context(zyre.devices.serve(host))
     bulb = stack.enter_context(puppets.Puppet(*command, "bulb", str(port), "-"))
     bulb.wait(lambda: bulb.events("ready"))
     laptop.wait_for("bulb", timeout=PATIENCE)

@@ -58,6 +58,7 @@ BREAKS = [
     Break("names", "the module zyre.lowlevel is gone", "`zyre.lowlevel` is gone"),
     Break("link with shared memory", "does not equal 'direct'", 'no longer equals `"direct"`'),
     Break("extensions", "only reliable", "any other partial list raises `InvalidConfig`"),
+    Break("python3 of docs/reference/devices.md", "has no key", "A device without a key only exchanges messages"),
     Break("codes of the doctor", "address-twice", "`address-twice` and `two-answers` are gone"),
     Break("codes of the doctor", "two-answers", "`address-twice` and `two-answers` are gone"),
 ]
@@ -287,11 +288,15 @@ sys.modules["machine"] = type("machine", (), {"Pin": Pin})
 @pytest.mark.parametrize(("name", "page"), list(pages_with("python3")))
 def test_the_bulb_of_a_page_is_switched(name, page, tmp_path):
     program = PINS + "".join(blocks(RELEASE / page, "python3"))
+    library = compile_module(tmp_path)
+    with zyre.Node("hall") as hall, zyre.devices.serve(hall), start_board(library, program, "64K") as bulb:
+        bulb.expect("the device has no key")
+    judge(name, ["the device has no key"])
     with (
-        judged(name),
-        meeting("hall", "laptop", port=5670) as (hall, laptop),
+        zyre.Node("hall", open=True) as hall,
+        zyre.Node("laptop") as laptop,
         zyre.devices.serve(hall),
-        start_board(compile_module(tmp_path), program, "64K") as bulb,
+        start_board(library, program, "64K") as bulb,
     ):
         expect(laptop, zyre.Enter, name="bulb")
         state = laptop.state("HOME")

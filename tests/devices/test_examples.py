@@ -40,7 +40,7 @@ def test_bulb_sensor_and_switch_beside_libzyre(running, library, computer):
     hall, board = computer("hall"), computer("board")
     old = running(ReferencePeer("libzyre", name="old", port=5670, interface="eth0", prefix=computer("old").prefix))
     old.join("HOME")
-    host = running(start_host(prefix=hall.prefix))
+    host = running(start_host("--open", prefix=hall.prefix))
     old.wait_for("ENTER")
     bulb = running(start_board(library, EXAMPLES / "bulb.py", prefix=board.prefix))
     host.expect("bulb has arrived")

@@ -8,6 +8,13 @@ from tests.support.computers import Computer
 from tests.support.nodes import maker
 
 
+@pytest.fixture(autouse=True)
+def without_devices_and_bridges(tmp_path_factory, monkeypatch):
+    """Those of the developer would appear in ``zyre pair list``."""
+    for variable in ("ZYRE_DEVICE_STORE", "ZYRE_BRIDGES"):
+        monkeypatch.setenv(variable, str(tmp_path_factory.mktemp("keys")))
+
+
 @pytest.fixture
 def computer(tmp_path_factory, port):
     """``computer()`` returns a new ``Computer`` that is paired with nobody. Its nodes use the fixture ``port``."""

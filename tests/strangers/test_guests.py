@@ -217,3 +217,10 @@ def test_a_bridge_carries_a_stranger_as_a_stranger(home, computer, running, tmp_
     until(lambda: "server" in eve.peers)
     eve.shout("lab", "hello")
     assert expect(server, zyre.Shout, name="eve").text == "hello"
+
+
+def test_a_device_reaches_the_paired_one_of_two_namesakes(own, stranger, running, connect):
+    hall, laptop, eve = own("hall"), own("laptop"), stranger("laptop")
+    meet(hall, laptop, eve)
+    connect(running(zyre.devices.serve(hall))).send("whisper", b"21", n=1, peer="laptop")
+    assert expect(laptop, zyre.Whisper, name="bulb").text == "21"

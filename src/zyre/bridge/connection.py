@@ -55,6 +55,8 @@ class Connection(asyncio.Protocol):
     def __init__(self, tcp: asyncio.Transport) -> None:
         self._tcp = tcp
         self._tls: asyncio.WriteTransport
+        self.certificate = ""
+        """That of the other side, in PEM format."""
         self._has_room = asyncio.Event()
         """Set while the system accepts more bytes, and when the connection has ended."""
         self._has_room.set()
@@ -88,6 +90,7 @@ class Connection(asyncio.Protocol):
         self._tcp.set_write_buffer_limits(0)
         tls.set_write_buffer_limits(1)
         self._tls = tls
+        self.certificate = ssl.DER_cert_to_PEM_cert(tls.get_extra_info("ssl_object").getpeercert(binary_form=True))
 
     def send(self, encoded: bytes) -> None:
         if not self._tcp.is_closing():

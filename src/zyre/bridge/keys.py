@@ -28,7 +28,7 @@ from zyre.support.disk.textfiles import user_path
 from zyre.support.folders.walk import files_in
 from zyre.support.installation import how_to_install
 
-__all__ = ["BridgeKeys"]
+__all__ = ["BridgeKeys", "known_files"]
 
 _FIRST_LINE: Final = "# zyre bridge 1\n"
 _PEM_BEGIN: Final = "-----BEGIN CERTIFICATE-----"
@@ -37,6 +37,11 @@ _PAIR_AGAIN: Final = "Pair again, by --pair (in a program: code=)"
 #: An OpenSSL flag that Python has no name for. It turns off the check of a certificate's validity period, because the
 #: clock of a computer without a battery can be wrong by years.
 _NO_CHECK_TIME: Final = ssl.VerifyFlags(0x200000)
+
+
+def known_files(directory: str | os.PathLike[str]) -> dict[str, Path]:
+    """The files with the certificates of other bridges, by their names without ``.pem``."""
+    return {path.stem: path for path in files_in(Path(user_path(directory)) / "known", ".pem")}
 
 
 class BridgeKeys:
@@ -71,7 +76,7 @@ class BridgeKeys:
         """The certificates of other bridges in PEM format, by the name of their file without ``.pem``. Those that
         cannot be used are left out, so that the other bridges can still connect."""
         found, damaged = {}, {}
-        for path in files_in(self.directory / "known", ".pem"):
+        for path in known_files(self.directory).values():
             try:
                 if not (reason := _defect_of(path, has_key=False)):
                     found[path.stem] = _certificate_in(path)
@@ -83,6 +88,13 @@ class BridgeKeys:
                 report_damage(path, reason, loss="its bridge cannot connect", remedy=_PAIR_AGAIN)
         self.damaged = damaged
         return found
+
+    def changed_at(self) -> int:
+        """A time that changes when a certificate of another bridge is added or removed."""
+        try:
+            return (self.directory / "known").stat().st_mtime_ns
+        except OSError:
+            return 0
 
     def remember(self, name: str, certificate: str) -> None:
         """Store the certificate of another bridge. Called after pairing, in which that bridge has proved that it knows

@@ -113,6 +113,8 @@ class Trunk(Closing):
         new_session = partial(secrets.token_bytes, 16)
         self._relay = Relay(self._own_node, node.name, groups, new_session, prefix=prefix, joins=joins)
         self._connections: dict[Link, Connection] = {}
+        self._checked: tuple[int, tuple[Connection, ...]] = 0, ()
+        """The time of the stored certificates, and the connections that were last compared with them."""
         runtime_of(node).last_messages.add(self._finish)
         self._thread.start(at_exit=self.close)
 
@@ -191,12 +193,22 @@ class Trunk(Closing):
         """Poll for changes until the trunk or the node ends."""
         while not self._is_closed and not self._own_node.is_ended:
             self._bell.clear()
+            self._close_removed()
             self._poll()
             try:
                 async with asyncio.timeout(_POLL_INTERVAL):
                     await self._bell.wait()
             except TimeoutError:
                 pass
+
+    def _close_removed(self) -> None:
+        """End the connections of bridges whose certificates the user has removed."""
+        state = self._keys.changed_at(), tuple(self._connections.values())
+        if state != self._checked:
+            self._checked, known = state, self._keys.known().values()
+            for connection in state[1]:
+                if connection.certificate not in known:
+                    connection.close()
 
     def _poll(self) -> None:
         """Pass the node's events to the other sites."""

@@ -3,7 +3,7 @@
     with zyre.Node("hall") as node, zyre.devices.serve(node):
         print(node.request(node.wait_for("bulb"), "toggle").text)
 
-See docs/reference/devices.md. In a secured cluster, it needs the extra ``security``.
+See docs/reference/devices.md. Devices with a key need the package ``cryptography`` on the host.
 """
 
 from zyre.devices.discovery import PORT

@@ -23,7 +23,7 @@ from zyre.guests.fields import is_internal, number_field, plain_content, text_fi
 from zyre.guests.peer_calls import PeerCalls, require_same_protocol
 from zyre.identity import PeerId
 from zyre.peer_versions import upgrade_advice
-from zyre.roster import Peer, Roster
+from zyre.roster import Peer, Roster, preferred
 from zyre.state.guest_writes import GuestBatch
 from zyre.support.event_json import Record
 
@@ -244,16 +244,16 @@ class Session:
         """Return the receiver of a whisper or request, if the device may reach it. Raises UsageError."""
         wanted, groups = text_field(head, "peer"), self.rights.groups
         senders = self._senders if head["type"] == "whisper" else ()
-        found = [
-            peer.uuid
+        found = preferred(
+            peer
             for peer in self.guest.peers
             if wanted in (peer.uuid, peer.name) and (groups is None or groups & peer.groups or peer.uuid in senders)
-        ]
+        )
         if len(found) > 1:
             raise UsageError(f"{len(found)} peers are called {wanted!r}")
         if not found:
             raise UsageError(f"no peer called {wanted!r} is {'here' if groups is None else 'in the permitted groups'}")
-        return found[0]
+        return found[0].uuid
 
     async def _write(self, head: Record, content: tuple[bytes, ...], number: int) -> None:
         slot = Slot(self.rights.check(text_field(head, "group")), text_field(head, "key"))

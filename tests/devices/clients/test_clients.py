@@ -22,10 +22,11 @@ def to_json(value):
 
 @pytest.fixture
 def host_process(running, laptop, port, puppet):
-    """Starts ``zyre devices``. It depends on ``puppet``, so that a missing compiler skips the test first."""
+    """Starts ``zyre devices``, which is open because the C client has no TLS for a key. This fixture depends on
+    ``puppet``, so that a missing compiler skips the test first."""
 
     def start(name="hall", *options):
-        process = running(start_host("--name", name, "--port", port, "--interface", "lo", *options))
+        process = running(start_host("--open", "--name", name, "--port", port, "--interface", "lo", *options))
         laptop.wait_for(name, timeout=PATIENCE)
         return process
 

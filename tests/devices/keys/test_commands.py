@@ -1,14 +1,17 @@
 """``zyre keys device`` and ``zyre keys revoke``."""
 
 import json
+from functools import partial
 
 import pytest
 
 from tests.cli.command import Command
 from tests.devices.keys.house import SECRET, member, refusal
 from tests.support.nodes import until
+from tests.support.patience import PATIENCE
 from tests.support.releases import LAST, released
 from zyre.devices.keys.exchange import GROUP
+from zyre.devices.states import HOST_HEADER
 from zyre.engine.security.authority import Authority
 
 pytestmark = pytest.mark.slow
@@ -38,12 +41,22 @@ def test_without_a_host_only_its_own_computer_can_revoke(house):
 
 
 @pytest.mark.full
-def test_a_misspelt_name_and_an_open_cluster_are_errors(house):
+def test_a_misspelt_name_is_an_error(house):
     house.keyring("hall").issue("bulb", ["HOME"])
-    misspelt, in_open = house.keys("laptop", "revoke", "Bulb"), house.keys("laptop", *BULB, ZYRE_CLUSTER="open")
-    assert (misspelt.returncode, in_open.returncode) == (2, 2)
-    assert "spelling" in misspelt.stderr
-    assert "zyre keys secret" in in_open.stderr
+    misspelt = house.keys("laptop", "revoke", "Bulb")
+    assert (misspelt.returncode, "spelling" in misspelt.stderr) == (2, True)
+
+
+def test_without_a_secret_of_the_cluster_keys_belong_to_the_computer_that_made_them(house):
+    hall = house.keyring("hall", secret="")
+    hall._node.set_header(HOST_HEADER, "{}")
+    keys = partial(house.keys, wait=1.5, ZYRE_OPEN="0")
+    assert "no key for a device was made" in " ".join(keys("laptop", "revoke", "bulb", "--device").stderr.split())
+    assert not (house.folder / "laptop").exists()
+    assert "this key does not work at hall" in keys("laptop", *BULB).stderr
+    key = hall.issue("pump", ["HOME"])
+    assert keys("hall", "revoke", "pump", wait=PATIENCE).returncode == 0
+    assert "revoked" in refusal(hall, key)
 
 
 @pytest.mark.full

@@ -13,6 +13,8 @@ from tests.devices.keys.house import OTHER, SECRET, member, refusal
 from tests.support.nodes import until
 from tests.support.patience import PATIENCE
 from zyre.devices.keys import KeyRefused, marks
+from zyre.devices.keys.marks import subject_of
+from zyre.devices.keys.names import devices_with_keys
 
 
 def shown_pin(keyring, name):
@@ -200,10 +202,32 @@ def test_other_clusters_have_a_secret_for_devices_without_which_no_member_revoke
     until(lambda: "revoked" in refusal(hall, key))
 
 
-def test_no_host_is_open_or_deaf_by_mistake(house):
-    assert house.keyring("open", secret="") is None
+def test_paired_hosts_share_keys_and_revocations_only_with_a_copy_of_the_secret(house):
+    hall = house.keyring("hall", secret="")
+    key = hall.issue("bulb", ["HOME"])
+    assert refusal(house.keyring("laptop", secret=""), key)
+    (house.folder / "attic").mkdir()
+    (house.folder / "attic/devices.secret").write_bytes((house.folder / "hall/devices.secret").read_bytes())
+    attic = house.keyring("attic", secret="")
+    assert not refusal(attic, key)
+    hall.revoke("bulb")
+    until(lambda: "revoked" in refusal(attic, key))
+
+
+def test_the_list_has_the_names_whose_latest_key_holds(house):
+    hall, store = house.keyring("hall"), house.folder / "hall"
+    for name in ("bulb", "pump", "lock"):
+        hall.issue(name, ["HOME"])
+    hall.revoke("pump")
+    hall.revoke("lock")
+    hall.issue("lock", ["HOME"])
+    assert devices_with_keys(store).keys() == {"bulb", "lock"}
+    for damage in (b"", b"\xff", b"[]", b'{"name": 1, "after": []}', b'{"name": "other", "after": []}'):
+        next(store.glob(f"*/{subject_of('bulb').hex()}.name")).write_bytes(damage)
+        assert devices_with_keys(store).keys() == {"lock"}
+
+
+def test_no_host_is_deaf_by_mistake(house):
     house.use_device_secret(SECRET)
-    with pytest.raises(zyre.InvalidConfig, match="the cluster is open"):
-        house.keyring("open", secret="")
     with pytest.raises(zyre.InvalidConfig, match="may not join"):
         house.keyring("hall", **member(house, "hall", groups="HOME"))

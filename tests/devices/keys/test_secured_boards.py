@@ -39,7 +39,7 @@ def running(house, monkeypatch):
 
 @pytest.fixture
 def board(board):
-    """The limit of 32 KiB is for open clusters, and TLS takes 4 kB more."""
+    """The limit of 32 KiB is for devices without a key, and TLS takes 4 kB more."""
     return lambda program, **arguments: board(program, heap="40K", **arguments)
 
 

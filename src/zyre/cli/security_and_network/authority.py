@@ -23,7 +23,7 @@ from zyre.cli.common.options import (
 )
 from zyre.cli.common.output import make_output
 from zyre.cli.common.terminal import warn
-from zyre.cli.security_and_network.device_keys import revoke_devices
+from zyre.cli.security_and_network.device_keys import may_have_devices, revoke_devices
 from zyre.engine.security.arguments_and_environment import private_membership
 from zyre.engine.security.authority import (
     AUTHORITY,
@@ -208,7 +208,7 @@ def revoke(
     ~/.zyre) notice within two seconds and inform all other nodes, which disconnect the member and refuse it from then
     on. If no node runs here, copy the file 'revoked' into the membership directory of a machine with a running node.
 
-    For a device, run this with the same secret and --cluster as 'zyre devices'. All keys of the name end, and the
+    For a device, run this where you made its key, with the same --cluster. All keys of the name end, and the
     output names the hosts that have stored this.
     """
     if former and are_devices:
@@ -219,19 +219,15 @@ def revoke(
         keys = Authority(directory).revoke(*members, former_only=former)
         words = "the key" if len(keys) == 1 else f"{len(keys)} keys"
         make_output(as_json).result("revoked", f"revoked {words} of {', '.join(members)}", keys=list(keys))
-        if _may_have_devices() and not former:
+        if may_have_devices() and not former:
             warn("zyre: this was a member. For a device of the same name, add --device")
     if devices := tuple(name for name in names if name not in members):
         revoke_devices(devices, settings, timeout, as_json)
 
 
-def _may_have_devices() -> bool:
-    return any(map(from_environment, ("ZYRE_SECRET", "ZYRE_SECRET_FILE", "ZYRE_DEVICE_SECRET_FILE")))
-
-
 def _members_among(names: tuple[str, ...], directory: str) -> tuple[str, ...]:
     """Return those of ``names`` that are names or keys of cluster members. The caller treats the others as devices."""
-    if not _may_have_devices():
+    if not may_have_devices():
         return names
     if not (Path(user_path(directory)) / ISSUED_FOLDER).exists():
         return ()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
 from typing import TYPE_CHECKING, Final
@@ -17,12 +18,13 @@ from zyre.cli.common.terminal import warn
 from zyre.cli.common.waiting import let_others_answer
 from zyre.cli.security_and_network.private_output import protect_output
 from zyre.peer_versions import upgrade_advice
+from zyre.support.environment import from_environment
 from zyre.valid_names import check_name
 
 if TYPE_CHECKING:
     from zyre.devices.keys import Keyring
 
-__all__ = ["device", "revoke_devices"]
+__all__ = ["device", "may_have_devices", "revoke_devices"]
 
 #: Seconds to search for device hosts (``zyre devices``) before a key is created. It is short, because users often
 #: create the first key before they run any host.
@@ -47,11 +49,12 @@ def device(device_name: str, groups: tuple[str, ...], timeout: float, settings: 
     Run this on the computer that runs 'zyre devices', or on any one of a secured cluster, with the same --cluster.
     Standard output gets only the key. 'zyre keys revoke NAME' ends it.
     """
-    with _keyring(settings, timeout) as (keyring, has_hosts):
+    with _keyring(settings, timeout, makes_secret=True) as (keyring, has_hosts):
         is_repeated = keyring.knows(check_name(device_name))
         key = keyring.issue(device_name, groups)
         if has_hosts:
             keyring.wait_for_hosts(timeout)
+        refusing = keyring.hosts_without_secret(timeout)
         is_informed = has_hosts or keyring.has_local_host
     protect_output()
     make_output(as_json).result("device key", key, name=device_name, groups=list(groups), key=key)
@@ -59,8 +62,18 @@ def device(device_name: str, groups: tuple[str, ...], timeout: float, settings: 
         warn(f"on the device, with this key as KEY: zyre.Device({device_name!r}, groups={list(groups)!r}, key=KEY)")
     if is_repeated:
         warn(f"zyre: earlier keys of {device_name!r} stay valid, unless they were revoked")
-    if not is_informed:
+    if refusing:
+        warn(f"zyre: this key does not work at {', '.join(refusing)}: make it there, or {keyring.copy_advice}")
+    elif not is_informed:
         warn("zyre: no host has answered. If this name was ever revoked elsewhere, repeat this while a host runs")
+
+
+def may_have_devices() -> bool:
+    """Whether this computer has a secret from which it makes the keys of devices."""
+    from zyre.devices.keys.keyring import own_secret_file
+
+    variables = "ZYRE_SECRET", "ZYRE_SECRET_FILE", "ZYRE_DEVICE_SECRET_FILE"
+    return any(map(from_environment, variables)) or os.path.exists(own_secret_file())
 
 
 def revoke_devices(names: tuple[str, ...], settings: NodeSettings, timeout: float, as_json: bool) -> None:
@@ -94,12 +107,16 @@ def revoke_devices(names: tuple[str, ...], settings: NodeSettings, timeout: floa
 
 
 @contextmanager
-def _keyring(settings: NodeSettings, timeout: float) -> Iterator[tuple[Keyring, bool]]:
+def _keyring(settings: NodeSettings, timeout: float, *, makes_secret: bool = False) -> Iterator[tuple[Keyring, bool]]:
     """Start a node, and yield two values: a keyring with the revocations of all running device hosts, and whether any
     host was found."""
-    from zyre.devices.keys import open_keyring
+    from zyre.devices.keys import has_keys, open_keyring
 
     with settings.node("keys") as node, refusals_explained(node):
+        if not (makes_secret or has_keys(node)):
+            raise zyre.InvalidConfig(
+                "no key for a device was made on this computer: run this where 'zyre devices' runs"
+            )
         keyring = open_keyring(node, is_host=False)
         with closing(keyring):
             has_hosts = bool(keyring.wait_for_hosts(timeout))

@@ -14,6 +14,11 @@ from zyre.cli.common.output import Output, make_output
 from zyre.cli.common.terminal import warn
 from zyre.cli.common.waiting import discover_members
 from zyre.cli.security_and_network.authority import default_name
+from zyre.cli.security_and_network.devices_and_bridges import (
+    list_devices_and_bridges,
+    names_of_devices_and_bridges,
+    remove_device_or_bridge,
+)
 from zyre.cli.security_and_network.invite_and_enroll import place_of, port_option, typed_code
 from zyre.cli.security_and_network.pairing_dialogue import Dialogue
 from zyre.cli.security_and_network.private_membership import DISCOVERY_DELAY, list_members, remove_member
@@ -107,7 +112,7 @@ def pair(
 @port_option
 @json_option
 def list_command(interface: str | None, port: int, as_json: bool) -> None:
-    """Show the paired computers."""
+    """Show the paired computers, devices and bridges."""
     list_computers(make_output(as_json), interface, port)
 
 
@@ -117,7 +122,7 @@ def list_command(interface: str | None, port: int, as_json: bool) -> None:
 @port_option
 @json_option
 def remove_command(name: str, interface: str | None, port: int, as_json: bool) -> None:
-    """Shut a computer out, here and on your other computers."""
+    """Shut a computer out, here and on your other computers. NAME can also be a device or a bridge."""
     remove(name, make_output(as_json), interface, port)
 
 
@@ -157,13 +162,14 @@ def list_computers(output: Output, interface: str | None, port: int) -> None:
         warn(fit(f"zyre: {pairings.problem}", sys.stderr))
     own_key = pairings.keys.public
     names = {own_key: default_name()} if pairings.stored is None else pairings.stored.names()
-    width = max(map(len, names.values()))
+    width = max(map(len, [*names.values(), *names_of_devices_and_bridges()]))
     for key, name in sorted(names.items(), key=lambda item: item[1]):
         only, is_here = sorted(pairings.grants[key].names), key == own_key
         state = "this computer" if is_here else "online" if key in online else "no program runs there now"
         remark = f"; only {', '.join(only)}" if only else "; private" if is_here and pairings.is_private else ""
         fields = {"here": is_here, "online": is_here or key in online, "only": only, "key": key}
         output.result("computer", f"{name:<{width}}  {state}{remark}", name=name, **fields)
+    list_devices_and_bridges(output, width)
     if len(names) == 1:
         output.hint("No other computer is paired. To add one, run 'zyre pair' on both.")
 
@@ -182,7 +188,10 @@ def remove(name: str, output: Output, interface: str | None, port: int) -> None:
             f"{name} is this computer: run this command on another one. To forget all pairings, delete {folder.path}"
         )
     if key is None:
-        known = ", ".join(sorted(one for other, one in names.items() if other != pairings.keys.public)) or "none"
+        if remove_device_or_bridge(name, output):
+            return
+        computers = sorted(one for other, one in names.items() if other != pairings.keys.public)
+        known = ", ".join([*computers, *names_of_devices_and_bridges()]) or "none"
         raise click.UsageError(f"no paired computer is called {name!r}; there are: {known}")
     choose_interfaces(interface)  # refuses a misspelt name
     was_own = pairings.is_other_own(key)

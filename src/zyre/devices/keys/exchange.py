@@ -55,6 +55,10 @@ class MarkExchange(Service):
             if known.is_host
         )
 
+    def has_same_secret(self, peer: PeerId) -> bool:
+        """Whether a member has proved that it has one of our secrets."""
+        return peer in self._trusted
+
     def refresh(self) -> None:
         """Reread the secrets and the stored marks, and send any changes to the other members."""
         before = self._roots.present

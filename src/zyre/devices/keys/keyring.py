@@ -16,8 +16,10 @@ from typing import TYPE_CHECKING, Final
 from zyre.devices.keys.exchange import GROUP, MarkExchange
 from zyre.devices.keys.ledger import Ledger
 from zyre.devices.keys.marks import ISSUED, Mark, new_revocation, subject_of
+from zyre.devices.keys.names import store_name
 from zyre.devices.keys.roots import DEVICE_SECRET_VARIABLE, Roots
 from zyre.devices.keys.ticket import SERIAL_SIZE, Grant, KeyRefused, Ticket, read_ticket, write_ticket
+from zyre.devices.states import HOST_HEADER
 from zyre.engine.security.member_certificates import MemberProtection
 from zyre.errors import InvalidConfig, StoreError
 from zyre.identity import PeerId
@@ -36,11 +38,10 @@ if TYPE_CHECKING:
     from zyre.node.base import BaseNode
     from zyre.roster import Peer
 
-__all__ = ["Keyring", "has_keys", "open_keyring"]
+__all__ = ["Keyring", "device_store", "has_keys", "open_keyring", "own_secret_file"]
 
 _STORE_VARIABLE: Final = "ZYRE_DEVICE_STORE"
 _STORE: Final = "~/.zyre-devices"
-#: The file in the store with the secret for device keys, which is used if the cluster has no secret.
 _OWN_SECRET: Final = "devices.secret"
 #: Seconds for which a starting host waits for other hosts to send their revocations. Nodes reply to our first beacon at
 #: once; this is long enough for the second beacon, too, in case the first is lost.
@@ -52,20 +53,30 @@ _SILENT_HOST_TIMEOUT: Final = 30.0
 _log = logging.getLogger("zyre")
 
 
-def _store() -> Path:
+def device_store() -> Path:
+    """The folder in which this computer keeps what it knows of the keys of devices."""
     return Path(user_path(from_environment(_STORE_VARIABLE) or _STORE)).absolute()
+
+
+def own_secret_file() -> Path:
+    """The secret for device keys outside a secured cluster.
+
+    zyre never sends it to paired computers, because ``zyre pair remove`` could not take it back: a removed computer
+    could still make keys, and enter as a device.
+    """
+    return device_store() / _OWN_SECRET
 
 
 def has_keys(node: BaseNode) -> bool:
     """Whether there is a secret for the keys of devices. Outside a secured cluster, the first key creates it."""
     is_given = runtime_of(node).protection is not None or bool(from_environment(DEVICE_SECRET_VARIABLE))
-    return is_given or os.path.exists(_store() / _OWN_SECRET)
+    return is_given or os.path.exists(own_secret_file())
 
 
 def open_keyring(node: BaseNode, *, is_host: bool = True, waits: bool = True) -> Keyring:
     """Return the keyring of a started node, and create its secret if there is none. If a host ``waits``, it gives other
     hosts about a second to answer. Raises InvalidConfig, StoreError."""
-    protection, own_secret = runtime_of(node).protection, _store() / _OWN_SECRET
+    protection, own_secret = runtime_of(node).protection, own_secret_file()
     if not has_keys(node):
         with _storing():
             own_secret.parent.mkdir(0o700, parents=True, exist_ok=True)
@@ -88,7 +99,7 @@ class Keyring:
 
     def __init__(self, node: BaseNode, roots: Roots, *, is_host: bool) -> None:
         self._node, self._roots = node, roots
-        self._ledger = Ledger(_store(), roots)
+        self._ledger = Ledger(device_store(), roots)
         self._is_closed = False
         self._mute_since: dict[PeerId, float] = {}
         with _storing():
@@ -147,9 +158,12 @@ class Keyring:
         grant = Grant(check_name(name), allowed, secrets.token_hex(SERIAL_SIZE))
         self._sync()
         root, subject = self._roots.present[0], subject_of(name)
-        ticket = write_ticket(Ticket(grant, self._ledger.numbers(subject) - {ISSUED}), root.ticket_key)
+        revocations = self._ledger.numbers(subject) - {ISSUED}
+        ticket = write_ticket(Ticket(grant, revocations), root.ticket_key)
         self._ledger.add([Mark(subject, ISSUED)])
         self._sync()
+        with _storing():
+            store_name(self._ledger.folders[0], name, revocations)
         return f"{root.pin}.{ticket}"
 
     def revoke(self, name: str) -> None:
@@ -183,6 +197,28 @@ class Keyring:
         self._running.wait(are_done, timeout)
         with self._running.use() as exchange:
             return self._hosts(exchange)
+
+    def hosts_without_secret(self, timeout: float) -> list[str]:
+        """Return the names of the paired hosts that refuse the keys of this keyring. Waits up to ``timeout`` seconds
+        for them, because a host on this computer may not have read a new secret yet."""
+
+        def missing(exchange: MarkExchange) -> list[str]:
+            hosts = (peer for peer in self._node.peers.nodes if peer.paired and HOST_HEADER in peer.headers)
+            others = (
+                peer for peer in hosts if not (exchange.has_same_secret(peer.uuid) or speaks_other_protocol(peer))
+            )
+            return sorted(peer.name for peer in others)
+
+        self._running.wait(lambda exchange: not missing(exchange), timeout)
+        with self._running.use() as exchange:
+            return missing(exchange)
+
+    @property
+    def copy_advice(self) -> str:
+        """How to give another host the secret of this keyring."""
+        if from_environment(DEVICE_SECRET_VARIABLE) or runtime_of(self._node).protection is not None:
+            return "give all hosts the same secret for devices"
+        return f"add the line in {own_secret_file()} to {_STORE}/{_OWN_SECRET} there"
 
     def unreachable_hosts(self) -> list[Peer]:
         """Return the hosts that get no revocations from this node, because they speak another protocol."""

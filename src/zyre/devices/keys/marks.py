@@ -63,12 +63,12 @@ class MarkFolder:
     """The marks of one secret on this computer. All methods raise OSError."""
 
     def __init__(self, path: Path) -> None:
-        self._path = path
+        self.path = path
 
     def read(self) -> set[Mark]:
         """Return the stored marks."""
         try:
-            names = os.listdir(self._path)
+            names = os.listdir(self.path)
         except FileNotFoundError:
             return set()
         return {self._mark_of(name) for name in names if name.endswith(_SUFFIX) and not name.startswith(".")}
@@ -81,7 +81,7 @@ class MarkFolder:
     @property
     def has_host(self) -> bool:
         """Whether a host has used this folder."""
-        return (self._path / "host").exists()
+        return (self.path / "host").exists()
 
     def note_host(self) -> None:
         """Record that a host uses this folder."""
@@ -92,13 +92,13 @@ class MarkFolder:
         if found := _FILE.match(name):
             return Mark(*map(bytes.fromhex, found.groups()))
         remedy = "Remove the file, and repeat 'zyre keys revoke' for all lost devices"
-        raise damage_error(self._path / name, "its name has changed", loss="a revocation may be lost", remedy=remedy)
+        raise damage_error(self.path / name, "its name has changed", loss="a revocation may be lost", remedy=remedy)
 
     def _create(self, name: str) -> None:
-        for folder in (self._path.parent, self._path):
+        for folder in (self.path.parent, self.path):
             if not folder.is_dir():
                 folder.mkdir(0o700, parents=True, exist_ok=True)
                 with suppress(OSError):  # some network drives cannot sync folders
                     sync_folder(folder.parent)
         with suppress(FileExistsError):
-            write_file(self._path / name, _CONTENT, replace=False)
+            write_file(self.path / name, _CONTENT, replace=False)

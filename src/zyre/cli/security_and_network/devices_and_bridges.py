@@ -1,0 +1,47 @@
+"""The devices and bridges in ``zyre pair list`` and ``zyre pair remove``.
+
+They have keys of their own, because they connect by TLS, and have no node in this network.
+"""
+
+from __future__ import annotations
+
+from zyre.bridge.keys import known_files
+from zyre.cli.common.errors_and_exit_codes import NoResult
+from zyre.cli.common.output import Output
+from zyre.cli.messages.bridge import default_keys
+from zyre.devices.keys.keyring import device_store
+from zyre.devices.keys.marks import new_revocation
+from zyre.devices.keys.names import devices_with_keys
+from zyre.support.system.command_lines import quote
+
+__all__ = ["list_devices_and_bridges", "names_of_devices_and_bridges", "remove_device_or_bridge"]
+
+
+def names_of_devices_and_bridges() -> list[str]:
+    return [*sorted(devices_with_keys(device_store())), *sorted(known_files(default_keys()))]
+
+
+def list_devices_and_bridges(output: Output, width: int) -> None:
+    """Print one line for each. ``width`` is that of the column with the names."""
+    for name in sorted(devices_with_keys(device_store())):
+        output.result("device", f"{name:<{width}}  a device with a key", name=name)
+    for name in sorted(known_files(default_keys())):
+        output.result("bridge", f"{name:<{width}}  a bridge; only the groups that both sides name", name=name)
+
+
+def remove_device_or_bridge(name: str, output: Output) -> bool:
+    """Return False if none has this name. Raises OSError, and NoResult if no host will learn of a revocation."""
+    if (certificate := known_files(default_keys()).get(name)) is not None:
+        certificate.unlink()
+        output.result("removed", f"The bridge {name} is removed.", name=name, told=[], offline=[])
+        return True
+    if not (folders := devices_with_keys(device_store()).get(name)):
+        return False
+    command = f"zyre keys revoke {quote(name)} --device"
+    if not all(folder.has_host for folder in folders):
+        raise NoResult(f"no host of {name!r} has run on this computer: run '{command}' while one runs")
+    for folder in folders:
+        folder.add([new_revocation(name)])
+    sentence = f"The device {name} is removed. The host on this computer tells the other hosts when it meets them."
+    output.result("removed", sentence, name=name, told=[], offline=[])
+    return True
