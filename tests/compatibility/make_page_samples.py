@@ -114,8 +114,7 @@ def make_camera():
 def make_household():
     with web("chat", "--encrypt") as host:
         host.stop()
-    secret = Path(".zyre-pages/household/cluster.secret").read_text().strip()
-    return {"fingerprint": host.serving["fingerprint"], "secret": secret}
+    return {"fingerprint": host.serving["fingerprint"]}
 
 
 def make_private():

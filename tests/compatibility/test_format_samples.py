@@ -79,7 +79,7 @@ def test_a_sample_has_all_its_records(path, name, expected, tmp_path, monkeypatc
     # The end of a guest's access is a time of the uptime clock, which the sample states for the boot that wrote it.
     monkeypatch.setattr("zyre.web.pages.door.guests.downtime", lambda then, now: now.uptime - then.uptime)
     if name == "data_of_a_site_private":  # without a store, a private page keeps its tag only under one host name
-        monkeypatch.setattr("zyre.web.site.private_group.lasting_host_id", lambda: "sample")
+        monkeypatch.setattr("zyre.web.site.group_tag.lasting_host_id", lambda: "sample")
     # The samples name each value by its field in the source of that release. The field "mark" is now "fingerprint".
     wanted = {fact.replace("/present/mark = ", "/present/fingerprint = ") for fact in expected["facts"]}
     assert wanted - set(facts(stored.read(tmp_path / name))) == set()

@@ -90,8 +90,17 @@ def test_a_camera_has_its_secret(copy_sample, web):
     assert key_of(web("camera").url) == expected["key"]
 
 
-def test_a_household_has_its_authority_and_its_secret(copy_sample, web, port):
+def test_a_household_has_its_authority_and_meets_paired_programs(copy_sample, web, port):
     expected = copy_sample("household")
     assert web("chat", "--encrypt", "--name", "kitchen").serving["fingerprint"] == expected["fingerprint"]
-    with zyre.Node("family", interface="lo", port=port, secret=expected["secret"]) as node:
+    with zyre.Node("family", interface="lo", port=port) as node:
+        expect(node, zyre.Enter, name="kitchen")
+
+
+def test_the_stored_secret_of_a_household_still_secures_a_cluster(copy_sample, home, web, port, monkeypatch):
+    if not (secret := copy_sample("household").get("secret")):
+        pytest.skip("this version stores no secret")
+    with zyre.Node("family", interface="lo", port=port, secret=secret) as node:
+        monkeypatch.setenv("ZYRE_SECRET_FILE", str(home / ".zyre-pages/household/cluster.secret"))
+        web("chat", "--encrypt", "--name", "kitchen")
         expect(node, zyre.Enter, name="kitchen")

@@ -33,7 +33,7 @@ USERS_OF_THE_HOST = {
     "web.pages.inbox.backup.folder": "names only a file that is being written",
     "web.site.household.authority": "each start issues a new certificate",
     "web.site.local_name": "used only if no name can be stored",
-    "web.site.private_group": "finds the data that earlier versions have stored",
+    "web.site.group_tag": "finds the data that earlier versions have stored",
     "web.site.wifi": "the default name of a hotspot",
 }
 

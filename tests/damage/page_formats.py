@@ -56,7 +56,7 @@ def site_name(folder):
 
 
 def private_page(folder):
-    from zyre.web.site.private_group import private_group
+    from zyre.web.site.group_tag import private_group
 
     with lone_node() as node:
         return {"group": private_group(node, "DIARY", folder / "diary.page", True, ())}
@@ -163,12 +163,12 @@ def household(folder):
 
     authority = Authority(folder)
     authority.issue(["127.0.0.1"])
-    return {"secret": authority.secret, "fingerprint": authority.fingerprint, **private_key(folder / "authority.pem")}
+    return {"fingerprint": authority.fingerprint, **private_key(folder / "authority.pem")}
 
 
 def upgrade_household(folder):
     shutil.copytree(EARLIER_HOUSEHOLD, folder, dirs_exist_ok=True)
-    (folder / "cluster.secret").chmod(0o600)  # git keeps no modes
+    (folder / "authority.pem").chmod(0o600)  # git keeps no modes
     household(folder)
 
 
@@ -192,6 +192,6 @@ FORMATS = [
     ReadyPage(write_notes, read_notes, ("notes.base",), part="notes"),
     ReadyPage(partial(last_round, is_new=True), last_round, ("last.round",), part="round"),
     ReadyPage(partial(typed_questions, texts="ABC"), typed_questions, ("*.questions",), touched(100), part="talk"),
-    Household(household, household, ("authority.pem", "cluster.secret")),
-    Household(upgrade_household, household, ("authority.pem", "cluster.*"), part="earlier"),
+    Household(household, household, ("authority.pem",)),
+    Household(upgrade_household, household, ("authority.pem",), part="earlier"),
 ]

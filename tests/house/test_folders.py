@@ -34,7 +34,7 @@ MAY_LIST = {
     "web.pages.results": "names its own last file, and opens nothing",
     "web.pages.rounds": "its own folders",
     "web.pages.talk.slide_files": "looks for one name in another case, and opens nothing",
-    "web.site.private_group": "its own stores",
+    "web.site.group_tag": "its own stores",
 }
 MAY_COMPARE = {
     "files.landing": "compares a copy with the time of its original",

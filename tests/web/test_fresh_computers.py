@@ -79,29 +79,18 @@ def test_a_new_computer_joins_the_fresh_site_although_the_earlier_one_answers_fi
     until(lambda: read(desk) == read(laptop) == [{"new", "more"}] * 3)
 
 
-def test_the_fresh_start_of_a_neighbour_shuts_no_program_out(start, port):
-    write(attic := start("attic", "--group", "CLASS"), "old")
-    neighbour = start("neighbour", "--group", "CLASS", "--fresh")
-    attic.record("apart")
-    neighbour.stop()
-    with zyre.Node("office", interface="lo", port=port) as office:
-        (state := office.state("CLASS"))["office"] = 1
-        until(lambda: set(state) == read(attic)[0] == {"old", "office"})
-
-
-@pytest.mark.parametrize("tie", ["key", "secret"])
-def test_programs_and_new_computers_share_with_the_fresh_site_and_carry_nothing_over(start, port, tie, monkeypatch):
-    flags = ("--key", "w7hq3mzkp4ta") if tie == "key" else ()
-    if tie == "secret":
+@pytest.mark.parametrize("trust", ["pairing", "secret"])
+def test_programs_and_new_computers_share_with_the_fresh_site_and_carry_nothing_over(start, port, trust, monkeypatch):
+    if trust == "secret":
         monkeypatch.setenv("ZYRE_SECRET", secrets.token_hex(16))
-    write(attic := start("attic", *flags), "old")
+    write(attic := start("attic"), "old")
     attic.stop()
-    write(desk := start("desk", "--fresh", *flags), "new")
+    write(desk := start("desk", "--fresh"), "new")
     with zyre.Node("office", interface="lo", port=port) as office:
         state = office.state("CLASS")
         office.eventlog("CLASS")
         state["office"] = 1
-        attic = start("attic", *flags)
+        attic = start("attic")
         assert read(attic) == [{"old"}, {"old"}, set()]
         write(laptop := start("laptop"), "more")
         until(lambda: read(desk) == read(laptop) == [{"new", "more", "office"}, {"new", "more"}, {"new", "more"}])

@@ -71,10 +71,11 @@ def test_a_damaged_authority_is_not_replaced(tmp_path):
 
 
 @pytest.mark.slow
-def test_only_nodes_with_the_secret_of_the_household_meet_its_pages(web, port):
+def test_a_household_has_no_secret_and_meets_paired_programs(web, home, port):
     web("chat", "--encrypt", "--name", "kitchen")
-    with zyre.Node("family", interface="lo", port=port, secret=Authority().secret) as node:
+    with zyre.Node("family", interface="lo", port=port) as node:
         assert expect(node, zyre.Enter).name == "kitchen"
+    assert not (home / ".zyre-pages/household/cluster.secret").exists()
 
 
 @needs_ffmpeg

@@ -12,7 +12,6 @@ from tests.pages.inbox.places import files
 from zyre.cli.start.web.run import _start_programs
 from zyre.web.access.link_history import LinkHistory
 from zyre.web.access.new_links import new_invitation
-from zyre.web.access.ties import ties_of
 from zyre.web.pages.inbox import dav_files
 from zyre.web.site.page import Surroundings
 from zyre.web.site.page_routes import serve_pages
@@ -59,7 +58,7 @@ class Client:
 @pytest.fixture
 def dav(tmp_path, stack):
     node = stack.enter_context(lone_node())
-    surroundings = Surroundings(node, tmp_path, "secret", lambda *texts, **fields: None, False, False, ties_of(node))
+    surroundings = Surroundings(node, tmp_path, "secret", lambda *texts, **fields: None, False, False)
     pages = _start_programs(stack, surroundings, {"inbox": {"folder": tmp_path / "inbox"}}, ())
     site = stack.enter_context(serve_pages(pages, new_invitation(key="secret"), "host", Listening(0), LinkHistory())[0])
     return Client(stack.enter_context(Guest(site.url, "inbox")), tmp_path / "inbox")

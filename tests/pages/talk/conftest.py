@@ -8,6 +8,5 @@ from zyre.web.pages.talk.deck import Deck
 def open_deck(stack, tmp_path):
     """Reads a file of slides, without a server."""
     page = stack.enter_context(open_page("talk", tmp_path / "data"))
-    page.set_contents = lambda contents: None
     stack.callback(page.close)
     return lambda path: Deck(page, path)

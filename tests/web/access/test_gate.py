@@ -23,7 +23,6 @@ from zyre.web.access import invitation
 from zyre.web.access.gate import Public
 from zyre.web.access.link_history import LinkHistory
 from zyre.web.access.new_links import new_invitation
-from zyre.web.access.ties import ties_of
 from zyre.web.files.site_files import SiteFiles
 from zyre.web.site.page import Surroundings
 from zyre.web.site.page_routes import serve_pages
@@ -60,7 +59,7 @@ def folder_site(node, tmp_path):
 
 @pytest.fixture
 def home_site(node, tmp_path, home, stack):
-    surroundings = Surroundings(node, tmp_path, "secret", lambda *texts, **fields: None, False, False, ties_of(node))
+    surroundings = Surroundings(node, tmp_path, "secret", lambda *texts, **fields: None, False, False)
     pages = _start_programs(stack, surroundings, {name: {} for name in READY_PAGES}, ())
     link = new_invitation(key="secret", seconds=3600, documents=["name"])
     with serve_pages(pages, link, "host", Listening(0), LinkHistory())[0] as site:

@@ -1,4 +1,4 @@
-"""Gateways of one site find each other, accept each other's links as far as they are tied, and end them together."""
+"""Gateways of one site find each other, accept each other's links, and end them together."""
 
 import json
 from itertools import count
@@ -6,13 +6,13 @@ from itertools import count
 import pytest
 
 from zyre.identity import PeerId
-from zyre.services.circles import Circles
 from zyre.web.access.invitation import PASS, Invitation, link_id
 from zyre.web.access.link_history import LinkHistory, links_in_use
 from zyre.web.access.link_validity import Access, Holder, NotAdmitted
 from zyre.web.access.other_gateways import Directory
 from zyre.web.access.served_site import ServedSite
-from zyre.web.access.ties import PAGE, Ties, digest_of
+from zyre.web.access.site_rules import SiteRules
+from zyre.web.digest import digest_of
 
 BOTH = frozenset({"CHAT", "TALK"})
 NUMBERS = count(1)
@@ -21,28 +21,20 @@ POSER = PeerId("F" * 32)
 
 @pytest.fixture(autouse=True)
 def cheap_digests(monkeypatch):
-    for module in ("invitation", "ties"):
-        monkeypatch.setattr(f"zyre.web.access.{module}.stretched", digest_of)
+    monkeypatch.setattr("zyre.web.access.invitation.stretched", digest_of)
 
 
 class Computer:
-    """A site with a common chat, a personal talk and a private door."""
+    """A site with a chat, a talk and a private door."""
 
-    def __init__(self, key, *, place=None, name="home", chosen=False, cluster=False, talk="", history=None):
+    def __init__(self, key, *, place=None, name="home", history=None):
         self.uuid = PeerId(f"{next(NUMBERS):032X}")
         self.place, link = place or f"http://{self.uuid}", Invitation(key, BOTH | {"DOOR"})
-        self.ties = Ties(Circles(), cluster, link=link if chosen else None)
-        self.ties.close("TALK")
-        self.ties.close("DOOR", is_private=True)
-        self.access, self.directory, self.peers = Access([link]), Directory(self.uuid), {}
-        self.site = ServedSite(name, [self.place], self.access.invitations, self.ties, history or LinkHistory())
+        self.rules = SiteRules(private={"DOOR"})
+        self.access, self.directory, self.peers = Access([link]), Directory(), {}
+        self.site = ServedSite(name, [self.place], self.access.invitations, self.rules, history or LinkHistory())
         self.access.site = self.site
-        self.show(talk)
         self.directory.open(self.site)
-
-    def show(self, talk):
-        self.directory.set_contents(self.ties, "TALK", {digest_of(talk): (PAGE,)} if talk else {})
-        self.deliver()
 
     def meet(self, *others):
         for other in others:
@@ -92,21 +84,11 @@ class Computer:
         return [json.loads(frames[0]) for uuid, frames in self.directory.outbox if uuid == POSER][-1]
 
 
-@pytest.mark.parametrize(
-    ("mine", "theirs", "groups"),
-    [
-        ({}, {}, {"CHAT"}),
-        ({"chosen": True, "talk": "Bees"}, {"chosen": True, "talk": "Taxes"}, {"CHAT"}),
-        ({"talk": "Bees"}, {"talk": "Bees"}, BOTH),
-        ({"cluster": True}, {"cluster": True}, BOTH),
-        ({"name": "vote"}, {}, set()),
-    ],
-)
-def test_a_link_and_its_pass_open_as_much_as_their_computer_has_proven(mine, theirs, groups):
-    bob = Computer("bob", **theirs).meet(ann := Computer("ann", **mine))
+@pytest.mark.parametrize(("site", "groups"), [("home", BOTH), ("vote", set())])
+def test_a_link_and_its_pass_open_the_same_site_without_its_private_pages(site, groups):
+    bob = Computer("bob").meet(ann := Computer("ann", name=site))
     assert ann.opens("bob") == bob.opens("ann") == groups
     assert {group for group in (*BOTH, "DOOR") if bob.passes("bob", group)} == groups
-    assert ann.ties.circles.admits("TALK", bob.uuid) == ("TALK" in groups)
     word = bob.passes("bob").get(ann.place, "")
     bob.vanish()
     assert ann.opens(word) == ann.opens("bob") == groups
@@ -114,44 +96,36 @@ def test_a_link_and_its_pass_open_as_much_as_their_computer_has_proven(mine, the
 
 
 def test_a_pass_opens_no_other_computer():
-    desk = Computer("family", chosen=True).meet(attic := Computer("family", chosen=True))
-    neighbour = Computer("other").meet(desk, attic)
-    passes = desk.passes("family")
+    desk = Computer("desk").meet(attic := Computer("attic"))
+    laptop = Computer("laptop").meet(desk, attic)
+    passes = desk.passes("desk")
     assert attic.opens(passes[attic.place]) == BOTH
-    assert attic.opens(passes[neighbour.place]) == desk.opens(passes[neighbour.place]) == set()
+    assert attic.opens(passes[laptop.place]) == desk.opens(passes[laptop.place]) == set()
 
 
-def test_a_changed_talk_is_closed_also_to_the_links_of_a_dead_computer():
-    Computer("bob", talk="Bees").meet(ann := Computer("ann", talk="Bees")).vanish()
-    ann.show("Bees, and my salary")
-    assert ann.opens("bob") == {"CHAT"}
+def test_the_links_of_a_dead_computer_reach_a_later_one():
+    Computer("dead").meet(desk := Computer("desk")).vanish()
+    attic = Computer("attic").meet(desk)
+    assert attic.opens("dead") == attic.opens(desk.passes("dead")[attic.place]) == BOTH
 
 
-def test_links_reach_a_later_computer_but_gain_nothing_on_the_way():
-    desk, twin = Computer("family", chosen=True), Computer("family", chosen=True)
-    twin.access.add(Invitation("host", BOTH))
-    for one in (twin, Computer("stranger")):
-        one.meet(desk).vanish()
-    attic = Computer("family", chosen=True).meet(desk)
-    for key, groups in (("host", BOTH), ("stranger", {"CHAT"})):
-        assert attic.opens(key) == attic.opens(desk.passes(key)[attic.place]) == groups
+def test_a_site_that_starts_again_on_its_node_gets_the_links_again():
+    ann = Computer("ann").meet(bob := Computer("bob"))
+    ann.site = ann.access.site = ServedSite("home", [ann.place], ann.access.invitations, ann.rules, LinkHistory())
+    ann.directory.open(ann.site)
+    ann.deliver()
+    assert ann.opens("bob") == bob.opens("ann") == BOTH
 
 
-def test_a_program_gains_nothing_by_repeating_messages():
-    ann, twin = (Computer("family", chosen=True, talk="Bees") for _ in range(2))
-    nonce = ann.hear()["nonce"]
-    twin.hear()
-    for source in (ann, twin):
-        heard = source.hear({"nonce": nonce})
-        assert "family" not in json.dumps(heard)
-        link = heard["offers"][0]["links"][0]
-        ann.hear(heard | {"answer": nonce, "named": True})
-        assert (ann.opens(link["pass"]), ann.opens(link["key"])) == ({"CHAT"}, set())
+def test_a_message_has_no_key_and_cannot_ask_for_a_private_page():
+    ann = Computer("family")
+    ann.hear()
+    heard = ann.hear({"asks": True})
+    assert "family" not in json.dumps(heard)
+    assert ann.opens(heard["offers"][0]["links"][0]["key"]) == set()
     wish = Invitation(link_id("mine"), frozenset({"*", "DOOR", *BOTH}), documents=frozenset("*")).record()
-    offer = {"seal": "seal", "places": [], "links": [wish | {"pass": f"{PASS}mine"}]}
-    ann.hear({"nonce": nonce, "answer": nonce, "proofs": [], "groups": [], "offers": [offer]})
-    assert (ann.opens("mine"), ann.right("mine").invitation.documents) == ({"CHAT"}, set())
-    assert not any(one.ties.circles.admits("TALK", POSER) for one in (ann, twin))
+    ann.hear({"asks": False, "offers": [{"seal": "seal", "places": [], "links": [wish | {"pass": f"{PASS}mine"}]}]})
+    assert (ann.opens("mine"), ann.right("mine").invitation.documents) == (BOTH, set())
 
 
 def start(path, key, is_passing=False, **options):
@@ -160,7 +134,7 @@ def start(path, key, is_passing=False, **options):
 
 
 def test_a_computer_that_was_away_learns_from_any_other_that_a_link_was_replaced(tmp_path):
-    first = start(tmp_path, "old", talk="Bees").meet(away := Computer("away", talk="Bees"))
+    first = start(tmp_path, "old").meet(away := Computer("away"))
     word = first.passes("old")[away.place]
     first.vanish()
     start(tmp_path, "newer")
@@ -168,7 +142,7 @@ def test_a_computer_that_was_away_learns_from_any_other_that_a_link_was_replaced
     assert away.opens("old") == BOTH
     away.meet(third)
     assert away.opens("old") == away.opens(word) == third.opens("old") == set()
-    start(tmp_path, "old", talk="Bees").meet(away)  # a person may choose a key again
+    start(tmp_path, "old").meet(away)  # a person may choose a key again
     assert away.opens("old") == BOTH
 
 
@@ -184,12 +158,11 @@ def test_a_program_that_starts_with_another_link_ends_the_former_one(is_passing,
     assert bool(other.opens("old")) == bool(again.opens("old")) == (is_passing and has_crashed)
 
 
-def test_neither_a_restart_with_the_same_link_nor_a_stranger_ends_a_pass():
-    first = Computer("kept", talk="Bees").meet(other := Computer("other", talk="Bees"))
+def test_a_restart_with_the_same_link_ends_no_pass():
+    first = Computer("kept").meet(other := Computer("other"))
     word = first.passes("kept")[other.place]
     first.vanish()
-    Computer("stranger", place=first.place).meet(other).vanish()
-    Computer("kept", place=first.place, talk="Bees").meet(other)
+    Computer("kept", place=first.place).meet(other)
     assert other.opens(word) == BOTH
 
 
@@ -212,7 +185,8 @@ def test_many_restarts_and_links_displace_no_running_gateway():
 
 def test_invalid_messages_are_ignored():
     ann = Computer("ann")
-    answer = {"nonce": "", "answer": ann.hear()["nonce"], "proofs": [], "groups": []}
+    ann.hear()
+    answer = {"asks": False}
     for message in (b"", b"[]", b"{}", b'{"site":[]}'):
         ann.directory.receive(POSER, (message,), 0)
     link = Invitation("k").record()

@@ -36,7 +36,7 @@ def link(groups, key="own", **more):
 )
 def test_rights_are_limited_for_each_group(own, foreign, rights):
     ann, bob = Computer("ann"), Computer("bob")
-    ann.ties.private, ann.ties.personal = set(), set()
+    ann.rules.private.clear()
     ann.access.invitations.clear()
     for one in own:
         ann.access.add(one)
@@ -93,7 +93,7 @@ def test_a_page_continues_without_the_groups_and_documents_that_this_command_lac
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("limit", "groups"), [((), ["CLASS", "TABLE"]), (("--meta", "groups=CLASS"), ["CLASS"])])
-def test_a_tied_program_adds_groups_by_invite_unless_its_certificate_limits_them(limit, groups, port, tmp_path):
+def test_a_paired_program_adds_groups_by_invite_unless_its_certificate_limits_them(limit, groups, port, tmp_path):
     run_keys("init", tmp_path / "one.cert", *limit)
     run_keys("init", tmp_path / "two.cert")
     with (
@@ -106,32 +106,3 @@ def test_a_tied_program_adds_groups_by_invite_unless_its_certificate_limits_them
         until(lambda: opens(url))
         with Guest(url) as guest:
             assert guest.welcome["groups"] == groups
-
-
-@pytest.mark.slow
-@pytest.mark.full
-@pytest.mark.parametrize("kind", ["state", "log"])
-def test_a_further_group_opens_stored_data_only_if_it_was_stored_for_such_a_link(kind, port, tmp_path):
-    def visit(own_groups, answer):
-        with (
-            zyre.Node("one", interface="lo", port=port) as one,
-            zyre.Node("two", interface="lo", port=port, store=tmp_path / "two.db") as two,
-            serve(one, groups=["CLASS"], port=0) as first,
-            serve(two, groups=["CLASS"], port=0, store=tmp_path / "site") as second,
-        ):
-            second.invite(own_groups)
-            url = at(second, first.invite(["TABLE"]).url)
-            until(lambda: opens(url))
-            with Guest(url) as guest:
-                guest.send("open", store=f"{kind} TABLE")
-                frame = guest.frame(answer)
-                if answer == "store":
-                    writes = [{"at": 0, "values": [["grade", 1]], "value": 1}]
-                    guest.send("write", store=f"{kind} TABLE", page="1", id=1, writes=writes)
-                    assert not guest.frame("written")["failures"]
-                return frame
-
-    assert not visit(["CLASS"], "store")["items"]
-    assert visit(["CLASS"], "store")["items"]
-    assert visit(["TABLE"], "store")["items"]
-    assert "earlier data of TABLE" in visit(["CLASS"], "refusal")["error"]

@@ -10,6 +10,7 @@ from tests.support.patience import PATIENCE
 from tests.web.page_client import PageClient
 from zyre.services.interests import receivers
 from zyre.web import serve
+from zyre.web.access.page_groups import keep_from_strangers
 
 
 @pytest.fixture
@@ -76,9 +77,8 @@ def test_a_pattern_gets_only_the_groups_of_the_link(node, sensor, running, read_
 
 def test_a_wildcard_leaves_out_private_pages_and_the_groups_of_zyre(node, running):
     site = running(serve(node, groups=["*"], port=0))
-    ties = site._app.gateway.access.site.ties
-    ties.close("notes 0a0b0c", is_private=True)
-    ties.close("photos")
+    keep_from_strangers(node, "notes 0a0b0c")
+    keep_from_strangers(node, "photos")
     page = running(PageClient(site))
     subscribe(page, "*")
     for group in ("notes 0a0b0c", "photos", "zyre.other", "open"):

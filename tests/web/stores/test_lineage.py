@@ -10,14 +10,14 @@ from zyre.identity import PeerId
 from zyre.roster import Peer, Roster
 from zyre.services.circles import Circles
 from zyre.web.stores.gateway_machine import GatewayMachine
-from zyre.web.stores.lineage import HEADER, Lineage, Owner, read_claim, write_claim
+from zyre.web.stores.lineage import HEADER, Lineage, read_claim, write_claim
 
 
 class Room:
     """Sites by name, with their stores in a folder. Messages of different senders arrive in random order."""
 
-    def __init__(self, folder, seed, keys=(), members=""):
-        self.keys, self.members = dict(keys), members
+    def __init__(self, folder, seed, members=""):
+        self.members = members
         self.folder, self.chance, self.sites, self.peers = folder, random.Random(seed), {}, {}
 
     def start(self, name, fresh=False, group="CLASS"):
@@ -27,9 +27,8 @@ class Room:
             write_claim(path, claim := claim.renewed())
         uuid, told = PeerId(f"{len(self.peers) + 1:032X}"), []
         self.peers[uuid] = Peer(uuid, name, "", {HEADER: "1"}, frozenset(), "beacon")
-        owner = Owner(uuid, self.keys.get(name, b""), lambda peer: self.peers[peer].name in self.members)
         lineage = Lineage(
-            claim, path, Circles(), lambda: Roster(self.peers), lambda *notice: told.append(notice[2]), owner
+            claim, path, Circles(), lambda: Roster(self.peers), lambda *notice: told.append(notice[2]), self.is_own
         )
         site = SimpleNamespace(uuid=uuid, lineage=lineage, machine=GatewayMachine(uuid, 0), told=told)
         site.machine.begin_lineage(lineage)
@@ -40,6 +39,9 @@ class Room:
             site.machine.peer_entered(other.uuid, "other", (), 0)
         site.machine.note_names([group], False, False)
         self.sites[name] = site
+
+    def is_own(self, peer):
+        return self.peers[peer].name in self.members
 
     def deliver(self):
         sites = {site.uuid: site for site in self.sites.values()}
@@ -96,21 +98,18 @@ def test_a_fresh_site_with_other_groups_changes_nothing(tmp_path):
 
 
 @pytest.mark.parametrize(
-    ("history", "keys", "members", "is_admitted"),
+    ("history", "members", "is_admitted"),
     [
-        ("a a+ B", {}, "", True),
-        ("A B a+ B", {}, "", True),
-        ("a a+ B", {"a": b"1"}, "", True),
-        ("a a+ B", {"a": b"1", "b": b"2"}, "", True),
-        ("a a+ B c", {"a": b"1", "c": b"1"}, "", True),  # c only passes the neighbour's marks on
-        ("A B C a+ B", {}, "ac", True),
-        ("a a+ B", {"a": b"1", "b": b"1"}, "", False),
-        ("a a+ B b a", {"a": b"1", "b": b"1"}, "", False),
-        ("a a+ B", {}, "ab", False),
+        ("a a+ B", "", True),
+        ("A B a+ B", "", True),
+        ("a a+ B c", "ac", True),  # c only passes the marks of b on
+        ("A B C a+ B", "ac", True),
+        ("a a+ B", "ab", False),
+        ("a a+ B b a", "ab", False),
     ],
 )
-def test_only_a_fresh_start_of_the_owner_shuts_new_programs_out(history, keys, members, is_admitted, tmp_path):
-    room = Room(tmp_path, 0, keys, members).play(history)
+def test_only_a_fresh_start_of_the_owner_shuts_new_programs_out(history, members, is_admitted, tmp_path):
+    room = Room(tmp_path, 0, members).play(history)
     assert room.sites["a"].lineage.admits("CLASS", PeerId("F" * 32)) == is_admitted
     assert not room.admits("a", "b")
 

@@ -13,13 +13,13 @@ from dataclasses import replace
 from typing import Final, NamedTuple
 from urllib.parse import unquote
 
-from zyre.services.circles import Circles
 from zyre.web.access.invitation import HIDDEN, Invitation, drop_expired, link_id, steady_time
 from zyre.web.access.link_history import LinkHistory
 from zyre.web.access.own_limits import within_own
 from zyre.web.access.received_links import Right
 from zyre.web.access.served_site import ServedSite
-from zyre.web.access.ties import Ties, digest_of
+from zyre.web.access.site_rules import SiteRules
+from zyre.web.digest import digest_of
 
 __all__ = ["Access", "Grant", "Holder", "NotAdmitted"]
 
@@ -66,7 +66,7 @@ class Access:
 
     def __init__(self, invitations: Iterable[Invitation]) -> None:
         self.invitations = {invitation.key: invitation for invitation in invitations}
-        self.site = ServedSite("", (), self.invitations, Ties(Circles()), LinkHistory())
+        self.site = ServedSite("", (), self.invitations, SiteRules(), LinkHistory())
         self.has_tickets = any(invitation.once for invitation in self.invitations.values())
         """Whether there are links that work once."""
         self._holders: dict[str, Holder] = {}
@@ -143,7 +143,7 @@ class Access:
         return right
 
     def _within_own(self, right: Right) -> Right:
-        keeps_names = right.standing.is_tied and right.offer is not None and right.offer.sender.may_add_names
+        keeps_names = right.offer is not None and right.offer.sender.may_add_names
         limited = within_own(right.invitation, tuple(self.invitations.values()), steady_time(), keeps_names)
         return right._replace(invitation=limited)
 

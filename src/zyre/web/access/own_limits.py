@@ -1,7 +1,7 @@
 """Limits a link from another computer, so that it opens no more here than this computer's own links do.
 
-There is one exception. On a site that ``serve`` has started, a link from a tied (trusted) computer keeps its additional
-groups and documents, unless that computer's certificate limits its groups.
+There is one exception. On a site that ``serve`` has started, a link from a paired computer keeps its additional groups
+and documents, unless that computer's certificate limits its groups.
 """
 
 from __future__ import annotations

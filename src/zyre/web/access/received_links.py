@@ -2,7 +2,7 @@
 
 A computer never sends its keys. It sends an *offer*, which has for each link the rights, an id (a hash of the key), and
 a *pass*. A pass is a substitute key that only this receiver accepts. A page presents the pass when it fails over to the
-receiver. So a node that poses as a gateway learns nothing that would open another computer.
+receiver. So a computer that is removed later knows nothing that would open another one.
 
 Received links are kept only in memory, and are lost in a restart.
 """
@@ -16,7 +16,7 @@ from typing import Any, Final, NamedTuple
 from zyre.identity import PeerId
 from zyre.web.access.invitation import EVERY_GROUP, HIDDEN, PASS, Invitation
 from zyre.web.access.link_history import seal_of
-from zyre.web.access.ties import STRANGER, TIED, Standing, Ties
+from zyre.web.access.site_rules import SiteRules
 
 __all__ = ["MAX_LIST_ITEMS", "Neighbour", "Offer", "ReceivedLinks", "Right", "read_offer"]
 
@@ -31,20 +31,15 @@ _MAX_ENDED_LINKS: Final = 1000
 
 @dataclass(slots=True, eq=False)
 class Neighbour:
-    """A connected node that serves any site. The proofs that it sends must cover ``challenge``; see ``ties``."""
+    """A connected node that serves any site."""
 
     peer: PeerId
     name: str
-    challenge: str
-    proofs: dict[str, frozenset[str]] = field(default_factory=dict)
-    """The proofs that the node has sent, by the name of its site."""
-    groups: frozenset[str] = frozenset()
-    """The groups in which it lets this node take part."""
-    is_named: bool = False
-    standing: Standing = STRANGER
+    sites: set[str] = field(default_factory=set)
+    """The names of the sites that it serves."""
     may_add_names: bool = False
-    """The result of ``Ties.may_add_names`` for this node. It is stored, because we keep the node's links after it has
-    left, when its certificate can no longer be looked up."""
+    """The result of ``SiteRules.may_add_names`` for this node. It is stored, because we keep the node's links after it
+    has left, when its certificate can no longer be looked up."""
 
 
 @dataclass(slots=True, eq=False)
@@ -61,33 +56,19 @@ class Offer:
     """See ``LinkHistory``."""
     is_relayed: bool = False
     """Whether the sender only forwards this offer, for a computer that has left."""
-    is_vouched: bool = True
-    """Whether the links are trusted as far as their sender is. False if the sender got them from a stranger."""
     is_closed: bool = False
     """Whether the site was stopped by its host, and has not crashed."""
     is_left: bool = False
     """Whether the sender no longer serves the site."""
 
-    @property
-    def standing(self) -> Standing:
-        """The standing of these links."""
-        return self.sender.standing if self.is_vouched else STRANGER
-
-    @property
-    def source(self) -> str:
-        """A text from which the passes for these links are derived. It differs between offers with different standings,
-        so that they never share a pass."""
-        return f"{self.sender.challenge} {self.is_vouched} {self.seal}"
-
     def replaces(self, old: Offer) -> bool:
-        """Whether this offer comes from a later run of the same site as ``old``, and is trusted at least as far.
+        """Whether this offer comes from a later run of the same site as ``old``.
 
         A site that a program serves stores no tokens of its earlier runs, so it cannot revoke their links. Therefore
         two offers also count as the same site if they have the same node or the same addresses.
         """
         is_in_place = self.places == old.places or (self.sender.peer == old.sender.peer and not old.is_relayed)
-        is_later = self.seal == old.seal or (is_in_place and (old.is_closed or not self.is_passing))
-        return is_later and self.standing.covers(old.standing)
+        return self.seal == old.seal or (is_in_place and (old.is_closed or not self.is_passing))
 
 
 def read_offer(sender: Neighbour, record: Mapping[str, Any]) -> Offer:
@@ -103,16 +84,14 @@ def read_offer(sender: Neighbour, record: Mapping[str, Any]) -> Offer:
         str(record["seal"]),
         is_passing=bool(record.get("passing")),
         is_relayed=bool(record.get("relayed")),
-        is_vouched=bool(record.get("vouched", True)),
         is_closed=bool(record.get("closed")),
     )
 
 
 class Right(NamedTuple):
-    """What a link permits on this computer, and how far its origin is trusted. ``offer`` is None for our own links."""
+    """What a link permits on this computer. ``offer`` is None for our own links."""
 
     invitation: Invitation
-    standing: Standing = TIED
     offer: Offer | None = None
 
     def equals(self, other: Right) -> bool:
@@ -125,20 +104,20 @@ class Right(NamedTuple):
         if mine is not theirs:
             groups = mine.groups if mine.main and self.offer is None else theirs.groups
             theirs = replace(theirs, expires=mine.expires, groups=groups)
-        return (mine is theirs or mine == theirs) and self.standing.is_tied == other.standing.is_tied
+        return mine is theirs or mine == theirs
 
 
 class ReceivedLinks:
     """The links that other computers have offered for one site. Only the gateway's state machine changes this object;
     any thread may read ``rights``."""
 
-    def __init__(self, ties: Ties) -> None:
+    def __init__(self, rules: SiteRules) -> None:
         self.offers: list[Offer] = []
         self.rights: dict[str, Right] = {}
         """The rights of each received link, both under its pass and under its id."""
         self.tokens: dict[str, str] = {}
         """The tokens of ended links, by their seals."""
-        self._ties = ties
+        self._rules = rules
 
     def put(self, sender: Neighbour, offers: list[Offer]) -> None:
         """Replace the offers of a node."""
@@ -174,7 +153,7 @@ class ReceivedLinks:
             has_ended |= bool(ended) and offer.is_left
         self.offers = [offer for offer in self.offers if offer.links or offer in running]
         rights: dict[str, Right] = {}
-        for offer in sorted(self.offers, key=lambda one: (one.standing.is_tied, len(one.standing.items), one.seal)):
+        for offer in sorted(self.offers, key=lambda one: one.seal):
             found = {id: self._right(offer, link) for id, link in offer.links.items()}
             rights |= found | {word: found[id] for word, id in offer.passes.items() if id in found}
         self.rights = rights
@@ -190,10 +169,6 @@ class ReceivedLinks:
         return offer.links
 
     def _right(self, offer: Offer, link: Invitation) -> Right:
-        ties, standing = self._ties, offer.standing
-        if ties.private or ties.personal:
-            groups = frozenset(group for group in link.groups - {EVERY_GROUP} if ties.opens(group, standing))
-            link = replace(link, groups=groups, documents=frozenset())
-        if standing.is_tied:
-            link = replace(link, expires=min(link.expires, ties.expires))
-        return Right(link, standing, offer)
+        if private := self._rules.private:
+            link = replace(link, groups=link.groups - private - {EVERY_GROUP}, documents=frozenset())
+        return Right(link, offer)

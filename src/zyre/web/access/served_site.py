@@ -10,15 +10,16 @@ from zyre.identity import PeerId
 from zyre.web.access.invitation import PASS, Invitation, link_id, steady_time
 from zyre.web.access.link_history import LinkHistory, seal_of
 from zyre.web.access.received_links import MAX_LIST_ITEMS, Neighbour, Offer, ReceivedLinks, Right
-from zyre.web.access.ties import TIED, Ties, digest_of
+from zyre.web.access.site_rules import SiteRules
+from zyre.web.digest import digest_of
 
 __all__ = ["ServedSite"]
 
-#: Maximum number of notices about other computers in one run. Without a limit, any node could flood the terminal.
+#: Maximum number of notices about other computers in one run. It bounds the set that prevents repetitions.
 _MAX_NOTICES: Final = 100
 #: Length of a pass in bytes. It is short, because a QR code may have to contain a pass.
 _PASS_BYTES: Final = 8
-_THIS_NODE: Final = Neighbour(PeerId("0" * 32), "", "", standing=TIED)
+_THIS_NODE: Final = Neighbour(PeerId("0" * 32), "")
 
 
 class ServedSite:
@@ -33,11 +34,11 @@ class ServedSite:
         name: str,
         places: Iterable[str],
         invitations: dict[str, Invitation],
-        ties: Ties,
+        rules: SiteRules,
         history: LinkHistory,
         on_change: Callable[[], None] = lambda: None,
     ) -> None:
-        self.name, self.invitations, self.ties, self.history = name, invitations, ties, history
+        self.name, self.invitations, self.rules, self.history = name, invitations, rules, history
         self.places = tuple(places)
         """Addresses at which this node serves the site, such as ``http://192.168.1.20:8080``."""
         self.named_places: tuple[str, ...] = ()
@@ -47,7 +48,7 @@ class ServedSite:
         """The neighbours with a site of the same name, with their addresses."""
         self.origins: dict[str, None] = {}
         """The most recent addresses of other gateways. Pages that were loaded from them may connect to this node."""
-        self.received = ReceivedLinks(ties)
+        self.received = ReceivedLinks(rules)
         self.received.end(history.ended_tokens)
         self._on_change = on_change
         self._noticed: set[str] = set()
@@ -62,31 +63,17 @@ class ServedSite:
         """
         link, offer = right.invitation, right.offer
         found: dict[str, str] = {}
-        common_groups = link.groups - self.ties.private
-        for one in () if link.once else tuple(self.neighbours.values()):
-            has_same_data = all(self.ties.circles.passes_filter(name, one.peer) for name in common_groups)
-            if has_same_data and self.ties.opens(group, one.standing):
+        for one in () if link.once or group in self.rules.private else tuple(self.neighbours.values()):
+            if self._has_same_data(link, one):
                 for place in self.others.get(one.peer, ()):
                     found.setdefault(place, self._pass(link, offer, one) if offer is None or offer.is_left else "")
         return dict(list(found.items())[:MAX_LIST_ITEMS])
 
-    @property
-    def _strangers(self) -> list[Neighbour]:
-        return [one for one in tuple(self.neighbours.values()) if not one.standing.is_tied]
-
-    @property
-    def foreign_places(self) -> set[str]:
-        """The addresses of the gateways that are not tied to this computer."""
-        return {place for one in self._strangers for place in self.others.get(one.peer, ())}
-
-    def partners(self, groups: Iterable[str]) -> list[str]:
-        """Return the names of the untied computers that take part in any of these groups."""
-        return sorted({one.name for one in self._strangers if not self._common(one).isdisjoint(groups)})[
-            :MAX_LIST_ITEMS
-        ]
+    def _has_same_data(self, link: Invitation, neighbour: Neighbour) -> bool:
+        return all(self.rules.circles.passes_filter(name, neighbour.peer) for name in link.groups - self.rules.private)
 
     def _pass(self, link: Invitation, offer: Offer | None, receiver: Neighbour) -> str:
-        source = "" if offer is None else offer.source
+        source = "" if offer is None else offer.seal
         return PASS + digest_of(self.history.token, source, link.key, receiver.peer)[:_PASS_BYTES].hex()
 
     # -- for neighbours ------------------------------------------------------------------------------------------------
@@ -95,17 +82,8 @@ class ServedSite:
         now = steady_time()
         return [one for one in tuple(self.invitations.values()) if not one.once and one.expires > now][:MAX_LIST_ITEMS]
 
-    def groups_for(self, receiver: Neighbour) -> set[str]:
-        """Return the groups in which a neighbour may take part."""
-        groups = {group for link in self._announced() for group in link.groups}
-        return {group for group in groups if self.ties.opens(group, receiver.standing)}
-
-    def _common(self, neighbour: Neighbour) -> set[str]:
-        groups = self.groups_for(neighbour) & neighbour.groups
-        return {group for group in groups if self.ties.circles.passes_filter(group, neighbour.peer)}
-
     def _record(self, link: Invitation, key: str) -> dict[str, Any]:
-        return dict(replace(link, key=key, groups=link.groups - self.ties.private).record())
+        return dict(replace(link, key=key, groups=link.groups - self.rules.private).record())
 
     def offers_for(self, receiver: Neighbour) -> list[dict[str, Any]]:
         """Return the offers to send to a neighbour: our own, and those of nodes that have left, because their pages may
@@ -122,26 +100,15 @@ class ServedSite:
         offers = [own | {"links": records(self._announced(), None)}]
         for offer in [one for one in self.received.offers if one.is_left][1 - MAX_LIST_ITEMS :]:
             about = {"seal": offer.seal, "places": offer.places, "relayed": True, "closed": offer.is_closed}
-            is_vouched = offer.standing.covers(receiver.standing)
-            offers.append(about | {"vouched": is_vouched, "links": records(offer.links.values(), offer)})
+            offers.append(about | {"links": records(offer.links.values(), offer)})
         return offers
 
     # -- changes -------------------------------------------------------------------------------------------------------
 
-    def judge(self, neighbour: Neighbour) -> None:
-        """Recompute how far a neighbour is trusted, by checking its proofs against our secrets and contents."""
-        proofs = frozenset[str]().union(*neighbour.proofs.values())
-        neighbour.standing = self.ties.judge(neighbour.challenge, proofs, neighbour.is_named)
-
-    def judge_all(self) -> None:
-        """Recompute the trust in all neighbours, including those that have left while we still store their links."""
-        for neighbour in {*self.neighbours.values(), *(offer.sender for offer in self.received.offers)}:
-            self.judge(neighbour)
-
     def add(self, neighbour: Neighbour, places: tuple[str, ...], offers: list[Offer]) -> None:
         """Store the addresses and the links of a node with the same site."""
         self.others[neighbour.peer] = places
-        neighbour.may_add_names = self.ties.may_add_names(neighbour.peer)
+        neighbour.may_add_names = self.rules.may_add_names(neighbour.peer)
         self.received.put(neighbour, offers)
         present = {place for places in self.others.values() for place in places}
         self.origins = dict.fromkeys(
@@ -154,31 +121,22 @@ class ServedSite:
         return self.others.pop(neighbour.peer, None) is not None
 
     def settle(self) -> bool:
-        """After a change, update the rights of received links, the peers that may share each personal group, and the
-        open pages. Returns whether a link was revoked, which other nodes must learn."""
-        ties, links = self.ties, self._announced() if self.received.offers else []
+        """After a change, update the rights of received links, and the open pages.
+
+        Returns whether a link was revoked, which other nodes must learn."""
+        links = self._announced() if self.received.offers else []
         own = {link_id(link.key): replace(link, key=link_id(link.key)) for link in links}
         seal, is_passing = seal_of(self.history.token), self.history.is_passing
         has_ended = self.received.settle(Offer(_THIS_NODE, self.places, own, seal=seal, is_passing=is_passing))
-        for group in () if ties.trusts_programs else ties.personal:
-            admitted = (peer for peer, one in self.neighbours.items() if one.standing.has(group))
-            ties.circles.limit(group, frozenset(admitted))
-        for neighbour in self.neighbours.values():
-            self._introduce(neighbour)
+        for peer in self.others:
+            self._introduce(self.neighbours[peer])
         self._on_change()
         return has_ended
 
     def _introduce(self, neighbour: Neighbour) -> None:
-        """Report in the terminal what another computer shares with this one. Each notice appears only once."""
-        ties, name, standing = self.ties, neighbour.name, neighbour.standing
-        if common := sorted(self._common(neighbour)):
-            self._report("partner", f"{name} takes part in {', '.join(common)}.", neighbour)
-        if neighbour.peer not in self.others:
-            return
-        if not standing.is_tied and (ties.has_files or not all(map(standing.has, ties.personal))):
-            self._report("stranger", f"{name} has its own files. The same --key TEXT on both ties you.", neighbour)
-
-    def _report(self, kind: str, sentence: str, neighbour: Neighbour) -> None:
-        if sentence not in self._noticed and len(self._noticed) < _MAX_NOTICES:
-            self._noticed.add(sentence)
-            self.ties.report(kind, sentence, neighbour.name)
+        """Report in the terminal, once for each name, that pages can fail over to another computer."""
+        name = neighbour.name
+        is_new = name not in self._noticed and len(self._noticed) < _MAX_NOTICES
+        if is_new and any(self._has_same_data(link, neighbour) for link in self._announced()):
+            self._noticed.add(name)
+            self.rules.report("partner", f"{name} serves this site, too.", name)

@@ -168,16 +168,6 @@ const showConnection = (room) => {
   watch(room);
 };
 
-/** Names the computers of other people that take part in this page. */
-const showPartners = (room) => {
-  const line = make("p", { className: "soft zyre-partners", hidden: true });
-  notice.after(line);
-  room.subscribe(() => {
-    const names = room.partners?.join(", "), text = names ? t("zyre-partners", { names }, `Also taking part: ${names}`) : "";
-    if (text !== line.textContent) Object.assign(line, { textContent: text, hidden: !text });
-  });
-};
-
 /** Lets a page of a household open without its computer, with the files that it has loaded. */
 const keepOffline = async () => {
   await navigator.serviceWorker.register(new URL("zyre-worker.js?zyre-library", siteUrl()));
@@ -238,7 +228,6 @@ export async function enter(given) {
     if (needsTexts) needTexts(options.url ?? siteUrl()); // the computer may have been away at first
     protectRoom(room);
     showConnection(room);
-    showPartners(room);
     codes.then(({ useRoom }) => useRoom(room));
     document.body.classList.remove("entering");
     holdEarlyTaps(room.places.stores);

@@ -76,7 +76,6 @@ export function connect({ home, key, single, crowd, waits, guest, WebSocket, hel
   const page = random(8), events = new AbortController(), identity = identify(single, guest, events.signal);
   const diagnosis = new Diagnosis(home, events.signal, onProblem);
   const passes = new Map(); // only `home` gets the key: each other gateway gets a pass that opens no other
-  const owners = new Set([home]); // the gateways that may get the files of this page
   let urls = [home], held = [];
   let seen = 0, acked = 0, tries = 0, taken = 0, takenSize = 0, wasOpen, isExpecting, socket, timer, end;
 
@@ -131,24 +130,9 @@ export function connect({ home, key, single, crowd, waits, guest, WebSocket, hel
     later(crowd && tries > urls.length ? 15 + 30 * Math.random() : 8);
   };
 
-  const noteGateways = ({ gateways, passes: given, foreign }) => {
-    for (const url of gateways) {
-      passes.set(url, given[url] || passes.get(url) || "");
-      if (foreign.includes(url) && url !== home) owners.delete(url);
-      else if (!link.isForeign) owners.add(url);
-    }
+  const noteGateways = ({ gateways, passes: given }) => {
+    for (const url of gateways) passes.set(url, given[url] || passes.get(url) || "");
     urls = [...new Set([link.url, ...gateways.filter(isAllowed), home])];
-  };
-
-  // A stranger's computer lacks the files of this page, so the page returns when its own one answers.
-  const returnHome = async (from) => {
-    const isAway = () => socket === from && link.isOpen;
-    if (!isAway()) return;
-    const request = { method: "HEAD", cache: "no-store", signal: AbortSignal.timeout?.(5000) };
-    const answer = await fetch(new URL("zyre.css", home.replace("ws", "http")), request).catch(() => {});
-    if (!answer?.ok || !isAway()) return setTimeout(returnHome, 2000, from);
-    attempt(() => (identity.phone["zyre-gateway"] = home));
-    open();
   };
 
   const receive = (message, size) => {
@@ -168,7 +152,6 @@ export function connect({ home, key, single, crowd, waits, guest, WebSocket, hel
     tries = taken = takenSize = 0;
     end = undefined;
     if (!events.signal.aborted) link.ending = undefined;
-    if (link.isForeign) setTimeout(returnHome, 2000, socket);
     on(message);
   };
 
@@ -196,7 +179,6 @@ export function connect({ home, key, single, crowd, waits, guest, WebSocket, hel
     get problem() { return diagnosis.problem; },
     get silence() { return performance.now() - diagnosis.heardAt; },
     get isHome() { return link.url === home; },
-    get isForeign() { return !owners.has(link.url); },
     /** The error for further calls, after the room was closed or refused. */
     ending: undefined,
     /** Sends a counted frame over the open connection. */

@@ -230,8 +230,6 @@ export interface Room<Shown = Record<string, any>> {
   readonly peers: Map<string, Peer>;
   /** The uuid of the node that serves the page. */
   readonly gateway: string;
-  /** The names of other people's computers that take part in this page. */
-  readonly partners?: readonly string[];
   /** Events are the objects that `zyre listen --json` prints. Without a listener for `refused` or `repeated`, the
    * console gets a warning. */
   on<Type extends keyof Events>(type: Type, listener: (event: Events[Type] & { type: Type }) => unknown): this;

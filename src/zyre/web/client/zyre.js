@@ -117,11 +117,9 @@ async function joinAt(site, key, groups, options) {
     if (folder && link.isHome) unlockFolder(site, folder);
     Object.assign(room, message, { places: { files, code: beside("zyre.qr"), key: link.pass }, download: beside(files), upload: beside(upload) });
     if (upload) import("./files.js").catch(() => {}); // at the first upload, the server may be away or ask for a login
-    room.places.isForeign = link.isForeign;
     room.places.ending = () => link.ending;
     room.places.stores = () => [...opened.values()];
     room.places.silence = () => link.silence;
-    if (link.isForeign) room.upload = undefined;
     name = message.name;
     time.onWelcome();
     outbox.onWelcome(message, link.isHome);
@@ -143,7 +141,6 @@ async function joinAt(site, key, groups, options) {
     if (type === "shown") return people.onShown(frame);
     if (store !== undefined) return mirrors.get(store)?.receive(frame);
     if (type === "refusal") return emit("refused", { what: frame.what, why: frame.error });
-    if (type === "gateways") (room.partners = frame.partners), onChange();
     if (type === "offline") mirrors.forEach((mirror) => (mirror.isCurrent = false)), outbox.onOffline(), outgoing.onOffline(), onChange();
     if (type === "refused" && frame.isFinal) outbox.onRefused(frame.why), outgoing.giveUp(), messages.giveUp(), time.giveUp();
     if (type === "refused" && !frame.what) onRefused(refusal(frame.code, frame.why));

@@ -84,7 +84,7 @@ class Gateway:
         self.limits = limits
         self.access = Access(invitations)
         self.sessions = Sessions()
-        self.stores = Stores(node, self.access, limits, files, store)
+        self.stores = Stores(node, limits, files, store)
         self._latest = latest
         self.pages: dict[str, NamedPage] = {}
         """The pages with programs, by their prefix."""
@@ -190,7 +190,7 @@ class Gateway:
         except ZyreError as error:
             raise NotAdmitted(str(error)) from None
         self._visitors[hello.uuid] = visitor
-        others = partial(self._others, hello.prefix, grant, groups)
+        others = partial(self._others, hello.prefix, grant)
         receipts = self._receipts.of(hello.uuid)
         host = runtime_of(self.node).host
         if crowd := hello.is_in_crowd:
@@ -207,35 +207,29 @@ class Gateway:
             receipts=receipts,
             is_in_crowd=crowd,
             is_excluded=circles_of(self.node).is_excluded,
-            is_personal=self._is_personal,
+            is_personal=host.machine.is_private,
             callees=NodeCallees(self.node, page is not None, self._visitors.__contains__),
             look_up=lambda uuid: host.roster.get(uuid),
         )
-
-    def _is_personal(self, group: str) -> bool:
-        ties = self.access.site.ties
-        return group in ties.private or group in ties.personal
 
     def name_of(self, uuid: str) -> str:
         """Return the name of a guest, or an empty text if it has left."""
         visitor = self._visitors.get(PeerId(uuid))
         return "" if visitor is None else visitor.name
 
-    def _others(self, prefix: str, grant: Grant, groups: frozenset[str]) -> Record:
+    def _others(self, prefix: str, grant: Grant) -> Record:
         """Return the fields that tell a page about other gateways; see docs/reference/protocol/page-protocol.md."""
-        site, files = self.access.site, self.stores.files.get(prefix)
+        site = self.access.site
         try:
             places = site.gateways(self.access.right(grant), grant.group)
         except NotAdmitted:
             places = {}
         urls = {place: f"{place.replace('http', 'ws', 1)}{prefix}/zyre.ws" for place in places}
-        foreign = site.foreign_places if grant.group in site.ties.personal or (files and not files.is_common) else ()
         return {
             "gateways": list(urls.values()),
             "passes": {url: places[place] for place, url in urls.items()},
-            "foreign": [url for place, url in urls.items() if place in foreign],
+            "foreign": [],  # apps that were bundled with an earlier zyre.js read this list
             "codeOrigin": site.places[0] if site.places else "",
-            "partners": site.partners(groups),
         }
 
     def disconnect(self, visit: Visit, connection: Connection) -> None:

@@ -68,7 +68,7 @@ class Session:
     ``welcome`` frame, such as the URLs of the shared folder.
 
     With ``is_in_crowd``, the page sees neither other guests nor their shouts. ``is_excluded(group, peer)`` hides one
-    peer in one group. ``is_personal(group)`` says whether a group belongs to a private or personal page. ``callees``
+    peer in one group. ``is_personal(group)`` says whether a group is a page's own. ``callees``
     decides what the page may call. ``look_up`` returns one peer, without the cost of
     ``guest.peers``.
     """

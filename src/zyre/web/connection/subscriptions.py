@@ -26,7 +26,7 @@ _MAX_CACHED_GROUPS: Final = 256
 class Subscriptions:
     """The subscription patterns of one page. The caller must hold the lock of the visit.
 
-    ``is_personal(group)`` says whether a group belongs to a private or personal page. A wildcard matches such a group
+    ``is_personal(group)`` says whether a group is a page's own. A wildcard matches such a group
     only if the page has joined it.
     """
 

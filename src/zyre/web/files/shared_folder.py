@@ -45,8 +45,6 @@ from zyre.support.folders.other_names import refuse_short_names
 from zyre.support.folders.walk import files_in
 from zyre.web.access.gate import entry_of
 from zyre.web.access.link_validity import Access, Grant, NotAdmitted
-from zyre.web.access.received_links import Right
-from zyre.web.files.digests import file_item
 from zyre.web.files.duplicates import equal_file
 from zyre.web.files.media.file_answer import FileAnswer
 from zyre.web.files.media.place_removal.any_file import SIDECAR, SIDECARS, Withheld, WithoutPlace, remove_place
@@ -116,11 +114,6 @@ class SharedFolder:
                 with suppress(OSError):  # the folder is locked
                     remove_file(path)
 
-    @property
-    def is_common(self) -> bool:
-        """See ``Sharing``."""
-        return self._rules.is_common
-
     def places(self, access: Access, grant: Grant) -> dict[str, str]:
         """Return the addresses for downloads and uploads with one link, as fields of the first frame to a page."""
         purposes = {"files": self._download_purpose} | (
@@ -128,17 +121,9 @@ class SharedFolder:
         )
         return {field: f"files/{purpose}{access.token(grant, purpose)}/" for field, purpose in purposes.items()}
 
-    def visible(self, right: Right, group: str) -> Callable[[str], bool]:
-        """Return a function that tells by a file's name whether a link to the page of ``group`` opens the file."""
-        has_all = self.is_common or right.standing.is_tied
-        return lambda name: has_all or right.standing.has(group, file_item(self.folder / name))
-
-    def _enter(self, request: Request) -> Callable[[str], bool]:
-        """Authorize a download by its token, and return the filter from ``visible``. Raises NotAdmitted."""
-        entry = entry_of(request.scope)
-        right = entry.with_token(request.path_params["token"], self._download_purpose)
-        assert entry.grant is not None
-        return self.visible(right, entry.grant.group)
+    def _enter(self, request: Request) -> None:
+        """Authorize a download by its token. Raises NotAdmitted."""
+        entry_of(request.scope).with_token(request.path_params["token"], self._download_purpose)
 
     def files(self) -> list[dict[str, Any]]:
         """Return the files; see ``Listing``. Raises OSError."""
@@ -168,9 +153,9 @@ class SharedFolder:
     # -- to the page -----------------------------------------------------------------------------------------------
 
     async def _list(self, request: Request) -> Response:
-        is_visible = self._enter(request)
+        self._enter(request)
         try:
-            files = [file for file in await asyncio.to_thread(self.files) if is_visible(file["name"])]
+            files = await asyncio.to_thread(self.files)
             return JSONResponse(files, headers={"Cache-Control": "no-store"})
         except OSError as error:  # for example, its drive was taken out
             return refused(
@@ -178,8 +163,8 @@ class SharedFolder:
             )
 
     async def _send(self, request: Request) -> Response:
-        is_visible, name = self._enter(request), request.path_params["name"]
-        path = self.find(name) if is_visible(name) else None
+        self._enter(request)
+        path = self.find(request.path_params["name"])
         if path is None or not os.path.isfile(path):
             return refused(404, "no-such-file", "There is no such file.\n")
         try:
@@ -209,7 +194,7 @@ class SharedFolder:
 
     async def _receive(self, request: Request) -> Response:
         right = entry_of(request.scope).with_token(request.path_params["token"], self._upload_purpose)
-        if right.invitation.read_only or not (right.standing.is_tied or self.is_common):
+        if right.invitation.read_only:
             raise NotAdmitted("This link cannot add files on this computer.", code="no-uploads")
         id, asked = request.query_params.get("id", ""), _RANGE.match(request.headers.get("content-range", ""))
         name = request.path_params["name"]

@@ -49,9 +49,6 @@ class Sharing:
     """Whether the folder is shown although it cannot be written. Nothing is written to it before the first upload."""
     keeps_one_copy: bool = False
     """Whether an upload with the content of a file in the folder is dropped, and answered with that file's name."""
-    is_common: bool = False
-    """Whether the folder holds only files that guests have uploaded for everyone. If so, links from untied computers
-    open it, too."""
     hides_place: bool = False
     """Whether location data, such as the GPS position, is removed from photos and films on upload and download."""
     stores_place: bool = False

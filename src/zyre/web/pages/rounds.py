@@ -159,7 +159,7 @@ class Round:
             self._say(f"A new {self._page.name} begins, without the answers of the last one.", *saved)
 
     def _say(self, *lines: str) -> None:
-        self._page.ties.report("round", safe_join(lines), self._page.name)
+        self._page.rules.report("round", safe_join(lines), self._page.name)
 
     def _save(self, until: float | None) -> None:
         result = str(path.absolute()) if (path := self._result()) else self._record.result

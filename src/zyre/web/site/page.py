@@ -14,15 +14,15 @@ from typing import TYPE_CHECKING, Any, Literal, NamedTuple
 from zyre.errors import ZyreError
 from zyre.events import Event
 from zyre.node.node import Node
-from zyre.services.circles import Circles
 from zyre.support.deadline import require_seconds
 from zyre.support.folders.left_out import LeftOut
 from zyre.support.system.definitions import Definition
-from zyre.web.access.ties import PAGE, Contents, Standing, Ties
+from zyre.web.access.page_groups import keep_from_other_sites, keep_from_strangers
+from zyre.web.access.site_rules import SiteRules
 from zyre.web.files.shared_folder import SharedFolder, Sharing
 from zyre.web.half_characters import with_stand_ins
 from zyre.web.limits import WebLimits
-from zyre.web.site.private_group import exclude_other_sites, private_group
+from zyre.web.site.group_tag import private_group
 from zyre.web.stores.gateway_machine import runner_of
 from zyre.web.stores.registry import state_file
 
@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 
     from zyre.state.shared import State
 
-__all__ = ["Caller", "Obstacle", "Page", "Refusal", "Stranger", "Surroundings"]
+__all__ = ["Caller", "Obstacle", "Page", "Refusal", "Surroundings"]
 
 
 _log = logging.getLogger("zyre")
@@ -75,12 +75,6 @@ class Caller(NamedTuple):
     is_host: bool
 
 
-class Stranger(Caller):
-    """A guest with the link of a computer that is not tied to this one."""
-
-    __slots__ = ()
-
-
 class Surroundings(NamedTuple):
     """The things that all pages of a site share."""
 
@@ -94,7 +88,7 @@ class Surroundings(NamedTuple):
     is_direct: bool
     """Whether the link opens this page, and not a home page."""
     is_encrypted: bool
-    ties: Ties | None = None
+    rules: SiteRules | None = None
     former_key: str | None = None
     """The key to which the stored files of version 0.3 belong, which name no link, if it differs from ``key``."""
     rounds: Path | None = None
@@ -110,17 +104,15 @@ class Page:
         self.node = surroundings.node
         """The node that serves the page."""
         self.group = name.upper()
-        """The group that the page joins. Change it before the first use of ``state``."""
         self.rights: Literal["all", "own", "maps"] = "all"
         """The values of the state that guests may write: all, only their own, or only their own in maps. The host may
         write all."""
         self.stores_state = True
         """Whether the state is there again after a restart. Change it before the first use of ``state``."""
-        self.is_private = False
-        self.ties = surroundings.ties or Ties(Circles())
-        self.item_of_call: Callable[[str, Mapping[str, Any]], str] | None = None
-        """Given a call's name and arguments, returns the item that a guest from an untied computer must have access to;
-        see ``ties``. If this attribute is None, such guests may make any call."""
+        self.rules = surroundings.rules or SiteRules()
+        self.collection = ""
+        """Tells this page from others of its kind, such as the name of its folder. Sites in which it differs do not
+        accept each other's links."""
         self.status: Callable[[], str] = str
         """Returns a few words for the home page and the terminal, such as "9 votes". Called every second."""
         self.obstacle: Callable[[], Obstacle | None] = lambda: None
@@ -145,6 +137,17 @@ class Page:
         self._is_data_new = False
         self._unreadable = LeftOut("cannot be read")
 
+    @property
+    def group(self) -> str:
+        """The group that the page joins. Strangers neither see it nor take part. Change it before the first use of
+        ``state``."""
+        return self._group
+
+    @group.setter
+    def group(self, group: str) -> None:
+        keep_from_strangers(self.node, group)
+        self._group = group
+
     @cached_property
     def data(self) -> Path:
         """A folder for the files of this program. It stays after the end."""
@@ -166,7 +169,7 @@ class Page:
         """The guests that have the page open, at all computers, by uuid. Each has ``name``, ``away``, and the fields
         that it shows."""
         with runner_of(self.node).use() as machine:
-            people, circles = machine.people, self.ties.circles
+            people, circles = machine.people, self.rules.circles
             present = [(uuid, one) for uuid, one in people.present.items() if people.is_in(uuid, self.group, circles)]
         return {
             uuid: {**json.loads(with_stand_ins(one.shown)), "name": one.name, "away": one.away} for uuid, one in present
@@ -175,29 +178,10 @@ class Page:
     def keep_private(self) -> None:
         """Keep this page on this computer: no other one takes it over, and the links of others do not open it. The page
         gets a group of its own, so call this before the first use of ``state``."""
-        self.is_private = True
         folder = self.data
-        self.group = private_group(self.node, self.group, folder, self._is_data_new, self.ties.private)
-        self.ties.close(self.group, is_private=True)
-        exclude_other_sites(self.node, self.group)
-
-    def keep_personal(self) -> None:
-        """Close this page, its state and its document to computers that are not tied to this one, unless they prove
-        that they have one of its contents. Call this after the last change of ``group``, and before the first use of
-        ``state``."""
-        self.ties.close(self.group)
-        self.item_of_call = lambda call, arguments: PAGE
-
-    def set_contents(self, contents: Contents) -> None:
-        """Set the content digests that give an untied computer access if it has the same content; see ``ties``."""
-        if not self.ties.is_own_cluster and contents != self.ties.contents.get(self.group, {}):
-            with runner_of(self.node).use() as machine:
-                machine.set_contents(self.ties, self.group, contents)
-
-    def strangers(self) -> list[Standing]:
-        """Return what each untied computer with the same site has proven to have; see ``ties``."""
-        with runner_of(self.node).use() as machine:
-            return machine.strangers(self.ties)
+        self.group = private_group(self.node, self.group, folder, self._is_data_new, self.rules.private)
+        self.rules.private.add(self.group)
+        keep_from_other_sites(self.node, self.group)
 
     def call[Function: Callable[..., Any]](self, function: Function) -> Function:
         """Decorate a function that pages call by its name: ``await room.call("ring", {times: 2})``.
@@ -221,7 +205,6 @@ class Page:
     def share(self, folder: Path, sharing: Sharing | None = None) -> SharedFolder:
         """Let the page read and add the files in a folder: ``room.files``. Raises InvalidConfig."""
         self.files = SharedFolder(folder, WebLimits(), sharing or Sharing())
-        self.ties.has_files |= not (self.files.is_common or self.is_private)
         return self.files
 
     def file(self, name: str) -> Path:
@@ -263,8 +246,8 @@ class Page:
         sentence is not printed.
 
         The door reports the types ``portal``, ``reachable``, ``entered``, ``device``, ``removed`` and ``restored``, and
-        the inbox ``target``, ``copied``, ``disk`` and ``cable``. The site itself reports ``partner``, ``stranger`` and
-        ``apart`` about other computers with the same site.
+        the inbox ``target``, ``copied``, ``disk`` and ``cable``. The site itself reports ``partner`` and ``apart``
+        about other computers with the same site.
         """
         self.surroundings.report(kind, sentence, **fields)
 

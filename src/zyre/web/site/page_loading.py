@@ -9,9 +9,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from zyre.errors import InvalidConfig
-from zyre.support.disk.textfiles import read_bytes
 from zyre.support.installation import missing_module
-from zyre.web.access.ties import PAGE, digest_of
 from zyre.web.files.page_sources import PAGE_TYPES
 from zyre.web.files.single_page import group_of
 from zyre.web.site.app import PAGES
@@ -66,11 +64,6 @@ def start_program(page: Page, **options: Any) -> None:
     if not callable(getattr(module, "start", None)):
         raise InvalidConfig(f"{path} has no function start(page); see docs/reference/own-pages.md")
     module.start(page, **options)
-    # Guests of an untied computer may call a user's program only if that computer has the same program, and the page
-    # shares no files.
-    if page.source.parent != PAGES:
-        page.item_of_call = lambda call, arguments: PAGE
-        page.set_contents({} if page.files else {digest_of(read_bytes(path)): (PAGE,)})
 
 
 def first_file(page: Page) -> Path:

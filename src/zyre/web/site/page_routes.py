@@ -61,7 +61,6 @@ class _Mounted:
             "name": page.name,
             "hasHome": bool(prefix),
             "isHousehold": is_household,
-            "trustsPrograms": page.ties.trusts_programs,
         }
         self._calls = ProgramCalls(page, app.gateway)
         if page.files is not None:
@@ -152,5 +151,7 @@ def serve_pages(
         app.routes.append(Route(prefix, RedirectResponse(f"{url_part(page.name)}/")))  # people type it without the "/"
         app.routes.append(Mount(prefix, routes=[*app.common_routes(prefix), *routes]))
     app.routes.extend(_Mounted(first, "", app, bool(listening.household)).routes)
-    site = start_site(app, guests, f"{first.name} {first.group}", listening, first.ties, history)
+    collections = sorted(f"{page.name}={page.collection}" for page in pages if page.collection)
+    name = " ".join([first.name, first.group, *collections])
+    site = start_site(app, guests, name, listening, first.rules, history)
     return site, site.link(host_key)

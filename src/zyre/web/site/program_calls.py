@@ -25,7 +25,7 @@ from zyre.conversion import WrongValue, from_plain, to_plain
 from zyre.conversion.arrays.large_integers import has_long_number, warn_of_value
 from zyre.support.system.signatures import annotated_name, signature_of
 from zyre.web.access.gate import entry_of
-from zyre.web.access.link_validity import Grant, NotAdmitted
+from zyre.web.access.link_validity import Grant
 from zyre.web.access.received_links import Right
 from zyre.web.connection.gateway import Gateway
 from zyre.web.files.media.file_answer import FileAnswer
@@ -34,13 +34,12 @@ from zyre.web.frames import json_text
 from zyre.web.half_characters import with_stand_ins
 from zyre.web.http.refusals import refused
 from zyre.web.site.call_threads import CallThreads
-from zyre.web.site.page import Caller, Page, Refusal, Stranger
+from zyre.web.site.page import Caller, Page, Refusal
 
 __all__ = ["ProgramCalls"]
 
 #: Maximum size of a call's arguments. It is enough for a large camera picture; files use uploads instead.
 _MAX_ARGUMENT_BYTES: Final = 8 << 20
-_FOREIGN: Final = "This belongs to the owner of another computer. Wait until your host is back."
 #: Only parameters with these annotations are checked. All others get the plain JSON value that the page has sent.
 _TYPES: Final = {"str": str, "int": int, "float": float, "bool": bool, "list": list, "dict": dict, "bytes": bytes}
 
@@ -68,7 +67,7 @@ class ProgramCalls:
     def _guest(self, uuid: str, right: Right, address: str) -> Caller:
         # The host of another computer is an ordinary guest here.
         is_host = right.invitation.is_host and right.offer is None
-        return (Caller if right.standing.is_tied else Stranger)(uuid, self._gateway.name_of(uuid), address, is_host)
+        return Caller(uuid, self._gateway.name_of(uuid), address, is_host)
 
     async def _answer(self, request: Request) -> Response:
         uuid, _, token = request.path_params["token"].partition("-")
@@ -82,18 +81,12 @@ class ProgramCalls:
             arguments = _checked(function, await _arguments(request), set(request.query_params))
         except (ValueError, TypeError, RecursionError, OverflowError, ClientDisconnect) as error:
             return refused(400, "wrong-call", f"The call {name!r} is wrong: {error}.", name=name, cause=error)
-        item_of = None if right.standing.is_tied else page.item_of_call
-        if item_of and not right.standing.has(page.group, item_of(name, arguments)):
-            raise NotAdmitted(_FOREIGN, code="other-owner")
         try:
             if inspect.iscoroutinefunction(function):
                 result = await function(guest, **arguments)
             else:
                 result = await self._threads_of(name).run(partial(function, guest, **arguments))
             if isinstance(result, Path):
-                # The stranger's computer has not proven that it has this file.
-                if not right.standing.is_tied and page.group not in page.ties.personal:
-                    raise NotAdmitted(_FOREIGN, code="other-owner")
                 result.stat()
                 return FileAnswer(result)
         except Refusal as refusal:

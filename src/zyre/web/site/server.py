@@ -21,15 +21,17 @@ from weakref import WeakValueDictionary
 from zyre.clock.service import clock_of
 from zyre.errors import InvalidConfig, NodeNotStarted
 from zyre.node.base import BaseNode
+from zyre.services.circles import circles_of
 from zyre.services.runtime import runtime_of
 from zyre.support.closing import Closing
 from zyre.support.disk.textfiles import user_path
 from zyre.support.installation import how_to_install
 from zyre.valid_names import check_collection
-from zyre.web.access.invitation import EVERY_GROUP, Invitation, Rights
+from zyre.web.access.invitation import Invitation, Rights
 from zyre.web.access.link_history import LinkHistory
+from zyre.web.access.page_groups import keep_from_strangers
 from zyre.web.access.served_site import ServedSite
-from zyre.web.access.ties import Ties, digest_of, has_every_group, ties_of
+from zyre.web.access.site_rules import SiteRules, has_every_group
 from zyre.web.files.app_pages import app_groups, is_unbuilt
 from zyre.web.files.page_sources import PAGE_TYPES
 from zyre.web.files.single_page import group_of
@@ -52,7 +54,7 @@ if TYPE_CHECKING:
 
 from zyre.web.access.new_links import new_invitation
 
-__all__ = ["Link", "Listening", "Site", "app", "serve", "serve_folder", "folder_ties", "start_site"]
+__all__ = ["Link", "Listening", "Site", "app", "serve", "serve_folder", "start_site"]
 
 #: Seconds to wait before importing zeroconf, so that the import does not delay printing the link.
 _NAME_DELAY: Final = 0.2
@@ -61,16 +63,20 @@ _log = logging.getLogger("zyre")
 
 
 def _for_page(
-    invitation: Invitation, path: str | os.PathLike[str] | None, files: str | os.PathLike[str] | None
+    node: BaseNode, invitation: Invitation, path: str | os.PathLike[str] | None, files: str | os.PathLike[str] | None
 ) -> Invitation:
     """Return the invitation for a site. If the caller gave no groups, they are taken from the single HTML file or the
-    app."""
+    app. The group that is named after the file is closed to strangers, because nobody has chosen to publish in it."""
     if invitation.groups or path is None:
         return invitation
     source = Path(user_path(path))
     if files is not None and source.resolve() == Path(user_path(files)).resolve():
         return invitation  # a guest may have uploaded the first page
-    groups = (group_of(source),) if source.is_file() else app_groups(source)
+    if source.is_file():
+        groups: tuple[str, ...] = (group_of(source),)
+        keep_from_strangers(node, groups[0])
+    else:
+        groups = app_groups(source)
     return replace(invitation, groups=frozenset(groups), main=groups[0]) if groups else invitation
 
 
@@ -135,7 +141,7 @@ class Site(Link, Closing):
         tls: tuple[str, str] | None,
         private: frozenset[str] = frozenset(),
         setup: Setup | None = None,
-        ties: Ties | None = None,
+        rules: SiteRules | None = None,
         history: LinkHistory | None = None,
         local_name: LocalName | None = None,
     ) -> None:
@@ -152,9 +158,10 @@ class Site(Link, Closing):
         self._lock = threading.Lock()
         """Protects the links, which the server's thread changes."""
         self._answering: asyncio.Task[None] | None = None
-        gateway, access, ties = app.gateway, app.gateway.access, ties or ties_of(app.gateway.node)
-        ties.private |= private
-        access.site = ServedSite(name, (), access.invitations, ties, history or LinkHistory(), gateway.on_gateways)
+        gateway, access = app.gateway, app.gateway.access
+        rules = rules or SiteRules(circles_of(gateway.node))
+        rules.private |= private
+        access.site = ServedSite(name, (), access.invitations, rules, history or LinkHistory(), gateway.on_gateways)
         self._phone_urls: tuple[str, ...] = ()
         """The ``urls`` that other devices can reach."""
         self._assigned_urls: tuple[str, ...] | None = None
@@ -402,9 +409,8 @@ def serve(
     Behind a reverse proxy, ``public_url`` is the address for the links, such as ``https://party.example/quiz/``.
     Forwarded headers count only from the IP addresses or networks in ``proxies``; see docs/reference/proxies.md.
 
-    Several nodes may serve the same site: the same groups, and a folder with the same name. A link from one node is
-    valid at all of them, and when a node dies, its pages continue at another. The link opens the ``files`` of another
-    node, or further groups, only if both are tied: by ``groups``, ``key``, a household, or a secured or named cluster.
+    Nodes on paired computers may serve the same site: the same groups, and a folder with the same name. A link from one
+    node is valid at all of them, also for their ``files``, and when a node dies, its pages continue at another.
 
     Raises InvalidName, InvalidConfig, NodeNotStarted, AddressInUse, NetworkError, and UsageError for a node in the
     simulator.
@@ -422,20 +428,10 @@ def serve(
     )
     naming, proxy = _naming(name, store), Proxy(proxies, public_url)
     listening = Listening(port, address, check_collection("hosts", hosts), tls, tls_key, household, naming, proxy)
-    ties, history = _program_ties(node, invitation, key is not None), LinkHistory(key is None and files is None)
+    rules = SiteRules(circles_of(node), may_add_names=partial(has_every_group, node))
+    history = LinkHistory(key is None and files is None)
     options = {"limits": limits, "latest": latest, "files": files, "store": store, "develop": develop}
-    return serve_folder(node, folder, invitation, listening, ties, history, is_open=open, **options)
-
-
-def _program_ties(node: BaseNode, invitation: Invitation, is_chosen: bool) -> Ties:
-    ties = folder_ties(node, invitation, is_chosen)
-    ties.may_add_names = partial(has_every_group, node)
-    return ties
-
-
-def folder_ties(node: BaseNode, invitation: Invitation, is_chosen: bool) -> Ties:
-    """Return the ``Ties`` for ``serve_folder``. ``is_chosen`` says that a person has chosen the link's key."""
-    return ties_of(node, bool(invitation.groups - {EVERY_GROUP}), invitation if is_chosen else None)
+    return serve_folder(node, folder, invitation, listening, rules, history, is_open=open, **options)
 
 
 def serve_folder(
@@ -443,7 +439,7 @@ def serve_folder(
     folder: str | os.PathLike[str] | None,
     invitation: Invitation,
     listening: Listening,
-    ties: Ties,
+    rules: SiteRules,
     history: LinkHistory,
     **options: Any,
 ) -> Site:
@@ -451,19 +447,18 @@ def serve_folder(
     if folder is not None:
         _check_pages(folder := user_path(folder), options.get("files"))
     name = " ".join(["" if folder is None else Path(folder).resolve().name, *sorted(invitation.groups)])
-    invitation = _for_page(invitation, folder, options.get("files"))
+    invitation = _for_page(node, invitation, folder, options.get("files"))
     if invitation.main and folder is not None and os.path.isdir(folder):
         name += f" {invitation.main}"  # most apps are built into a folder of the same name
     application = WebApp(node, folder, [invitation], hosts=listening.hosts, proxy=listening.proxy, **options)
-    ties.has_files = bool(application.gateway.stores.files)
-    return start_site(application, invitation, name, listening, ties, history)
+    return start_site(application, invitation, name, listening, rules, history)
 
 
 def start_site(
-    application: WebApp, first: Invitation, name: str, listening: Listening, ties: Ties, history: LinkHistory
+    application: WebApp, first: Invitation, name: str, listening: Listening, rules: SiteRules, history: LinkHistory
 ) -> Site:
     """Start the server for an application. If other nodes serve a site with the same ``name``, pages can fail over to
-    them, as far as ``ties`` permits. Raises InvalidConfig, AddressInUse, NetworkError."""
+    them, as far as ``rules`` permits. Raises InvalidConfig, AddressInUse, NetworkError."""
     node, (port, address, names, tls, tls_key, household, naming, _) = application.gateway.node, listening
     clock_of(node)  # start the clock now: it needs two seconds to synchronize, which would delay the first page
     addresses = application.addresses = SiteAddresses(node, address, names)
@@ -485,15 +480,13 @@ def start_site(
         if local_name is not None and port is None:
             local_name.note_port(listener.getsockname()[1])
         if household:
-            from zyre.web.site.household.authority import Authority
             from zyre.web.site.household.setup import Setup
 
-            ties.secrets.append(digest_of(Authority(household).secret))
             covered = [*addresses.all_hosts, *_hosts_of(local_name)]
             setup = stack.enter_context(Setup(household, addresses.bound, covered, listener.getsockname()[1]))
             keys = setup.tls
         site = Site(
-            application, [listener], addresses.hosts, first, name, keys, frozenset(), setup, ties, history, local_name
+            application, [listener], addresses.hosts, first, name, keys, frozenset(), setup, rules, history, local_name
         )
         stack.pop_all()
     return site
@@ -534,7 +527,7 @@ def app(
     invitation = new_invitation(
         groups, read_only=read_only, guests=guests, key=key, documents=documents, rights=rights, functions=functions
     )
-    invitations, proxy = [_for_page(invitation, folder, files)], Proxy((), public_url, is_mounted=True)
+    invitations, proxy = [_for_page(node, invitation, folder, files)], Proxy((), public_url, is_mounted=True)
     return WebApp(
         node,
         folder,

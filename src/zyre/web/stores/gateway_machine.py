@@ -46,7 +46,7 @@ class GatewayMachine(Directory):
     """Exchanges sites, people and turns with the other gateways."""
 
     def __init__(self, me: PeerId, now: float) -> None:
-        super().__init__(me)
+        super().__init__()
         self._gateways: set[PeerId] = set()
         self.people = People(me, self._gateways, self._send_record)
         self.turns = Turns(me, self._gateways, self._send_turn)
@@ -77,7 +77,7 @@ class GatewayMachine(Directory):
 
     def _send_claim(self, peer: PeerId, wants_answer: bool = False) -> None:
         if self._lineage is not None and peer in self._lineage.others:
-            self._send_record(peer, {"kind": "lineage", "answer": wants_answer, **self._lineage.record_for(peer)})
+            self._send_record(peer, {"kind": "lineage", "answer": wants_answer, **self._lineage.claim.record()})
 
     def _on_claim(self, peer: PeerId, claim: Claim, wants_answer: bool) -> None:
         if (lineage := self._lineage) is not None and peer in lineage.others:

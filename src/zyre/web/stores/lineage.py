@@ -10,13 +10,8 @@ still pass. If two sites have each started fresh without having met since, neith
 data.
 
 Ordinary programs, including ``serve`` and the ready pages, have no marks, and could carry old data to the fresh site.
-So once a site's owner has started fresh on another computer, the site shares its data with no further programs. A fresh
-start by another person does not have this effect. The block ends when the site restarts without finding the fresh site.
-A program that was admitted earlier still carries data both ways.
-
-If a neighbour has started the same page with ``--fresh``, a computer that the owner adds later may adopt the
-neighbour's marks, and share data with the neighbour instead of the owner's first computer. Stopping the new site and
-deleting ``zyre-lineage.secret`` in its store undoes that, and ``--cluster NAME`` prevents it.
+So once a paired computer has started fresh, a superseded site shares its data with no further programs. The block ends
+when the site restarts without finding the fresh site. A program that was admitted earlier still carries data both ways.
 """
 
 from __future__ import annotations
@@ -32,9 +27,8 @@ from zyre.identity import PeerId
 from zyre.roster import Roster
 from zyre.services.circles import Circles
 from zyre.support.disk.checked_text import read_or_give_up, write_checked
-from zyre.web.access.ties import digest_of
 
-__all__ = ["HEADER", "Claim", "Lineage", "Owner", "read_claim", "write_claim"]
+__all__ = ["HEADER", "Claim", "Lineage", "read_claim", "write_claim"]
 
 #: The header that identifies a node with a lineage. We use a header because it arrives before any data does, whereas
 #: the claim could be overtaken by the messages of other services.
@@ -58,8 +52,6 @@ class Claim(NamedTuple):
     has_data: bool = False
     has_begun: bool = False
     """Whether the site has started fresh itself, and has not only taken the marks of another one."""
-    proof: str = ""
-    """In a message: see ``Owner.proof``."""
 
     def renewed(self) -> Claim:
         """Return the claim after a fresh start."""
@@ -88,37 +80,15 @@ class Claim(NamedTuple):
 
     def record(self) -> dict[str, Any]:
         """Return the claim as a JSON object."""
-        return self.origin() | {"names": sorted(self.names), "data": self.has_data, "proof": self.proof}
+        return self.origin() | {"names": sorted(self.names), "data": self.has_data}
 
     @classmethod
     def from_record(cls, record: Mapping[str, Any]) -> Claim:
         """Decode the result of ``record``. Raises TypeError."""
         marks, ended = ([str(mark)[:_MARK_CHARS] for mark in record.get(field, ())] for field in ("marks", "ended"))
         names = [str(name) for name in record.get("names", ())]
-        rest = bool(record.get("data")), bool(record.get("begun")), str(record.get("proof", ""))
+        rest = bool(record.get("data")), bool(record.get("begun"))
         return cls(frozenset(marks[:_MAX_ITEMS]), tuple(ended[-_MAX_ITEMS:]), frozenset(names[:_MAX_ITEMS]), *rest)
-
-
-class Owner(NamedTuple):
-    """Recognises the other sites of the same person: they know the ``secret`` of the chosen key, or are full members of
-    a secured cluster.
-
-    ``Ties`` cannot be used for this. It also trusts computers that merely use the same names, and its proofs arrive
-    only after stored data has been opened.
-    """
-
-    me: PeerId
-    secret: bytes
-    is_member: Callable[[PeerId], bool]
-
-    def proof(self, claim: Claim, sender: PeerId, receiver: PeerId) -> str:
-        """Return a proof of the secret that is valid only for these marks and nodes, or an empty text."""
-        return digest_of(self.secret, sender, receiver, json.dumps(claim.origin())).hex() if self.secret else ""
-
-    def has_begun_at(self, peer: PeerId, claim: Claim) -> bool:
-        """Whether the peer's site has started fresh, and belongs to the same person as ours."""
-        knows_secret = bool(self.secret) and claim.proof == self.proof(claim, peer, self.me)
-        return claim.has_begun and (knows_secret or self.is_member(peer))
 
 
 def read_claim(path: Path) -> Claim:
@@ -134,7 +104,7 @@ def write_claim(path: Path, claim: Claim) -> None:
 
 class Lineage:
     """Decides with which peers a site shares its data, and stores the site's marks in ``path``. ``report`` prints a
-    notice, like ``Ties.report``.
+    notice, like ``SiteRules.report``. ``is_own`` tells whether a peer's fresh start may close our data to programs.
 
     Any thread may call ``admits``. All other methods need the lock of the gateway's state machine.
     """
@@ -146,9 +116,9 @@ class Lineage:
         circles: Circles,
         roster: Callable[[], Roster],
         report: Callable[[str, str, str], None],
-        owner: Owner,
+        is_own: Callable[[PeerId], bool],
     ) -> None:
-        self.claim, self._owner = claim, owner
+        self.claim, self._is_own = claim, is_own
         self.others: dict[PeerId, Claim | None] = {}
         """The present sites; None until a site has sent its claim."""
         self._path, self._circles, self._roster, self._report = path, circles, roster, report
@@ -162,10 +132,6 @@ class Lineage:
         they may have our data already. An entry lasts for the whole run, because a newer site that disappears may only
         be restarting."""
         self._reported: set[str] = set()
-
-    def record_for(self, peer: PeerId) -> dict[str, Any]:
-        """Return the claim of this site for a message."""
-        return self.claim._replace(proof=self._owner.proof(self.claim, self._owner.me, peer)).record()
 
     def admits(self, name: str, peer: PeerId) -> bool:
         """Whether this node may exchange the content of a group or a document with a peer."""
@@ -201,7 +167,7 @@ class Lineage:
         self._join(list(related.values()))
         self._store()
         for peer, claim in claims.items():
-            if self.claim.has_data and claim.supersedes(self.claim) and self._owner.has_begun_at(peer, claim):
+            if self.claim.has_data and claim.supersedes(self.claim) and claim.has_begun and self._is_own(peer):
                 self._withhold(claim.names)
             self._decide(peer, self.claim.agrees(claim))
             if peer in related:
@@ -247,7 +213,7 @@ class Lineage:
         elif self.claim.has_data and claim.supersedes(self.claim):
             sentence = f"{name} has begun again, so this site keeps its data from it"
             if self._programs.keys().isdisjoint(claim.names):
-                sentence += ". A program that meets both merges their data; --cluster NAME prevents that."
+                sentence += ". A program that meets both merges their data."
             else:
                 sentence += " and, until a restart, from new programs."
             sentence += " To delete that data and join, start with --fresh."

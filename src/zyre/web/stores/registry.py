@@ -3,17 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from functools import partial
 from pathlib import Path
-from typing import Any, Final
+from typing import Final
 
 from zyre.errors import UsageError
 from zyre.eventlog.reader_positions import file_name
 from zyre.node.base import BaseNode
-from zyre.services.runtime import service_of
 from zyre.valid_names import check_group
 from zyre.web.access.invitation import Invitation
-from zyre.web.access.link_validity import Access, Grant, NotAdmitted
 from zyre.web.edition import Edition
 from zyre.web.files.shared_folder import SharedFolder
 from zyre.web.limits import WebLimits
@@ -23,7 +20,6 @@ from zyre.web.stores.log_store import LogStore
 from zyre.web.stores.people_store import PeopleStore
 from zyre.web.stores.state_store import StateStore
 from zyre.web.stores.store import Store
-from zyre.web.stores.taken_over import keep_as_own, take_over
 
 __all__ = ["Stores", "state_file"]
 
@@ -41,10 +37,8 @@ def state_file(folder: Path, group: str) -> Path:
 class Stores:
     """The stores of a site. ``files`` is its shared folder, and ``folder`` is where it keeps shared states."""
 
-    def __init__(
-        self, node: BaseNode, access: Access, limits: WebLimits, files: SharedFolder | None, folder: Path | None
-    ) -> None:
-        self._node, self._access, self._limits, self._folder = node, access, limits, folder
+    def __init__(self, node: BaseNode, limits: WebLimits, files: SharedFolder | None, folder: Path | None) -> None:
+        self._node, self._limits, self._folder = node, limits, folder
         self.edition = Edition(folder)
         self.edition.start()
         self.files = {} if files is None else {"": files}
@@ -60,7 +54,6 @@ class Stores:
         name: str,
         invitation: Invitation,
         prefix: str = "",
-        grant: Grant | None = None,
         is_brief: bool = False,
         is_counted: bool = False,
     ) -> Store:
@@ -72,15 +65,14 @@ class Stores:
         kind, _, group = name.partition(" ")
         if name != "files" and not invitation.permits(group):
             raise UsageError(f"This link does not include the group {group}. Serve the page with --group {group}.")
-        foreign = None if grant is None or grant.is_own else grant  # another computer's link may see only some files
         is_reduced = is_brief if kind == "people" else is_counted
-        place = (f"{name}{prefix} {foreign}" if name == "files" else name, is_reduced)
+        place = (f"{name}{prefix}" if name == "files" else name, is_reduced)
         store = self._stores.get(place)
         if store is None or store.task.done():
             self._stores = {name: store for name, store in self._stores.items() if self._is_kept(store)}
             if len(self._stores) >= _MAX_STORES:
                 raise UsageError(f"This site has {_MAX_STORES} states and logs, which is the limit.")
-            store = self._stores[place] = self._make(name, kind, group, prefix, foreign, is_reduced)
+            store = self._stores[place] = self._make(name, kind, group, prefix, is_reduced)
         return store
 
     def _is_kept(self, store: Store) -> bool:
@@ -89,18 +81,15 @@ class Stores:
             return False
         return not store.task.done()
 
-    def _make(self, name: str, kind: str, group: str, prefix: str, foreign: Grant | None, is_reduced: bool) -> Store:
+    def _make(self, name: str, kind: str, group: str, prefix: str, is_reduced: bool) -> Store:
         if name == "files":
             if prefix not in self.files:
                 raise UsageError("This site shares no files. Serve the page with --files FOLDER.")
             folder = self.files[prefix]
-            if foreign is not None:
-                return FilesStore(name, partial(self._visible_files, folder, foreign))
             store = FilesStore(name, folder.files)
             folder.on_upload = store.wake
             return store
         check_group(group)
-        self._check_stored(kind, group, foreign)
         if kind == "state":
             make = CrowdStore if is_reduced else StateStore
             return make(name, self._node, group, self._limits, self._path(group), self.edition)
@@ -111,32 +100,6 @@ class Stores:
         if kind == "people":
             return PeopleStore(name, self._node, group, is_reduced)
         raise UsageError(f"There is no store {kind!r}.")
-
-    def _check_stored(self, kind: str, group: str, foreign: Grant | None) -> None:
-        """Raise UsageError if a link would open stored data that is not meant for it."""
-        ties = self._access.site.ties
-        # The check is needed only if computers are tied by the group's name, which any neighbour can know. The other
-        # kinds of tie need a secret or membership of the cluster.
-        if ties.is_own_cluster or not ties.is_named or (data := self._data_of(kind, group)) is None:
-            return
-        if foreign is None or any(own.permits(group) for own in tuple(self._access.invitations.values())):
-            keep_as_own(data)
-        else:
-            take_over(data, group)
-
-    def _data_of(self, kind: str, group: str) -> Path | None:
-        if kind == "log":
-            from zyre.eventlog.service import EventLogs  # most sites have no event logs
-
-            return service_of(self._node, "eventlog", EventLogs).folder_unless_open(group)
-        return self._path(group) if kind == "state" else None
-
-    def _visible_files(self, folder: SharedFolder, grant: Grant) -> list[dict[str, Any]]:
-        try:
-            is_visible = folder.visible(self._access.right(grant), grant.group)
-        except NotAdmitted:
-            return []
-        return [file for file in folder.files() if is_visible(file["name"])]
 
     def _path(self, group: str) -> Path | None:
         return None if self._folder is None or group in self.unstored else state_file(self._folder, group)

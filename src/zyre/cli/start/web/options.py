@@ -15,7 +15,6 @@ import click
 import zyre
 from zyre.cli.common.errors_and_exit_codes import SystemFailure
 from zyre.cli.common.options import Command, NodeSettings, UserPath, combined, node_options, seconds_option
-from zyre.engine.security.arguments_and_environment import is_secured_by_default
 from zyre.process.garbage_collection import without_collections
 
 if TYPE_CHECKING:
@@ -45,7 +44,7 @@ _OPTIONS: Final = (
         "--guests", type=click.IntRange(1), default=250, show_default=True, help="Most guests at the same time."
     ),
     click.option("--http", type=click.IntRange(0, 65535), metavar="PORT", help="TCP port.  [default: from 8080]"),
-    click.option("--key", metavar="TEXT", help="Secret text in the link. It outlives a restart, and ties computers."),
+    click.option("--key", metavar="TEXT", help="Secret text in the link. It outlives a restart."),
     click.option("--keep-link/--new-link", default=None, help="Use the link of the last start, or make it invalid."),
     click.option("--host", "hosts", multiple=True, metavar="NAME", help="Name of this computer for the link."),
     click.option("--http-address", metavar="IP", help="Listen only there, such as 127.0.0.1 behind a proxy."),
@@ -134,19 +133,8 @@ class SiteSettings:
         return Listening(self.http, bound, hosts, self.tls, self.tls_key, self.encrypt, named, proxy)
 
     def node(self, name: str, groups: Iterable[str], store: str | None) -> zyre.Node:
-        """Create the site's node.
-
-        ``--encrypt`` alone would protect only the traffic of browsers: any node in the network could still read the
-        messages and the link. So if the node is not secured in another way, it gets the secret of the household's
-        certificate authority.
-        """
-        own, secret = self.settings, None
-        is_secured = is_secured_by_default() and not own.is_open
-        if self.encrypt and not (own.certificate or own.access or own.membership or is_secured):
-            from zyre.web.site.household.authority import Authority
-
-            secret = Authority().secret
-        return own.node(name, groups, store=store, secret=secret)
+        """Create the site's node."""
+        return self.settings.node(name, groups, store=store)
 
 
 def site_options(function: Command) -> Command:

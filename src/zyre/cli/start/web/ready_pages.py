@@ -65,7 +65,7 @@ _out_option = click.option(
     "--out", type=_NEW_FILE, metavar="CSV", help="File for the result.  [default: in ~/Zyre/Results]"
 )
 _hearts_option = click.option(
-    "--hearts", is_flag=True, help="Let guests vote on the photos, and share them with tied computers."
+    "--hearts", is_flag=True, help="Let guests vote on the photos, and share them with paired computers."
 )
 _cable_option = click.option("--cable", is_flag=True, help="Copy the inbox only through a network cable (Linux).")
 _cable_interface_option = click.option(
@@ -215,7 +215,7 @@ def camera(site: SiteSettings, source: str, format: str) -> None:
     default="PHOTOS",
     show_default=True,
     metavar="GROUP",
-    help="Group of the guests. If you name one, all computers in it share the wall.",
+    help="Group of the guests. If you name one, all paired computers in it share the wall.",
 )
 @_hearts_option
 @_out_option

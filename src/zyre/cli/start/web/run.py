@@ -8,6 +8,7 @@ import shutil
 import time
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractContextManager, ExitStack, suppress
+from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any, Final, NamedTuple
@@ -20,6 +21,7 @@ from zyre.cli.start.web.data_folder import SiteStore, open_site_store
 from zyre.cli.start.web.obstacles import ObstacleReport
 from zyre.cli.start.web.options import SiteSettings
 from zyre.cli.start.web.screen import Code, Screen, side_by_side
+from zyre.services.circles import circles_of
 from zyre.services.runtime import runtime_of
 from zyre.support.disk.temporary import temporary_place
 from zyre.support.patterns import with_our_wildcards
@@ -27,7 +29,7 @@ from zyre.support.plain_text import safe_join
 from zyre.web.access.invitation import EVERY_GROUP
 from zyre.web.access.link_history import LinkHistory, links_in_use
 from zyre.web.access.new_links import new_invitation, new_key
-from zyre.web.access.ties import has_every_group, ties_of
+from zyre.web.access.site_rules import SiteRules, has_every_group
 from zyre.web.edition import Edition
 from zyre.web.files.app_pages import app_groups
 from zyre.web.files.page_sources import PAGE_TYPES
@@ -35,10 +37,10 @@ from zyre.web.site.local_name import Naming
 from zyre.web.site.page import Page, Surroundings
 from zyre.web.site.page_loading import MissingPackage, own_page, ready_page, start_program
 from zyre.web.site.page_routes import serve_pages
-from zyre.web.site.server import Link, Site, folder_ties, serve_folder
+from zyre.web.site.server import Link, Site, serve_folder
 from zyre.web.site.wifi import Wifi
 from zyre.web.stores.gateway_machine import begin_lineage
-from zyre.web.stores.lineage import HEADER, Lineage, Owner
+from zyre.web.stores.lineage import HEADER, Lineage
 
 __all__ = ["run_folder", "run_pages"]
 
@@ -222,22 +224,20 @@ def run_folder(
         history = stack.enter_context(_links(settings, kept, (key, host_key), files is not None))
         wifi = stack.enter_context(settings.network())
         node = _new_node(settings, groups, None if kept.data is None else str(kept.data / "node.db"))
+        runtime_of(node).host.restrict_header(HEADER)
         node.set_header(HEADER, "1")
         stack.enter_context(node)
         invitation = new_invitation(groups, seconds=settings.seconds, guests=settings.guests, key=key, **options)
-        ties = folder_ties(node, invitation, settings.key is not None)
-        ties.report = screen.notice
-        is_secured = bool(node.public_key)
-        owner = Owner(node.uuid, b"".join(ties.secrets), lambda peer: is_secured and has_every_group(node, peer))
+        rules, is_own = SiteRules(circles_of(node), screen.notice), partial(has_every_group, node)
         lineage = Lineage(
-            kept.claim, kept.lineage, ties.circles, lambda: runtime_of(node).host.roster, screen.notice, owner
+            kept.claim, kept.lineage, rules.circles, lambda: runtime_of(node).host.roster, screen.notice, is_own
         )
         begin_lineage(node, lineage)
         more = {"files": files, "store": kept.data, "develop": develop, "is_open": settings.settings.is_open}
         # Name a built app after its first group, because its folder is usually just called "dist".
         title = next(iter(app_groups(path)), path.stem)
         naming = Naming(title, "" if store else "\0".join([str(path), *sorted(groups)]), store)
-        site = serve_folder(node, folder, invitation, settings.listening(wifi, naming), ties, history, **more)
+        site = serve_folder(node, folder, invitation, settings.listening(wifi, naming), rules, history, **more)
         stack.callback(site.close)
         site.show_wifi(shown := None if settings.no_wifi else wifi)
         host = None
@@ -300,11 +300,10 @@ def run_pages(
         node = settings.node(name, (), str(data / "node.db") if own else None)
         stack.enter_context(node)
         is_encrypted = settings.encrypt or settings.tls is not None
-        ties = ties_of(node, is_named, None if settings.key is None else new_invitation(key=key))
-        ties.report = screen.notice
+        rules = SiteRules(circles_of(node), screen.notice)
         former_key = "" if history.ended_keys and settings.key is None else settings.key or kept.guest_key
         rounds = kept.rounds if key in (settings.key, kept.guest_key) else None
-        surroundings = Surroundings(node, data, key, screen.result, is_direct, is_encrypted, ties, former_key, rounds)
+        surroundings = Surroundings(node, data, key, screen.result, is_direct, is_encrypted, rules, former_key, rounds)
         pages = _start_programs(stack, surroundings, ready, own)
         invitation = new_invitation(seconds=settings.seconds, guests=settings.guests, key=key, functions=functions)
         naming = Naming(pages[0].name, "\0".join([*places, pages[0].group if is_named else ""]))

@@ -15,10 +15,7 @@ _BLOCK_BYTES: Final = 64 << 10
 
 
 def fingerprint_of(film: Path) -> str:
-    """Return a text that tells films of the same size apart, or an empty one if the file cannot be read.
-
-    Guests may see it, unlike the digests of ``FileDigests``, which serve as keys.
-    """
+    """Return a text that tells films of the same size apart, or an empty one if the file cannot be read."""
     digest = blake2b(digest_size=12)
     try:
         last_block = max(0, film.stat().st_size - _BLOCK_BYTES)

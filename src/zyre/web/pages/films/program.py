@@ -13,16 +13,15 @@ from zyre.web.files.media.ffmpeg import has_ffmpeg, probe
 from zyre.web.files.media.previews import FILMS, Previews
 from zyre.web.files.shared_folder import SharedFolder, Sharing
 from zyre.web.pages.films import conversion
-from zyre.web.pages.films.copies import Copies
 from zyre.web.pages.films.damage import damage_of
 from zyre.web.pages.films.fingerprint import fingerprint_of
 from zyre.web.pages.films.kept_page import KeptPage
 from zyre.web.pages.films.posters import POSTER_ENDINGS, poster_of, poster_of_folder
-from zyre.web.pages.films.subtitles import ENDINGS, subtitles_of
+from zyre.web.pages.films.subtitles import ENDINGS
 from zyre.web.pages.films.tracks import serve_subtitles, tracks_of
 from zyre.web.pages.preview_call import preview_answer
 from zyre.web.pages.results import make_home_folder
-from zyre.web.site.page import Caller, Obstacle, Page, Stranger
+from zyre.web.site.page import Caller, Obstacle, Page
 
 __all__ = ["start"]
 
@@ -34,11 +33,6 @@ _PLAYABLE: Final = (".mp4", ".m4v", ".mov", ".webm", ".mkv", ".3gp")
 #: Seconds between two scans of the folder while it has no playable film. Once it has one, the folder is scanned only
 #: when an open page asks.
 _SCAN_INTERVAL: Final = 2.0
-
-
-def _beside(film: Path) -> dict[str, list[Path]]:
-    poster = [poster_of(film)]
-    return {"preview": poster, "folder_poster": poster, "subtitles": list(subtitles_of(film).values())}
 
 
 def _serve_posters(page: Page, root: Path) -> None:
@@ -56,9 +50,7 @@ def _serve_posters(page: Page, root: Path) -> None:
     def folder_poster(guest: Caller, name: str, up: int) -> Response:
         """Returns the poster of the folder that lies ``up`` levels above that of a film, or else the film's own."""
         folders = page.file(name).relative_to(root).parents[:-1]
-        if isinstance(guest, Stranger) or not 0 <= up < len(folders):
-            # A guest of an untied computer has proven only that it has the film and the film's poster, so it gets no
-            # other picture.
+        if not 0 <= up < len(folders):
             return answer(name, None)
         return answer(name, poster_of_folder(root / folders[up]))
 
@@ -78,10 +70,8 @@ def start(page: Page, folder: Path | None = None) -> None:
     folder = folder or make_home_folder("Films")
     files = page.share(folder, Sharing(is_deep=True, endings=FILMS, has_uploads=False, companions=_COMPANIONS))
     files.files()
-    page.keep_personal()
-    copies = Copies(page, files, _beside)
-    page.item_of_call = copies.item_of_call
-    page.every(0.1, copies.compare)
+    if (collection := files.folder.resolve().name) != "Films":
+        page.collection = collection
     whole = conversion.WholeFilms(page.data / "converted", frees_space=True)
     _serve_posters(page, files.folder)
     conversion.serve_streams(page)
@@ -94,7 +84,7 @@ def start(page: Page, folder: Path | None = None) -> None:
 
     @page.call
     def about(guest: Caller, name: str) -> dict[str, Any]:
-        path, tracks = page.file(name), tracks_of(page, name, shows_all_files=not isinstance(guest, Stranger))
+        path, tracks = page.file(name), tracks_of(page, name)
         return {**conversion.format_of(path), "video": probe(path).video, "fingerprint": fingerprint_of(path), **tracks}
 
     @page.call

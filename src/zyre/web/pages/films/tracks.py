@@ -25,12 +25,11 @@ __all__ = ["serve_subtitles", "tracks_of"]
 _GONE = "These subtitles are not there any more."
 
 
-def tracks_of(page: Page, name: str, *, shows_all_files: bool) -> dict[str, Any]:
-    """Return the tracks of a film; see ``About`` in tracks.js. Without ``shows_all_files``, only subtitle files that
-    are named after the film are listed. Raises Refusal."""
+def tracks_of(page: Page, name: str) -> dict[str, Any]:
+    """Return the tracks of a film; see ``About`` in tracks.js. Raises Refusal."""
     film = page.file(name)
     media = probe(film)
-    files = {label: path for label, path in subtitles_of(film).items() if shows_all_files or film.stem in path.name}
+    files = subtitles_of(film)
     return {
         "sounds": [_described(track) for track in media.sounds],
         "defaultSound": media.default_sound,

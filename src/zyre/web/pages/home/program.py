@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from zyre.web.pages.home.tiles import tile_of
-from zyre.web.site.page import Caller, Page, Stranger
+from zyre.web.site.page import Caller, Page
 
 __all__ = ["start"]
 
@@ -25,9 +25,6 @@ def start(page: Page, pages: Sequence[Page]) -> None:
 
     @page.call
     def tiles(guest: Caller) -> list[dict[str, str]]:
-        if isinstance(guest, Stranger):
-            # A guest of an untied computer gets no status or obstacle, because they reveal something about our files.
-            return [tile | {"status": "", "obstacle": ""} for other, tile in shown.items() if not other.is_private]
         return list(shown.values())
 
     update()

@@ -19,6 +19,7 @@ from zyre.events import Event, Exit, Join, Shout
 from zyre.guests import Guest
 from zyre.guests.fields import is_internal
 from zyre.node.node import Node
+from zyre.wire.guests import PRIVATE_GROUPS_HEADER
 
 __all__ = ["COUNTER", "Traffic"]
 
@@ -37,6 +38,7 @@ class Traffic:
         self._counts: Counter[tuple[str, str]] = Counter()
         self._guard = threading.Lock()
         self._counter: Guest
+        self._hidden: frozenset[str] = frozenset()
 
     def _on_event(self, event: Event) -> None:
         """Count a message, and join new groups."""
@@ -54,11 +56,22 @@ class Traffic:
         peer = self._node.peers.get(event.peer)
         if peer is not None and peer.via is None and not peer.extensions:
             self._node.join(event.group)
-        if event.group not in self._counter.groups:
-            try:
+        try:
+            if not self._groups:
+                self._hide(event.group, peer is None or peer.paired or bool(peer.paired_for))
+            if event.group not in self._counter.groups:
                 self._counter.join(event.group)
-            except UsageError as error:  # a guest has a limited number of groups
-                _log.warning("the map does not count the messages in %r: %s", event.group, error)
+        except UsageError as error:  # a guest has a limited number of groups
+            _log.warning("the map does not count the messages in %r: %s", event.group, error)
+
+    def _hide(self, group: str, is_member_paired: bool) -> None:
+        """Keep the counter's membership from strangers until one of them joins the group. A paired member may hide the
+        group, because it is that of a page or a state, and the counter must not reveal it."""
+        is_hidden = is_member_paired and (group in self._hidden or group not in self._counter.groups)
+        if is_hidden != (group in self._hidden):
+            hidden = self._hidden ^ {group}
+            self._counter.set_header(PRIVATE_GROUPS_HEADER, "\n".join(sorted(hidden)))
+            self._hidden = hidden
 
     def counts(self) -> list[tuple[str, str, int]]:
         """Return the group, the sender and the number of its messages so far."""

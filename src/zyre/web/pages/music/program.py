@@ -20,10 +20,10 @@ from typing import Any, Final
 from zyre.identity import PeerId
 from zyre.peer_versions import speaks_other_protocol
 from zyre.roster import Peer
+from zyre.services.runtime import runtime_of
 from zyre.share.own_node import GROUP
 from zyre.support.plain_text import counted
 from zyre.web.files.media.reading import Unreadable
-from zyre.web.files.shared_folder import Sharing
 from zyre.web.pages.music.begun import BEGUN_CHECK_INTERVAL, Begun
 from zyre.web.pages.music.loudspeaker import Loudspeaker
 from zyre.web.pages.music.songs import Songs
@@ -65,9 +65,10 @@ def start(page: Page, is_silent: bool = False) -> None:
     folder = page.data / "songs"
     shutil.rmtree(folder, ignore_errors=True)
     page.on_end(lambda: shutil.rmtree(folder, ignore_errors=True))
-    page.share(folder, Sharing(is_common=True))
-    page.ties.circles.leave_open(GROUP + _SONGS)
+    page.share(folder)
     page.keep(page.node.files.share(folder, _SONGS))
+    for header in (_HEADER, _LACKS):
+        runtime_of(page.node).host.restrict_header(header)
     speaker, songs = Loudspeaker(not is_silent), Songs(page)
     page.on_end(speaker.stop)
     music = _Music(page, speaker, songs)
@@ -180,8 +181,10 @@ class _Music:
         self._play(now if not has_page and min(ready, default=None) == self._node.uuid else None, time)
 
     def _other_nodes(self) -> list[Peer]:
-        """Return the nodes that can share our queue. One with another protocol plays only its own songs."""
-        return [peer for peer in self._node.peers.nodes if not speaks_other_protocol(peer)]
+        """Return the nodes that can share our queue. A stranger, or a node with another protocol, plays only its own
+        songs."""
+        trust = runtime_of(self._node).host.machine.trust
+        return [peer for peer in self._node.peers.nodes if trust.admits(peer) and not speaks_other_protocol(peer)]
 
     def _has_file(self, computer: PeerId, song: _Song) -> bool:
         """Whether ``computer`` has the song's file. The file may still be in transfer, and the song's clock must not

@@ -22,11 +22,6 @@ class Base(NamedTuple):
     document: bytes = b""
     """The state of the shared document at that time. It repairs a damaged document store, which would otherwise
     overwrite the file with an older text."""
-    link: str = ""
-    """The key of the site's link at that time. ``ties`` are valid only with this link."""
-    ties: tuple[str, ...] = ()
-    """The digests of earlier texts that other computers had, too. They let those computers recognize each other after a
-    restart, even if their texts differ by then."""
 
 
 def read_base(path: Path) -> Base | None:
@@ -34,13 +29,13 @@ def read_base(path: Path) -> Base | None:
     loss = "changes that had not reached the file of the notes are lost"
     stored = read_or_give_up(path, _TITLE, loss=loss, remedy="The notes continue with the text of their file")
     if stored is not None:
-        text, document, link, ties = json.loads(stored)
-        return Base(text, b64decode(document), link, tuple(ties))
+        text, document, *_ = json.loads(stored)  # earlier versions have stored further fields
+        return Base(text, b64decode(document))
     plain = path.with_suffix(".txt")  # a base that an earlier version has stored is plain text
     return Base(plain.read_bytes().decode("utf-8", "replace")) if plain.exists() else None
 
 
 def write_base(path: Path, base: Base) -> None:
     """Replace the base copy. Raises OSError."""
-    write_checked(path, _TITLE, json.dumps([base.text, b64encode(base.document).decode(), base.link, base.ties]))
+    write_checked(path, _TITLE, json.dumps([base.text, b64encode(base.document).decode()]))
     path.with_suffix(".txt").unlink(missing_ok=True)

@@ -4,28 +4,24 @@ other editors may change, too.
 A page sends the text that it last received, and the text that it has now. This program merges the difference into the
 document, and replies with the edits that the page lacks. So the page needs no CRDT library.
 
-If an untied computer (a *stranger*) has the same text, the two share their notes from then on, even after a network cut
-or a restart. They separate if one of them starts with another link or a changed file, and their texts differ.
+Paired computers share the notes if their files have the same name.
 """
 
 from __future__ import annotations
 
 import codecs
 import os
-import re
 import threading
 from collections import OrderedDict
-from contextlib import suppress
 from hashlib import blake2b
 from pathlib import Path
 from typing import Any, Final
 
-from zyre.documents.replica import first_update, new_document
+from zyre.documents.replica import first_update
 from zyre.errors import InvalidConfig
 from zyre.support.disk.textfiles import decode_text, not_utf8, read_bytes
 from zyre.support.folders.changes import file_state
 from zyre.support.plain_text import counted, safe
-from zyre.web.access.ties import PAGE, digest_of
 from zyre.web.half_characters import replace_stand_ins
 from zyre.web.pages.notes.base_copy import Base, read_base, write_base
 from zyre.web.pages.notes.merging import edits_between, merged_edits
@@ -44,31 +40,14 @@ _FILE_POLL_INTERVAL: Final = 0.25
 _MAX_REMEMBERED_CHANGES: Final = 10_000
 #: The ticket (the id of a change) for an unsent text that a browser has stored under version 0.3, without a ticket.
 _LEFT: Final = "left"
-#: A text that was typed in this run must have at least this many characters before we share the notes with a computer
-#: that has the same text. Two people can type the same first words, and another computer could guess a short text
-#: letter by letter.
-_MIN_PROOF_CHARS: Final = 64
-#: Matches a text that is empty or only a heading. Having the same such text does not entitle another computer to share
-#: the notes.
-_BLANK: Final = re.compile(r"\s*+(#.*+)?\s*+")
-#: Maximum number of digests of earlier texts that we keep, to recognize the computers that share these notes.
-_MAX_TIES: Final = 32
 _BYTE_ORDER_MARKS: Final = {codecs.BOM_UTF8: "utf-8-sig", codecs.BOM_UTF16_LE: "utf-16", codecs.BOM_UTF16_BE: "utf-16"}
 
 
 def start(page: Page, path: Path | None = None) -> None:
-    """Let all guests edit the file ``path``. If no path is given and the page is served behind a home page, the notes
-    are shared by all computers. Raises InvalidConfig, StoreError."""
-    is_common = path is None and not page.surroundings.is_direct
+    """Let all guests edit the file ``path``. Raises InvalidConfig, StoreError."""
     path = path or home_folder("Notes.md")
     page.group += " " + path.name[:50].encode("utf-8", "replace").decode()
-    if not is_common:
-        page.keep_personal()
     notes = _Notes(page, path)
-    if not is_common:
-        page.ties.on_match[page.group] = notes.on_match
-        notes.offer()
-        page.every(_FILE_POLL_INTERVAL, notes.offer)
     page.call(notes.sync)
     page.status, page.obstacle = notes.status, notes.obstacle
     page.on_end(notes.finish)
@@ -93,17 +72,16 @@ class _Notes:
         stem = blake2b(ascii(path.resolve()).encode(), digest_size=6).hexdigest()
         self._copy = page.data / f"{stem}.base"
         base = read_base(self._copy)
-        initial, store = "" if base and base.document else text, page.data / f"{stem}.document"
-        is_base_lost = base is None and store.exists() and bool(self._read_at)
-        self._document = page.keep(page.node.document(page.group, initial=initial, store=store))
+        store = page.data / f"{stem}.document"
+        is_new, is_base_lost = not store.exists(), base is None and store.exists() and bool(self._read_at)
+        self._document = page.keep(page.node.document(page.group, store=store))
         if base and base.document:
             self._document.apply_update(base.document)
+        elif text and self._text() != text and (is_new or self._document.is_empty):
+            # If the file is a copy of a paired computer's notes, we have its text already. Adding it would double it.
+            self._document.apply_update(first_update(text))
         self._saved = base.text if base else self._text() if is_base_lost else text
         """The text of the file when it was last equal to the document."""
-        self._first = text
-        self._ties = base.ties if base and (base.text, base.link) == (text, page.surroundings.key) else ()
-        """See ``Base.ties``. They are dropped if the link has changed, or if the file was edited while this program was
-        not running."""
         self._has_written = False
         self._is_unsaved = bool(page.state.get("unsaved"))
         self._version = ""
@@ -146,43 +124,7 @@ class _Notes:
 
     def _keep_base(self, text: str) -> None:
         self._saved = text
-        write_base(self._copy, Base(text, self._document.get_update(), self._page.surroundings.key, self._ties))
-
-    def offer(self) -> None:
-        """Offer the digests with which other computers can join these notes: that of the present text, and those of
-        earlier texts that matched another computer's."""
-        with self._guard:
-            text, digests = self._saved, [*map(bytes.fromhex, self._ties)]
-        if not _BLANK.fullmatch(text) and (text == self._first or len(text) >= _MIN_PROOF_CHARS):
-            digests.append(digest_of(self._page.group, text))
-        self._page.set_contents(dict.fromkeys(digests, (PAGE,)))
-
-    def on_match(self, digests: list[bytes]) -> None:
-        """Called when another computer has proven one of our digests. If it is a new match of the present text,
-        remember the digest, and prepare the document for merging with that computer's."""
-        with self._guard:
-            digest = digest_of(self._page.group, self._saved)
-            if digest not in digests or any(one.hex() in self._ties for one in digests):
-                return
-            self._ties = (*self._ties, digest.hex())[-_MAX_TIES:]
-            self._begin_with(self._saved)
-            # The next change of the notes writes the base again, and reports the error then.
-            with suppress(OSError):
-                self._keep_base(self._saved)
-
-    def _begin_with(self, text: str) -> None:
-        """Rebuild the document on the standard first edit for ``text``, which is identical on all computers.
-
-        If two computers have produced the same text by different edits, merging their documents would give the text
-        twice.
-        """
-        update, trial, now = first_update(text), new_document(), self._text()
-        for one in (self._document.get_update(), update):
-            trial.apply_update(one)
-        if str(trial["text"]) != now:
-            self._merge(now, "")
-            self._document.apply_update(update)
-            self._merge(text, now)
+        write_base(self._copy, Base(text, self._document.get_update()))
 
     def _announce(self, text: str) -> str:
         version = blake2b(text.encode(), digest_size=8).hexdigest()

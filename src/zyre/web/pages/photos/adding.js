@@ -26,7 +26,7 @@ function summaryOf(sent, repeated, failed) {
 }
 
 /**
- * @param {import("./zyre.js").Room & {page?: {name: string, trustsPrograms?: boolean}}} room
+ * @param {import("./zyre.js").Room & {page?: {name: string}}} room
  * @param {Set<string>} own gets the names of the new files
  * @param {(names: string[]) => void} onAdded is called after a choice with new files
  */
@@ -59,7 +59,7 @@ export function offerAdding(room, own, onAdded) {
     if (equal) return;
     added.add(name);
     own.add(name);
-    if (room.page?.trustsPrograms) room.shout({ file: name }); // for programs in the group
+    room.shout({ file: name }); // for programs in the group
   };
 
   sendFiles(find("#add input"), find("#state"), send, (arrived, failed) => {

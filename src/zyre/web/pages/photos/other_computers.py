@@ -1,15 +1,14 @@
-"""Synchronizes the folder of the photo wall between all tied computers (those that trust each other; see ``ties``)."""
+"""Synchronizes the folder of the photo wall between paired computers."""
 
 from __future__ import annotations
 
 from contextlib import ExitStack
 from typing import Final
 
-from zyre.share.own_node import GROUP
 from zyre.web.files.shared_folder import SharedFolder
 from zyre.web.site.page import Page
 
-__all__ = ["share_with_tied"]
+__all__ = ["share_with_paired"]
 
 #: If the folder has more files than this, we start sharing it only when another node appears. Sharing begins by reading
 #: every file, which would slow down the page for the first guests.
@@ -18,10 +17,9 @@ _MAX_EAGERLY_SHARED_FILES: Final = 200
 _PEER_POLL_INTERVAL: Final = 1.0
 
 
-def share_with_tied(page: Page, files: SharedFolder) -> None:
+def share_with_paired(page: Page, files: SharedFolder) -> None:
     """Share the folder until the page ends. Raises InvalidConfig; a later failure is logged and retried."""
     name, is_shared = f"photos {page.group}", False
-    page.ties.close(GROUP + name)
     ends = page.keep(ExitStack())
 
     def share_if_needed() -> None:

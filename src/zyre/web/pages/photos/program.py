@@ -28,7 +28,7 @@ from zyre.web.pages.photos.arrivals import Arrivals
 from zyre.web.pages.photos.bylines import Bylines
 from zyre.web.pages.photos.chronology import Chronology
 from zyre.web.pages.photos.first_screen import first_files
-from zyre.web.pages.photos.other_computers import share_with_tied
+from zyre.web.pages.photos.other_computers import share_with_paired
 from zyre.web.pages.preview_call import serve_previews
 from zyre.web.pages.results import make_home_folder, save_results
 from zyre.web.site.page import Caller, Page, Refusal
@@ -51,12 +51,14 @@ def start(
     page: Page, folder: Path | None = None, group: str = "PHOTOS", hearts: bool = False, out: Path | None = None
 ) -> None:
     """Show the files in ``folder``. With ``hearts``, guests can vote for pictures, and the folder is synchronized with
-    tied computers that use the same ``group``. Raises InvalidConfig."""
+    paired computers that use the same ``group``. Raises InvalidConfig."""
     page.group, page.stores_state = group, True
-    page.keep_personal()
     sharing = Sharing(hides_place=True, keeps_one_copy=True, may_be_locked=not hearts)
     files = page.share(folder or make_home_folder("Photos"), sharing)
     files.look()
+    # The link to a party's wall must not open the owner's other walls, unless the options say that they are one.
+    if not hearts and group == "PHOTOS" and (collection := files.folder.resolve().name) != "Photos":
+        page.collection = collection
     since = max((file["changed"] for file in files.latest), default=0.0)
     bylines = Bylines(page.state, files.folder)
     page.on_end(bylines.write)
@@ -89,11 +91,7 @@ def start(
     page.on_file = wall.on_file
     page.status = lambda: counted(len(files.latest), "picture") if files.latest else ""
     page.obstacle = lambda: folder_obstacle(files.folder)
-    if page.ties.trusts_programs:
-        # Any node can join the group and read these shouts, so we announce new files only if programs are trusted.
-        page.keep(Arrivals(page.node, group, files))
-    else:
-        page.every(2, files.look)
+    page.keep(Arrivals(page.node, group, files))
     page.node.join(group)
     page.on_end(lambda: shutil.rmtree(files.folder / _TRASH, ignore_errors=True))
     page.every(1, wall.empty_trash)
@@ -104,7 +102,7 @@ def start(
 def _start_hearts(page: Page, files: SharedFolder, out: Path | None) -> None:
     # Open the map now, so that other computers receive the stored hearts even before a phone opens the page.
     page.state.map("hearts")
-    share_with_tied(page, files)
+    share_with_paired(page, files)
 
     def rows() -> list[tuple[str, int]]:
         names = {file["name"] for file in files.latest}

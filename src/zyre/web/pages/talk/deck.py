@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import shutil
-from contextlib import suppress
 from functools import partial
 from pathlib import Path
 from typing import Final
@@ -12,14 +11,13 @@ from zyre.errors import InvalidConfig
 from zyre.support.disk.textfiles import read_bytes
 from zyre.support.folders.changes import file_state
 from zyre.support.folders.left_out import reason_of
-from zyre.web.access.ties import PAGE, Contents, digest_of
-from zyre.web.files.digests import FileDigests, file_item
+from zyre.web.digest import digest_of
 from zyre.web.files.media.encodings import decode_any
 from zyre.web.files.media.reading import Unreadable
 from zyre.web.pages.questions import answers_name, new_question
 from zyre.web.pages.talk.pdf_pages import PdfPages
 from zyre.web.pages.talk.slide_files import SlideFiles
-from zyre.web.pages.talk.slides import Slide, read_slides, read_talk
+from zyre.web.pages.talk.slides import Slide, read_talk
 from zyre.web.site.page import Page
 
 __all__ = ["EXAMPLE", "Deck"]
@@ -40,12 +38,10 @@ class Deck:
         clear()  # a crashed run may have left files
         self._cache.mkdir(mode=0o700, exist_ok=True)
         page.on_end(clear)
-        self._digests, self._example = FileDigests(), read_slides(EXAMPLE.read_text("utf-8"))
         self._seen = self._loaded = file_state(path)
         self.slides: list[Slide] = []
         self.digest = b""
-        """A digest of the slides and their notes. Keep it secret: another computer that knows it gets access to the
-        talk."""
+        """A digest of the slides and their notes."""
         self.pdf: PdfPages | None = None
         self.files = SlideFiles(page, path, self._cache)
         self.problem = ""
@@ -72,16 +68,14 @@ class Deck:
                 self._load()
             except (Unreadable, OSError) as error:
                 self.problem = self._page.unreadable(self._path.name, reason_of(error))
-        self._update_files(self.slides, self.digest)
+        self._update_files(self.slides)
 
     def _load(self) -> None:
         pdf = PdfPages(self._page, self._path, self._cache) if _is_pdf(self._path) else None
         slides = pdf.slides() if pdf else _read_markdown(self._path)
         digest = digest_of("talk", pdf.digest) if pdf else digest_of(ascii(slides))
         self._adopt_stored_ids(slides)
-        # Replace the digest first. Otherwise, a computer that has proven only the old slides could briefly get the new
-        # ones.
-        self._update_files(slides, digest)
+        self._update_files(slides)
         former = self.pdf
         self.slides, self.pdf, self.digest, self.problem = slides, pdf, digest, ""
         if former:
@@ -95,19 +89,8 @@ class Deck:
             if len(self._page.state.map(answers_name(stored))):
                 question["id"] = stored["id"]
 
-    def _update_files(self, slides: list[Slide], digest: bytes) -> None:
+    def _update_files(self, slides: list[Slide]) -> None:
         self.files.update([name for slide in slides for name in slide.pictures])
-        # Every computer has the example talk, so having it proves nothing, and we offer no digest for it.
-        self._page.set_contents({} if slides == self._example else self._contents(digest))
-
-    def _contents(self, digest: bytes) -> Contents:
-        contents = {digest: (PAGE,)}
-        for name, path in self.files.paths().items():
-            with suppress(OSError, ValueError):
-                if path.is_file():
-                    item = file_item(path)
-                    contents[digest_of(digest, name, self._digests.of(path))] = (item,)
-        return contents
 
 
 def _is_pdf(path: Path) -> bool:

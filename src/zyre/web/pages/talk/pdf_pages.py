@@ -10,13 +10,13 @@ import tempfile
 import threading
 import time
 from contextlib import suppress
+from hashlib import file_digest
 from pathlib import Path
 from typing import Final
 
 from zyre.support.disk.holes import copy_content
 from zyre.support.folders.left_out import reason_of
 from zyre.support.markup import html
-from zyre.web.files.digests import FileDigests
 from zyre.web.files.media.reading import Unreadable, read_apart
 from zyre.web.pages.talk.pdf_reader import PageText, count_pages, draw_page
 from zyre.web.pages.talk.slides import MAX_SLIDES, Slide
@@ -47,7 +47,8 @@ class PdfPages:
             self.count: int = read_apart(count_pages, self._copy)
             if self.count > MAX_SLIDES:
                 raise Unreadable(f"it has {self.count} pages, and a talk can have {MAX_SLIDES}")
-            self.digest = FileDigests().of(self._copy)
+            with self._copy.open("rb") as file:
+                self.digest = file_digest(file, "blake2b").digest()
         except BaseException:
             self.close()
             raise

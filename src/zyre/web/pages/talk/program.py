@@ -5,15 +5,13 @@ from __future__ import annotations
 import os
 import threading
 from collections import Counter
-from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, Final
 
 from starlette.responses import Response
 
 from zyre.support.plain_text import counted
-from zyre.web.access.ties import PAGE, digest_of
-from zyre.web.files.digests import file_item
+from zyre.web.digest import digest_of
 from zyre.web.pages.audience import count_audience
 from zyre.web.pages.questions import answers_name, count_answers
 from zyre.web.pages.results import Rows, save_results
@@ -22,7 +20,7 @@ from zyre.web.pages.talk.deck import EXAMPLE, Deck
 from zyre.web.pages.talk.pdf_pages import PdfPages
 from zyre.web.pages.talk.slides import Slide
 from zyre.web.pages.talk.typed_questions import Typed, TypedQuestions, checked_question
-from zyre.web.site.page import Caller, Page, Refusal, Stranger
+from zyre.web.site.page import Caller, Page, Refusal
 
 __all__ = ["start"]
 
@@ -41,12 +39,10 @@ def start(page: Page, path: Path | None = None, out: Path | None = None, is_fres
     """Show the slides in the file ``path``, by default an example. Raises InvalidConfig."""
     path = path or EXAMPLE
     page.group += " " + path.stem[:_MAX_NAME_CHARS].encode("utf-8", "replace").decode()
-    page.keep_personal()
     this_round = Round(page, str(path.resolve()), is_fresh)
     talk = _Talk(page, path)
     for call in (talk.slides, talk.picture, talk.page_picture, talk.page_text, talk.ask, talk.remove):
         page.call(call)
-    page.item_of_call = talk.item_of_call
     page.hidden.append(path)
     page.status = talk.status
     page.every(_FILE_POLL_INTERVAL, talk.update)
@@ -86,20 +82,11 @@ class _Talk:
         if pdf := self._deck.pdf:
             pdf.prepare(self._current())
 
-    def item_of_call(self, call: str, arguments: Mapping[str, Any]) -> str:
-        """Return the item (see ``ties``) that a guest of an untied computer needs for this call: the file for a
-        picture, and the talk itself for all else."""
-        if call != "picture":
-            return PAGE
-        path = self._deck.files.paths().get(arguments["name"])
-        return file_item(path) if path else file_item()
-
     def slides(self, guest: Caller) -> list[dict[str, Any]]:
-        """Return all slides. A guest of an untied computer (``Stranger``) does not get the questions that the speaker
-        typed on the page, because its computer has proven only that it has the same file."""
+        """Return all slides."""
         slides = self._deck.slides
         described = [self._describe(slide, guest.is_host) for slide in slides]
-        for index, typed in [] if isinstance(guest, Stranger) else self._placed(slides):
+        for index, typed in self._placed(slides):
             shown = described[index].setdefault("typed", [])
             if not typed.is_removed:
                 shown.append({"question": typed.question, "right": typed.right if guest.is_host else []})
@@ -164,7 +151,7 @@ class _Talk:
         """Update the key ``version`` of the shared state if anything has changed. All pages then reload the slides."""
         with self._guard:
             deck = self._deck
-            files = [deck.files.describe(name) for name in deck.files.paths()]
+            files = [deck.files.describe(name) for name in deck.files.names]
             parts = (deck.pdf and deck.pdf.version, deck.problem, files, self._typed.by_id)
             if (version := digest_of(deck.digest, ascii(parts)).hex()[:16]) != self._version:
                 asked = {one.question["id"]: (at, one.question) for at, one in enumerate(deck.slides) if one.question}

@@ -14,10 +14,10 @@ from typing import Final
 
 from starlette.responses import Response
 
+from zyre.support.folders.changes import file_state
 from zyre.support.folders.left_out import reason_of
 from zyre.support.plain_text import safe_join
-from zyre.web.access.ties import digest_of
-from zyre.web.files.digests import file_item
+from zyre.web.digest import digest_of
 from zyre.web.files.media.ffmpeg import MISSING, has_ffmpeg, probe
 from zyre.web.files.media.file_answer import FileAnswer
 from zyre.web.files.media.place_removal.any_file import Withheld, WithoutPlace
@@ -45,7 +45,7 @@ class _File:
     """One version of a file."""
 
     path: Path
-    item: str
+    version: str
     needs_conversion: bool = False
     progress: float = 1.0
     problem: str = ""
@@ -77,16 +77,17 @@ class SlideFiles:
                     cause = error.values.get("cause") if isinstance(error, Refusal) else None
                     self._fail(file, str(cause or "its conversion has failed; it may be damaged, or the disk is full"))
 
-    def paths(self) -> dict[str, Path]:
-        """Return the path for each name."""
-        return {name: file.path for name, file in self._files.items()}
+    @property
+    def names(self) -> list[str]:
+        """The names by which the slides refer to the files."""
+        return list(self._files)
 
     def describe(self, name: str) -> dict[str, str]:
         """Return the ``version`` of a file, and the ``problem`` that a page shows in its place."""
         if not (file := self._files.get(name)):  # the slides are being replaced
             return {}
         waiting = f"The film is being converted: {int(file.progress * 10) * 10} %." if file.progress < 1 else ""
-        return {"version": digest_of(file.item).hex()[:16], "problem": file.problem or waiting}
+        return {"version": file.version, "problem": file.problem or waiting}
 
     def answer(self, name: str, is_poster: bool) -> Response:
         """Return a picture or film with its GPS location removed. With ``is_poster``, return a still picture of a film.
@@ -118,8 +119,8 @@ class SlideFiles:
     def _checked(self, name: str) -> _File:
         places = _places(self._source.parent, name)
         path = next(filter(os.path.isfile, places), self._source.parent / name.replace("\\", "/"))
-        file, known = _File(path, file_item(path)), self._files.get(name)
-        if known and known.item == file.item:
+        file, known = _File(path, _version_of(path)), self._files.get(name)
+        if known and known.version == file.version:
             return known
         try:
             if not os.path.isfile(path):
@@ -130,12 +131,20 @@ class SlideFiles:
             self._fail(file, reason_of(error))
         if file.is_film and file.needs_conversion:
             file.progress = 0.0
-            self._page.ties.report("converting", safe_join([f"Converting {path.name} for browsers."]), self._page.name)
+            self._page.rules.report("converting", safe_join([f"Converting {path.name} for browsers."]), self._page.name)
         return file
 
     def _fail(self, file: _File, cause: str) -> str:
         file.problem = self._page.unreadable(file.path.name, cause)
         return file.problem
+
+
+def _version_of(path: Path) -> str:
+    """Return a text that changes whenever the file does."""
+    try:
+        return digest_of(ascii((str(path), file_state(path)))).hex()[:16]
+    except ValueError:  # no file can have this name
+        return ""
 
 
 def _check_picture(path: Path) -> bool:

@@ -112,8 +112,6 @@ function draw() {
 }
 
 async function load() {
-  // A stranger's computer has the same slides, and its HTML is not trusted.
-  if (Reflect.get(room, "places").isForeign) return draw();
   const thisLoad = ++lastLoad;
   /** @type {Slide[]} */
   const fresh = await room.call("slides");

@@ -1,7 +1,6 @@
 """The authority of a household, which signs the certificates of its pages.
 
-    FOLDER/authority.pem     its private key and its certificate
-    FOLDER/cluster.secret    the secret of the household's cluster
+Its private key and its certificate are in FOLDER/authority.pem.
 
 A phone that installs a certificate authority trusts it for every site. So this one has name constraints that limit it
 to private addresses and names: a thief of its key cannot pose as a bank.
@@ -32,7 +31,6 @@ from zyre.support.disk.syncing import make_private, write_file
 from zyre.support.disk.textfiles import read_bytes, user_path
 from zyre.support.installation import how_to_install
 from zyre.support.system.dates import utc_time
-from zyre.web.site.household.secret import household_secret
 
 try:
     from cryptography import x509
@@ -71,8 +69,6 @@ class Authority:
         path = self.folder / "authority.pem"
         try:
             self.folder.mkdir(mode=0o700, parents=True, exist_ok=True)
-            self.secret = household_secret(self.folder / "cluster.secret", is_expected=path.exists())
-            """The secret of the household's cluster."""
             if not path.exists():
                 with suppress(FileExistsError):  # of two programs that start at once, both use the file of the first
                     write_file(path, _new_authority(), replace=False)

@@ -9,7 +9,7 @@ because the group is also written inside them, and a program may have named its 
 adopts their tag.
 
 Two computers can therefore have the same tag: if one has a copy of the other's folder, or if both have adopted a
-tag from the same host name. ``exclude_other_sites`` keeps their data apart.
+tag from the same host name. ``keep_from_other_sites`` keeps their data apart.
 """
 
 from __future__ import annotations
@@ -27,19 +27,14 @@ from typing import Final
 from urllib.parse import unquote
 
 from zyre.eventlog.reader_positions import file_name
-from zyre.identity import GuestId, PeerId
 from zyre.node.node import Node
-from zyre.peer_versions import speaks_other_protocol, upgrade_advice
-from zyre.services.circles import circles_of
 from zyre.services.runtime import runtime_of
 from zyre.support.disk.checked_entries import Damage, read_entries
 from zyre.support.disk.checked_text import read_or_give_up, write_checked
 from zyre.support.system.identifiers import lasting_host_id
 
-__all__ = ["exclude_other_sites", "private_group"]
+__all__ = ["private_group"]
 
-#: The header of a node with a private page. Peers get it before they learn that the node has joined the page's group.
-_HEADER: Final = "X-WEB-PRIVATE"
 _TITLE: Final = "zyre tag 1"
 _TAG_BYTES: Final = 3
 #: Bytes that are read of a stored file, enough for its title, its group and the start of its content.
@@ -88,28 +83,6 @@ def private_group(node: Node, group: str, folder: Path, is_new: bool, taken: Con
         with suppress(OSError):  # if the disk is full, the next start finds the data by its files
             write_checked(record, _TITLE, json.dumps([tag, owner]))
     return f"{group} {tag}"
-
-
-def exclude_other_sites(node: Node, group: str) -> None:
-    """Keep the data of a private group from the other nodes that may have private pages, and from their guests. A node
-    with another protocol may be such a site without saying so, so it does not even get the group's shouts."""
-    host = runtime_of(node).host
-    reported: set[PeerId] = set()
-
-    def is_other_site(peer: PeerId) -> bool:
-        known = host.roster.get(peer.via if isinstance(peer, GuestId) else peer)
-        if known is None or not speaks_other_protocol(known):
-            return known is not None and _HEADER in known.headers
-        if group in known.groups and known.uuid not in reported:
-            reported.add(known.uuid)
-            advice = upgrade_advice([known])
-            _log.warning("a node has joined the private group %r, but gets none of its data%s", group, advice)
-        return True
-
-    node.set_header(_HEADER, "1")
-    circles_of(node).exclude(group, is_other_site)
-    with host.calling("keep_private") as driver:
-        driver.make_private(group)
 
 
 def _tag_of(computer: str, folder: Path) -> str:
