@@ -32,8 +32,8 @@ def slides(folder, *names):
 )
 def test_a_name_from_another_system_finds_its_file(open_deck, tmp_path, name, place):
     wanted = photo(tmp_path / place, (30, 20))
-    (found,) = open_deck(slides(tmp_path, name)).files.paths().values()
-    assert found.samefile(wanted)
+    (found,) = open_deck(slides(tmp_path, name)).files._files.values()
+    assert found.path.samefile(wanted)
 
 
 def test_unreadable_files_are_named_until_they_are_there(open_deck, tmp_path, caplog, monkeypatch):
