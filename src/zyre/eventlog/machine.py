@@ -71,11 +71,8 @@ class LogMachine(SharedMachine[Replica | AgreedReplica]):
 
     def exchanges_with(self, name: str, peer: PeerId) -> bool:
         return self.admits(name, peer) and (
-            self.circles.passes_filter(name, peer) or isinstance(self.groups.get(name), AgreedReplica)
+            self.circles.admits(name, peer) or isinstance(self.groups.get(name), AgreedReplica)
         )
-
-    def _has_circle(self, name: str) -> bool:
-        return False
 
     def circle_changed(self, name: str, peer: PeerId, group: str, now: float) -> None:
         if not isinstance(replica := self.groups.get(name), Replica):

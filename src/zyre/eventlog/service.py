@@ -87,11 +87,6 @@ class EventLogs:
                 self._join(group)
             return log
 
-    def folder_unless_open(self, group: str) -> Path | None:
-        """Return the folder with the stored files of a group's log, if ``open`` still has to read them. Returns None if
-        the node has no store, or if the log is already open."""
-        return None if self._folder is None or group in self._logs else self._folder / file_name(group)
-
     def _check_order(self, order: str | None, votes: int) -> None:
         if order not in (None, "agreed"):
             raise InvalidConfig(

@@ -65,7 +65,7 @@ class GroupMachine[P: GroupProtocol](ServiceMachine):
         self.limit: GroupLimit | None = None
         """The size limit for groups, or None if there is none. A service must set it before the first peer enters."""
         self.circles = Circles()
-        """The allowlists that restrict access. The default admits all peers; a service replaces it with its node's
+        """The exclusions that restrict access. The default admits all peers; a service replaces it with its node's
         ``Circles``."""
         self.groups: dict[str, P] = {}
         self.peers: dict[PeerId, frozenset[str]] = {}
@@ -147,7 +147,7 @@ class GroupMachine[P: GroupProtocol](ServiceMachine):
                 protocol.greet(peer, now)
 
     def circle_changed(self, name: str, peer: PeerId, group: str, now: float) -> None:
-        """Restart the protocol ``name`` with a member of ``group``, after that member was added to its allowlist or
+        """Restart the protocol ``name`` with a member of ``group``, after that member was added to its circle or
         removed from it."""
         if name in self.groups and group in self.peers.get(peer, ()) and self.admits(name, peer):
             self.groups[name].enter(peer, now)

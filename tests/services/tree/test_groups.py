@@ -10,7 +10,6 @@ from tests.support.extensions import without
 from tests.support.nodes import drain
 from zyre.core.overlay.exchange import Exchange
 from zyre.core.overlay.overload import OverloadDetector
-from zyre.services.circles import circles_of
 from zyre.services.runner import Runner
 from zyre.services.tree.order import Order
 from zyre.state.group_sync import GroupSync
@@ -302,19 +301,6 @@ def test_receipts_count_all_copies_and_a_mere_writer_cuts_no_member_off(lan):
     assert receipt.wait(8, timeout=5)
     assert (receipt.copies, len(log.members), writer.read()) == (8, 8, [])
     assert writer.shared.append("second").wait(9, timeout=5)
-
-
-def test_a_circle_keeps_its_content_and_cuts_no_member_off(lan):
-    group = begin(lan, State, uses=False)
-    inside, outside = group.nodes[::2], group.nodes[1::2]
-    for node in inside:
-        circles_of(node).limit("ALL", frozenset(other.uuid for other in inside))
-    run(group, *((group.open, node) for node in group.nodes))
-    for node in group.nodes:
-        group.write(node)
-    for side in (inside, outside):
-        assert group.copies[side[0]].shared.sync(5) == len(side) - 1
-        assert all(group.copies[node].read() == sorted(group.written[one][0] for one in side) for node in side)
 
 
 @pytest.mark.parametrize("kind", [State, Log])

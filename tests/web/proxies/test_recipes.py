@@ -106,7 +106,7 @@ def test_all_ready_pages_stay_below_the_path(kind, start_proxy, web, browser):
     page = enter(browser, below(host.url, "chat"), "Mia")
     for name in READY_PAGES:
         page.go(host.url.replace("/#", f"/{name}#"))
-        page.until(f"location.pathname === '/photos/{name}/' && document.querySelector('header a') && !document.querySelector('.entering')")
+        page.until(f"location.pathname === '/photos/{name}/' && document.querySelector('body:not(.entering) header a')")
         loaded = page.run("performance.getEntriesByType('resource').map((one) => [one.name, one.responseStatus])")
         assert [url for url, status in loaded if "favicon" not in url and (proxy.url not in url or status >= 400)] == []
         code = page.run("import('./page.js').then(({ code }) => code()).then(([, link]) => link.textContent)")

@@ -57,11 +57,6 @@ class SharedMachine[C: ReplicaProtocol](GroupMachine[C]):
         elif self._uses is not None:
             self._uses.require_capacity()
 
-    def _has_circle(self, name: str) -> bool:
-        return self.circles.is_limited(name)
-
-    # -- objects -----------------------------------------------------------------------------------------------------
-
     def add(self, group: str, protocol: C, now: float, name: str = "") -> None:
         self._homes[name or group] = group
         if self._hint is not None:
@@ -102,7 +97,6 @@ class SharedMachine[C: ReplicaProtocol](GroupMachine[C]):
             now,
             send=lambda peer, branch: self.send(peer, BRANCH, encode_branch(name, branch)),
             admits=partial(self.exchanges_with, name),
-            has_circle=self._has_circle(name),
         )
         tree.begin(self.members(self._homes[name], name), now, is_replicating=has_met)
 

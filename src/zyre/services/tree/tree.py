@@ -77,9 +77,8 @@ class Tree(Routes):
         *,
         send: Callable[[PeerId, Branch], None],
         admits: Callable[[PeerId], bool],
-        has_circle: bool,
     ) -> None:
-        self._replica, self._uses, self._key, self._admits, self._has_circle = replica, uses, key, admits, has_circle
+        self._replica, self._uses, self._key, self._admits = replica, uses, key, admits
         self._users, self._links = Users(uses, key), Links(replica, send)
         self.branches = self._links.branches
         self._use: Use | None = None
@@ -174,7 +173,7 @@ class Tree(Routes):
             self._open_mesh_link(peer, now)
 
     def on_circle(self, peer: PeerId, now: float) -> None:
-        """Reset the link to a peer that was added to the object's allowlist, or removed from it."""
+        """Reset the link to a peer that was added to the object's circle, or removed from it."""
         if peer not in self._users.members:
             return
         if not self.is_tree:
@@ -284,7 +283,7 @@ class Tree(Routes):
         age, is_quiet = now - self._switched_at, self._users.debounce.due_at == NEVER
         if age < _ALL_USERS_DELAY and not (is_quiet and (age >= _FIRST_USERS_DELAY or self._has_informed_partner(now))):
             return inf
-        return self._users.expected(self._admits, self._has_circle)
+        return self._users.expected(self._admits)
 
     # -- time --------------------------------------------------------------------------------------------------------
 
@@ -342,7 +341,7 @@ class Tree(Routes):
         if self.is_tree != (needs_tree or users.needing > 0):
             (self._end_tree if self.is_tree else self._begin_tree)(now)
         if self.is_tree:
-            use = self._replica.use._replace(needs_tree=needs_tree, has_circle=self._has_circle)
+            use = self._replica.use._replace(needs_tree=needs_tree)
             self._announce(use)
             if not self._is_listening:
                 self._uplink.choose(use, now)
@@ -440,10 +439,7 @@ class Tree(Routes):
             self.is_informed = self._replica.is_settled
         elif (has_waited and not self._users.all) or (survey is not None and survey.is_done):
             self.is_informed = True
-            if (
-                survey is not None
-                and (lacking := self._users.expected(self._admits, self._has_circle) - survey.count) > 0
-            ):
+            if survey is not None and (lacking := self._users.expected(self._admits) - survey.count) > 0:
                 _log.warning(
                     "%d of its members have not sent %s in time, so it may seem incomplete. 'zyre doctor' checks the "
                     "network",

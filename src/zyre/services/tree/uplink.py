@@ -8,7 +8,6 @@ which is harmless because a node forwards only updates that are new to it.
 from __future__ import annotations
 
 from collections.abc import Callable
-from functools import partial
 from typing import Final
 
 from zyre.core.timers import NEVER
@@ -75,22 +74,15 @@ class Uplink:
             self._links.release(link, now)
 
     def _find_target(self, use: Use) -> tuple[PeerId | None, bool]:
-        """Return the member to link to, and whether this node is the root.
-
-        A member with an allowlist (a circle) may refuse all others, so it must not be the parent of a member without
-        one. Such members form a subtree of their own, which hangs below an unrestricted member if there is one.
-        """
-        order, is_alike = self._users.order, partial(self._fits, use.has_circle)
-        parent = order.parent(is_alike)
+        """Return the member to link to, and whether this node is the root."""
+        order = self._users.order
+        parent = order.parent(self._fits)
         if parent is None and use.is_leaf:
-            parent = order.lowest(is_alike)
-        if parent is None and use.has_circle:
-            parent = order.lowest(partial(self._fits, False))
-        return (order.lowest(is_alike), True) if parent is None else (parent, False)
+            parent = order.lowest(self._fits)
+        return (order.lowest(self._fits), True) if parent is None else (parent, False)
 
-    def _fits(self, has_circle: bool, peer: PeerId) -> bool:
-        use = self._users.all[peer]
-        return not use.is_leaf and use.has_circle == has_circle and self._admits(peer)
+    def _fits(self, peer: PeerId) -> bool:
+        return not self._users.all[peer].is_leaf and self._admits(peer)
 
     def _find_voters(self, use: Use) -> list[PeerId]:
         voters = [peer for peer, other in self._users.special.items() if other.vote]

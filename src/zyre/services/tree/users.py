@@ -40,7 +40,7 @@ class Users:
         """The members that do not support trees. Each maps to whether a warning has mentioned it."""
         self.all: dict[PeerId, Use] = {}
         self.special: dict[PeerId, Use] = {}
-        """The users that need special treatment in the tree: leaves, voters, and those with an allowlist."""
+        """The users that need special treatment in the tree: leaves and voters."""
         self.needing = 0
         """Number of users that need a tree."""
         self.order, self.debounce = Order(uses.own), Debounce()
@@ -80,7 +80,7 @@ class Users:
             self.all[peer] = use
             self.needing += use.needs_tree
             self.order.add(peer)
-            if use.is_leaf or use.has_circle or use.vote:
+            if use.is_leaf or use.vote:
                 self.special[peer] = use
 
     def awaits_more(self, now: float) -> bool:
@@ -117,10 +117,10 @@ class Users:
         is_growing = uses.may_grow or now < self._added_at + _GROWTH_PERIOD
         return size > (uses.few // 2 if is_growing else _MESH_RETURN_SHARE * uses.mesh)
 
-    def expected(self, admits: Callable[[PeerId], bool], has_circle: bool) -> int:
+    def expected(self, admits: Callable[[PeerId], bool]) -> int:
         """Return the number of other members whose changes a survey of the tree must cover. Members that might not
         share their changes with this node are left out."""
-        doubtful = (peer for peer, use in self.special.items() if use.is_leaf or (use.has_circle and not has_circle))
+        doubtful = (peer for peer, use in self.special.items() if use.is_leaf)
         return sum(map(admits, self.all)) - sum(map(admits, doubtful))
 
     def warn_of_excluded(self, subject: str, now: float) -> None:

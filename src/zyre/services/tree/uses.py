@@ -50,7 +50,6 @@ class Use(NamedTuple):
     open form a tree."""
     is_leaf: bool = False
     """Whether the member stores no changes of others, so that it cannot be a parent in the tree."""
-    has_circle: bool = False
     vote: str = ""
     """If the object's members vote on the order of changes, and this member has or wants a vote, its identifier as a
     voter. Otherwise ""."""
@@ -62,14 +61,14 @@ def key_of(service: int, name: str) -> str:
 
 
 def _format(key: str, use: Use) -> str:
-    return f"{key}:{'n' * use.needs_tree}{'l' * use.is_leaf}{'c' * use.has_circle}:{use.vote}"
+    return f"{key}:{'n' * use.needs_tree}{'l' * use.is_leaf}:{use.vote}"
 
 
 def _parse(entry: Entry) -> Mapping[str, Use]:
     details = decode_member(entry.octets).details
     words = [] if details is None else details.headers.get(USES_HEADER, "").split()[:_MAX_OBJECTS]
     fields = (f"{word}::".split(":") for word in words)
-    return {key: Use("n" in flags, "l" in flags, "c" in flags, vote) for key, flags, vote, *_ in fields}
+    return {key: Use("n" in flags, "l" in flags, vote) for key, flags, vote, *_ in fields}
 
 
 _parse_cached: Final = lru_cache(maxsize=_MAX_CACHED_ENTRIES)(_parse)

@@ -70,7 +70,7 @@ class ServedSite:
         return dict(list(found.items())[:MAX_LIST_ITEMS])
 
     def _has_same_data(self, link: Invitation, neighbour: Neighbour) -> bool:
-        return all(self.rules.circles.passes_filter(name, neighbour.peer) for name in link.groups - self.rules.private)
+        return all(self.rules.circles.admits(name, neighbour.peer) for name in link.groups - self.rules.private)
 
     def _pass(self, link: Invitation, offer: Offer | None, receiver: Neighbour) -> str:
         source = "" if offer is None else offer.seal
