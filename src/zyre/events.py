@@ -72,6 +72,8 @@ class Enter(FromPeer):
     admitted: bool = field(default=True, compare=False, repr=False, kw_only=True)
     """Whether the peer may use this node's services, because it is paired or this node is open. Unlike
     ``Peer.paired``, this can still be read after the peer has left."""
+    paired_for: frozenset[str] = field(default=frozenset(), compare=False, repr=False, kw_only=True)
+    """If the peer is a friend, the names for which it is paired."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -422,7 +424,14 @@ class _NewEnter(FromPeer):
     __slots__ = Enter.__slots__
 
     def __init__(
-        self, peer: PeerId, name: str, address: str, headers: Mapping[str, str], groups: frozenset[str], admitted: bool
+        self,
+        peer: PeerId,
+        name: str,
+        address: str,
+        headers: Mapping[str, str],
+        groups: frozenset[str],
+        admitted: bool,
+        paired_for: frozenset[str],
     ) -> None:
         self.peer = peer
         self.name = name
@@ -430,6 +439,7 @@ class _NewEnter(FromPeer):
         self.headers = headers
         self.groups = groups
         self.admitted = admitted
+        self.paired_for = paired_for
         self.__class__ = Enter  # type: ignore[assignment]
 
 
@@ -446,7 +456,7 @@ class _NewJoin(FromPeer):
 
 
 #: Creates an Enter event faster than the class itself.
-new_enter: Callable[[PeerId, str, str, Mapping[str, str], frozenset[str], bool], Enter] = _NewEnter  # type: ignore[assignment]
+new_enter: Callable[[PeerId, str, str, Mapping[str, str], frozenset[str], bool, frozenset[str]], Enter] = _NewEnter  # type: ignore[assignment]
 #: Creates a Join event faster than the class itself.
 new_join: Callable[[PeerId, str, str], Join] = _NewJoin  # type: ignore[assignment]
 #: Creates a Whisper event faster than the class itself.

@@ -87,7 +87,7 @@ def test_a_lost_item_is_an_error(plain_pair, monkeypatch, count, lost):
 @pytest.mark.lan
 def test_a_device_calls_a_function(port):
     with zyre.Node("hall", port=port) as node, zyre.devices.serve(node, tcp_port=0) as host, RawDevice(host) as device:
-        node.function(add)
+        node.function(add, open=True)  # a device without a key is a stranger
         device.send("hello", name="bulb", life="1", groups=[], port=port)
         device.read()
         device.confirmed("request", b'{"x": 1, "y": 2}', n=1, id=1, peer="hall", service="add", timeout=PATIENCE)
@@ -96,7 +96,7 @@ def test_a_device_calls_a_function(port):
 
 def test_a_page_calls_a_function(port):
     node = zyre.Node("hall", interface="lo", port=port)
-    with node, zyre.web.serve(node, groups=["HOME"], port=0) as site, PageClient(site) as page:
+    with node, zyre.web.serve(node, groups=["HOME"], functions=["add"], port=0) as site, PageClient(site) as page:
         node.function(add)
         page.read("enter")
         page.send("request", id=1, peer="hall", service="add", content=['{"x": 1, "y": 2}'])

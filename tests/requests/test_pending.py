@@ -53,13 +53,12 @@ def test_a_peer_that_leaves_before_expect_has_failed():
     assert list(inquiry.waiting or ()) == [PEERS[1]]
 
 
-def test_replies_of_new_members_are_accepted():
+def test_replies_of_peers_that_were_not_asked_are_ignored():
     asking = Asking()
     inquiry = asking.open("add", "G")
     inquiry.expect(NAMED[:1])
-    assert asking.on_message(PEERS[3], "new", Answer(inquiry.id), ()) is inquiry
     assert asking.on_message(PEERS[3], "new", Answer(inquiry.id), ()) is None
-    assert [reply.name for reply in inquiry.replies] == ["new"]
+    assert inquiry.replies == []
     assert not inquiry.finished
 
 

@@ -551,10 +551,10 @@ class TestReal:
                 blocked = blocked + 1 if outcome.name == "BLOCKED" else 0
             with pytest.raises(zyre.RequestTimeout):
                 bob.request(deaf.uuid, "add", timeout=0.01)
-            answers = bob.ask("G", "add", timeout=PATIENCE)
+            answers = bob.ask("G", "add", timeout=PATIENCE, open=True)
             while not answers.errors:  # the system has taken more data again
                 answers.close()
-                answers = bob.ask("G", "add", timeout=PATIENCE)
+                answers = bob.ask("G", "add", timeout=PATIENCE, open=True)
             assert answers.all() == ()
             assert "queue is full" in str(answers.errors[0])
             until(lambda: is_shed(bob, deaf), "requests are refused while messages to the peer are dropped")

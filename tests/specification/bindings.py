@@ -13,14 +13,13 @@ from typing import NamedTuple, get_args, get_origin, get_type_hints
 
 from zyre.core.newest import wire as newest
 from zyre.core.ways import wire as ways
-from zyre.functions import wire as functions
 from zyre.identity import PeerId
 from zyre.requests import wire as calls
 from zyre.security import credential
 from zyre.security.certificate import Certificate
 from zyre.security.keys import encode_key
 from zyre.security.revocation import Revocations
-from zyre.services import reach
+from zyre.services import knocking, reach
 from zyre.services.tree import wire as tree
 from zyre.services.tree.machine import BRANCH
 from zyre.state import wire as state
@@ -113,6 +112,14 @@ def bare(id):
 
 def extension(id, kind):
     return command(id, of(kind), encode_extension, partial(decode_extension, kind))
+
+
+def hidden(message):
+    return Binding(
+        lambda f: f.kind.decode(),
+        lambda kind: list(knocking.encode(message, kind)),
+        lambda frames: frames[1][1:].decode(),
+    )
 
 
 def proof(kind, subject):
@@ -367,9 +374,6 @@ BINDINGS = {
     ),
     "NEWEST-NOTICE": extension(newest.NOTICE, newest.Notice),
     "GOT": extension(newest.GOT, newest.Got),
-    # wire-functions.md
-    "FUNCTIONS-QUESTION": Binding(lambda _: functions.QUESTION, list, tuple),
-    "FUNCTIONS-REFUSAL": Binding(lambda _: functions.REFUSAL, list, tuple),
     # wire-services.md
     "GUESTS": with_content(guest(guests.Guests), 2),
     "GUEST": frame(of(guests.GuestState), guests.GUEST.encode, guests.GUEST.decode),
@@ -381,6 +385,8 @@ BINDINGS = {
     "RETAINED-VALUE": retained(lambda f: topics.Value(f.age, f.topic, tuple(f.content))),
     "RETAINED-CHECK": retained(lambda f: topics.Check(f.token, f.topic)),
     "RETAINED-LATEST": retained(lambda f: topics.Latest(f.token, f.topic, tuple(f.content))),
+    "HIDDEN-QUESTION": hidden(knocking.QUESTION),
+    "HIDDEN-REFUSAL": hidden(knocking.REFUSAL),
     "SITE": guest(guests.SiteNews),
     "STATE-CHECK": shared_state(lambda f: state.Check(f.digest, f.flags)),
     "STATE-HAVE": shared_state(lambda f: state.Have(known(f), f.flags)),

@@ -5,6 +5,7 @@ import pytest
 import zyre
 from tests.cli.command import run
 from tests.support.computers import meet, overhear
+from tests.support.nodes import expect
 from zyre.functions.directory import describe
 from zyre.requests.wire import encode_answer
 from zyre.services.runtime import runtime_of
@@ -199,3 +200,56 @@ def test_the_command_names_the_remedy(own, computer, port):
             assert (code, lines) == (1, [])
             assert f"'server' {ADVICE}" in error
     assert calls == []
+
+
+def test_a_friend_that_was_removed_learns_why(home, computer):
+    home.pair(other := computer(), ["who"])
+    home.pairings.change(lambda stored: stored.without(other.pairings.keys.public))
+    server, caller = home.node("server"), other.node("caller")
+    calls = offer(server)
+    meet(server, caller)
+    with pytest.raises(zyre.NotPaired, match=f"'server' {ADVICE}"):
+        caller.call("who")
+    assert calls == []
+
+
+def test_a_friend_waits_for_its_function_although_others_are_hidden(lan):
+    server, bob = lan.node("server"), lan.node("bob", paired_for=["who"])
+    offer(server, "garage")
+    lan.settle()
+    lan.spawn(lambda: (lan.sleep(3), offer(server)))
+    assert bob.call("who") == "server"
+
+
+def test_a_node_without_a_name_is_named_with_its_address(own, stranger):
+    server, caller = own(None), stranger("caller")
+    offer(server)
+    meet(server, caller)
+    with pytest.raises(zyre.NotPaired, match=rf"'{server.name}' at 127\.0\.0\.1 {ADVICE}"):
+        caller.call("who")
+
+
+def test_a_call_to_a_private_computer_names_the_remedy(home, stranger, monkeypatch):
+    monkeypatch.delenv("ZYRE_PRIVATE")
+    home.pairings.set_private(True)
+    offer(home.node("server"))
+    caller = stranger("caller")
+    expect(caller, zyre.Refused, code="secured peer")
+    with pytest.raises(zyre.NotPaired, match="zyre pair"):
+        caller.call("who")
+
+
+def test_a_call_names_a_wrong_secret(own):
+    offer(own("server", secret="the secret of the lab"))
+    caller = own("caller", secret="the secret of the lob")
+    expect(caller, zyre.Refused, code="wrong secret")
+    with pytest.raises(zyre.NoSuchFunction, match="another secret"):
+        caller.remote("who", timeout=0.1)()
+
+
+@pytest.mark.slow
+def test_the_command_calls_the_service_of_a_friend(home, computer, port):
+    home.pair(other := computer(), ["who"])
+    serve(home.node("server"))
+    with other.logged_in():
+        assert run("call", "who", "--interface", "lo", "--port", str(port))[:2] == (0, ["server"])

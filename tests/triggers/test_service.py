@@ -18,7 +18,7 @@ def test_an_error_in_on_run_does_not_end_the_trigger(caplog):
     def fail(run):
         raise OSError("the log is full")
 
-    with Trigger(NOTHING, Rule("exit"), on_run=fail) as trigger:
+    with Trigger(NOTHING, Rule("exit"), open=True, on_run=fail) as trigger:
         for count in (1, 2):
             trigger.take(GONE)
             until(lambda count=count: trigger.runs == count, f"run {count}")
@@ -39,6 +39,6 @@ def test_on_run_may_close_the_trigger():
         closed.append(True)
 
     closed = []
-    with Trigger(NOTHING, Rule("exit"), on_run=close) as trigger:
+    with Trigger(NOTHING, Rule("exit"), open=True, on_run=close) as trigger:
         trigger.take(GONE)
         until(lambda: closed, "the end")

@@ -13,12 +13,12 @@ from typing import Any, Final
 
 from zyre.conversion import from_frames, to_frames
 from zyre.errors import InvalidConfig, InvalidType, PayloadError, UsageError
-from zyre.functions.knocking import knocking_of
 from zyre.functions.parameters import Parameters
-from zyre.functions.wire import DESCRIBE, HEADER, WRONG_ARGUMENTS, Description, check_function, unpack_arguments
+from zyre.functions.wire import DESCRIBE, HEADER, KIND, WRONG_ARGUMENTS, Description, check_function, unpack_arguments
 from zyre.requests.admission import CLOSED
 from zyre.requests.values import Failure, Request
 from zyre.roster import Peer
+from zyre.services.knocking import knocking_of
 from zyre.services.runtime import Runtime
 from zyre.support.plain_text import text_of
 from zyre.support.system.definitions import Definition
@@ -34,8 +34,6 @@ _EARLY_STOP_SECONDS: Final = 1.0
 _DRAIN_DELAY: Final = 0.1
 #: A stopping node drains its calls in this way only if a peer has called it within this many seconds.
 _RECENT_CALL_SECONDS: Final = 1.0
-#: The kind of item that an open function is.
-_KIND: Final = "function"
 
 _log = logging.getLogger("zyre")
 
@@ -145,8 +143,8 @@ class Offers:
         self._was_called = False
         self._last_call_of_peer = float("-inf")
         runtime.calls.offer(DESCRIBE, self._describe, codec="json", replace=True, checks_callers=True)
-        self._host.restrict_header(HEADER, _KIND, None)
-        knocking_of(runtime).hides_functions = self._hides_functions
+        self._host.restrict_header(HEADER, KIND, None)
+        knocking_of(runtime).hides[KIND] = self._hides_functions
         runtime.last_messages.add(self._before_stop)
 
     def add(
@@ -174,7 +172,7 @@ class Offers:
             if not replace:
                 self._require_free(new)
             serve = new.serve_in_task if new.is_async else new.serve
-            kind = _KIND if is_open else CLOSED
+            kind = KIND if is_open else CLOSED
             self.runtime.calls.offer(name, serve, at_once=at_once, in_loop=new.is_async, replace=True, open_as=kind)
             self._functions[name] = new
             self._offered_at = self._host.now()

@@ -10,14 +10,14 @@ from typing import Final, NamedTuple
 from zyre.core.host import Lifecycle, is_name, why_not
 from zyre.errors import InvalidPeer, NoSuchFunction, NotPaired
 from zyre.functions.directory import announced_in, providers_in
-from zyre.functions.knocking import knocking_of
-from zyre.functions.wire import HEADER
+from zyre.functions.wire import HEADER, KIND
 from zyre.identity import PeerId
 from zyre.peer_versions import speaks_other_protocol, upgrade_advice
 from zyre.requests.admission import choosable
 from zyre.requests.balancing import Balancer
 from zyre.roster import Peer, Roster, preferred
-from zyre.services.meeting.absence import why_absent
+from zyre.services.knocking import knocking_of
+from zyre.services.meeting.absence import has_met_private, why_absent
 from zyre.services.runtime import ServiceNode, runtime_of
 from zyre.services.trust import pairing_advice
 from zyre.support.spelling import closest
@@ -133,13 +133,13 @@ class Providers:
                 raise why_not(host.lifecycle, "call")
             waited = host.now() - began
             if host.now() >= deadline or self._needs_upgrade(wanted, waited):
-                raise self._not_paired(wanted) or NoSuchFunction(wanted.name, self._why_none(wanted, waited))
+                raise self._not_paired(wanted, began) or NoSuchFunction(wanted.name, self._why_none(wanted, waited))
             if waited >= knock_at:
                 knock_at = 2 * waited
-                knocking_of(self._runtime).ask(self._strangers(wanted))
+                knocking_of(self._runtime).ask(self._candidates(wanted), KIND, wanted.name)
             # If the function has had a provider before, that one may be restarting.
             is_due = waited >= _PAIRING_TIMEOUT and not has_warned and wanted.name not in self.called
-            if is_due and (error := self._not_paired(wanted)) is not None:
+            if is_due and (error := self._not_paired(wanted, began)) is not None:
                 if not wanted.has_timeout:
                     raise error
                 has_warned = True
@@ -151,28 +151,29 @@ class Providers:
             await new_parker().park(min(_POLL_INTERVAL, max(0.0, deadline - host.now())))
         return found
 
-    def _strangers(self, wanted: Wanted) -> list[Peer]:
-        """The peers that the call could be meant for, but that are not paired for its function."""
+    def _candidates(self, wanted: Wanted) -> list[Peer]:
+        """The peers that the call could be meant for, if they had its function."""
         peers = self._host.roster if wanted.peer is None else self._meant_by(wanted.peer)
         return [
             one
             for one in peers
-            if not (one.paired or wanted.name in one.paired_for or speaks_other_protocol(one))
-            and (wanted.group is None or wanted.group in one.groups)
+            if not speaks_other_protocol(one) and (wanted.group is None or wanted.group in one.groups)
         ]
 
-    def _not_paired(self, wanted: Wanted) -> NotPaired | None:
+    def _not_paired(self, wanted: Wanted, began: float) -> NotPaired | None:
         """The error for a call, if a stranger may have its function. None if a better explanation is likely."""
-        strangers = self._strangers(wanted)
-        if not strangers:
-            return None
+        if not self._host.roster and has_met_private(violations := self._host.statistics().violations):
+            return NotPaired(wanted.name, f"This node has no peers, and {why_absent(violations)}")
+        candidates = self._candidates(wanted)
         announcing = self._all(with_strangers=True).get(wanted.name, ())
-        if offering := [one for one in strangers if one in announcing]:
+        if offering := [
+            one for one in candidates if one in announcing and not choosable(self._host, [one], wanted.name)
+        ]:
             remedy = (
                 f"It offers {wanted.name!r} to everybody; to call it without pairing, use node.remote(..., open=True)"
             )
             return NotPaired(wanted.name, f"{pairing_advice(offering)}. {remedy}")
-        refusing = list(filter(knocking_of(self._runtime).has_refused, strangers))
+        refusing = knocking_of(self._runtime).refusing(candidates, KIND, wanted.name, began)
         if not refusing or any(_is_misspelling(wanted.name, name) for name in self._all() if name != wanted.name):
             return None
         return NotPaired(wanted.name, pairing_advice(refusing))
@@ -212,6 +213,8 @@ class Providers:
         if self._needs_upgrade(wanted, waited):
             return f"that this node can call{advice}"
         refusal = why_absent(self._host.statistics().violations)
+        if refusal and not self._host.roster:
+            return f"here: this node has no peers, and {refusal}"
         return self._describe_search(wanted, waited) + advice + (refusal and f"; {refusal}")
 
     def _describe_search(self, wanted: Wanted, waited: float) -> str:

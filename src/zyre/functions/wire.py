@@ -10,13 +10,11 @@ from typing import Any, Final, NamedTuple
 
 from zyre.errors import InvalidName
 from zyre.valid_names import check_text
-from zyre.wire.services import FUNCTIONS, MARK
 
 __all__ = [
     "DESCRIBE",
     "HEADER",
-    "QUESTION",
-    "REFUSAL",
+    "KIND",
     "WRONG_ARGUMENTS",
     "Description",
     "Offer",
@@ -32,9 +30,8 @@ DESCRIBE: Final = "zyre.functions"
 #: The ``kind`` of the FAULT message for a call with invalid arguments. Other kinds are names of exception classes. This
 #: one has a space, so it cannot be confused with an exception from a call that the function itself has made.
 WRONG_ARGUMENTS: Final = "wrong arguments"
-#: The frames that ask a peer whether it hides functions from the sender, and those that say yes.
-QUESTION: Final = (MARK + bytes([FUNCTIONS]), b"\x01")
-REFUSAL: Final = (MARK + bytes([FUNCTIONS]), b"\x02")
+#: The kind of item that a function is; see ``zyre.services.trust``.
+KIND: Final = "function"
 
 
 class Description(NamedTuple):

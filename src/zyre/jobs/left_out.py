@@ -6,15 +6,22 @@ from __future__ import annotations
 import logging
 from collections.abc import Collection
 from functools import partial
-from typing import Any
+from typing import Any, Final
 
-from zyre.core.host import Host
 from zyre.events import Join
 from zyre.peer_versions import upgrade_advice
 from zyre.roster import Peer
-from zyre.services.refusal_log import RefusalLog
+from zyre.services.knocking import knocking_of
+from zyre.services.runtime import Runtime
+from zyre.support.refusal_log import RefusalLog
 
 __all__ = ["LeftOut"]
+
+_KIND: Final = "jobs"
+#: Minimum number of seconds between two questions to the peers.
+_KNOCK_INTERVAL: Final = 0.5
+#: Seconds for which a refusal counts.
+_REFUSAL_LIFETIME: Final = 2.5
 
 _log = logging.getLogger("zyre")
 
@@ -22,10 +29,13 @@ _log = logging.getLogger("zyre")
 class LeftOut:
     """Watches the groups in which one node uses jobs. Implements ``Subscriber``."""
 
-    def __init__(self, host: Host) -> None:
-        self._host = host
+    def __init__(self, runtime: Runtime) -> None:
+        self._host = host = runtime.host
         self._groups: set[str] = set()
         self._refusals = RefusalLog(host.call_soon)
+        self._knocking = knocking_of(runtime)
+        self._knocking.hides[_KIND] = self._hides_jobs
+        self._knock_at = host.now()
         host.subscribe(self, lambda machine: None)
 
     def watch(self, group: str) -> None:
@@ -34,9 +44,21 @@ class LeftOut:
             self._groups.add(group)
             self._warn(group, self._host.roster.in_group(group))
 
+    def knock(self, group: str) -> list[Peer]:
+        """Ask the peers whether they hide jobs from this node, and return those that have said so. Call this while a
+        group has no worker."""
+        peers, now = self._host.roster, self._host.now()
+        if now >= self._knock_at:
+            self._knock_at = now + _KNOCK_INTERVAL
+            self._knocking.ask(peers, _KIND, group)
+        return self._knocking.refusing(peers, _KIND, group, now - _REFUSAL_LIFETIME)
+
+    def _hides_jobs(self, peer: Peer) -> bool:
+        return not all(self._host.machine.trust.admits(peer, _KIND, group) for group in self._groups.copy())
+
     def _warn(self, group: str, members: Collection[Peer]) -> None:
         for peer in members:
-            if "services" in peer.extensions and not self._host.machine.trust.admits(peer, "jobs", group):
+            if "services" in peer.extensions and not self._host.machine.trust.admits(peer, _KIND, group):
                 self._refusals.note(peer.name, peer.address, "the jobs and results")
         if advice := upgrade_advice(members):
             # Log later, because we may hold the node's lock, which a log handler may need.

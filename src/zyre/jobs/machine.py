@@ -95,6 +95,8 @@ class JobsMachine(GroupMachine[Section]):
     which the process of a peer can be checked, or None."""
 
     service = JOBS
+    has_items = True
+    kind = "jobs"
 
     def __init__(
         self,
@@ -307,7 +309,16 @@ class JobsMachine(GroupMachine[Section]):
     def peer_joined(self, peer: PeerId, group: str, now: float) -> None:
         """Handle a peer that has joined a group with jobs, or one of the groups that announce roles."""
         super().peer_joined(peer, group, now)
+        if peer in self.restricted and group in self.groups and self.admits(group, peer):
+            self.groups[group].greet(peer, now)  # its handshake may have come before the program opened the group
         self._take_roles(peer, group)
+
+    def item_opened(self, kind: str, name: str, now: float) -> None:
+        """Begin the exchange with the strangers in a group that the program has opened."""
+        with self._storing(now):
+            super().item_opened(kind, name, now)
+        for peer in self.restricted.keys() & self.peers.keys() if kind == self.kind else ():
+            self._take_roles(peer, name)
 
     def _take_roles(self, peer: PeerId, group: str) -> None:
         for name, section in self.groups.items():
@@ -334,7 +345,9 @@ class JobsMachine(GroupMachine[Section]):
         first, *contents = map(bytes, frames)
         kind, group, cursor = wire.open_message(first)
         section = self.groups.get(group)
-        if section is None or (peer != self._own and group not in self.peers.get(peer, ())):
+        if section is None:
+            return
+        if peer != self._own and not (group in self.peers.get(peer, ()) and self.admits(group, peer)):
             return
         if kind == wire.HERE:
             flags = cursor.number1("flags")

@@ -29,9 +29,10 @@ from zyre.services.bell import Bell, BellWait
 from zyre.services.feed import Feed
 from zyre.services.handles import Handle
 from zyre.services.meeting.absence import why_absent
+from zyre.services.meeting.pairing_hint import unpaired_nodes
 from zyre.services.runner import Runner
 from zyre.services.runtime import ServiceNode, runtime_of
-from zyre.services.trust import strangers_advice
+from zyre.services.trust import pairing_advice
 from zyre.waiting.parkers import NewParker
 from zyre.waiting.waits import take_in_task
 from zyre.waiting.watchdog import CHECK_INTERVAL as WATCHDOG_INTERVAL
@@ -78,7 +79,7 @@ class JobsService:
         except BaseException:  # the node has just stopped
             self.book.close()
             raise
-        self._left_out = LeftOut(host)
+        self.left_out = LeftOut(runtime_of(node))
         self._syncing = None if path is None else Syncing(path)
         self._last_messages = runtime_of(node).last_messages
         self._last_messages.add(self._report_unfinished)
@@ -107,7 +108,7 @@ class JobsService:
             if found is None:
                 section = machine.open(group, self.host.unadjusted_time())
                 found = self._groups[group] = GroupJobs(self, section)
-        self._left_out.watch(group)
+        self.left_out.watch(group)
         return found
 
     def _address_of(self, peer: PeerId) -> str | None:
@@ -343,7 +344,8 @@ class GroupJobs:
         with self._use():
             stuck = self._section.issuer.describe_stuck()
         start = f"start a worker: node.jobs({self.group!r}).work(function)"
-        strangers = strangers_advice(self._host, self._host.roster, "jobs", self.group)
+        advice = pairing_advice(unpaired_nodes(self._host, "jobs", self.group))
+        strangers = advice and f"; {advice}"
         if members := self._host.roster.in_group(self.group):
             why = f"it is {info.state}" + (f", after a failure: {info.reason}" if info.reason else "")
             if not self.has_workers:

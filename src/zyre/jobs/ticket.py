@@ -88,6 +88,7 @@ class Ticket:
     def explain_missing_workers(self, waited: float) -> None:
         """Log a warning if the job waits because no program works on the jobs of its group."""
         if not self.finished and not self._group.has_workers:
+            self._group.service.left_out.knock(self._group.group)  # so that an unpaired worker logs the remedy, too
             explain_wait(self._timeout(waited))
 
     def is_in_group_of(self, job: Job) -> bool:

@@ -267,7 +267,7 @@ class Services:
 
         return DocumentHandle.of(document, self._node_runtime.host)
 
-    def jobs(self, group: str) -> Jobs:
+    def jobs(self, group: str, *, open: bool = False) -> Jobs:
         """Join a group, and return its jobs. Each job goes to one free worker of the group; see ``zyre.jobs``.
 
             jobs = node.jobs("RENDER")
@@ -282,13 +282,15 @@ class Services:
         If a worker vanishes or fails, another one gets its job. With ``Node(store=...)``, jobs and results are also
         kept on disk, beside the store, and survive a restart of the node that has put them.
 
+        Only paired computers take part. With ``open=True``, so does every other one that has opened the group, too.
+
         Raises InvalidName, NodeNotStarted, StoreError.
         """
         from zyre.jobs import Jobs
         from zyre.jobs.service import JobsService
 
-        node = cast("BaseNode", self)
-        check_group(group)
+        self._node_runtime.joinable(group)
         jobs = self._service("jobs", JobsService)
-        node.join(group)
+        self._open_if_asked(open, "jobs", group)
+        self._node_runtime.host.join(group, "jobs", item=("jobs", group))
         return Jobs(jobs.open(group))

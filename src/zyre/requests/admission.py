@@ -6,9 +6,9 @@ from collections.abc import Iterable
 from typing import Final
 
 from zyre.core.host import Host
+from zyre.engine.pairing.advice import pairing_advice
 from zyre.peer_versions import speaks_other_protocol, upgrade_advice
 from zyre.roster import Peer
-from zyre.services.trust import pairing_advice
 
 __all__ = ["CLOSED", "advice_on", "choosable"]
 

@@ -63,9 +63,8 @@ from zyre.requests.wire import (
     without_middle,
 )
 from zyre.roster import Peer, Roster
-from zyre.services.refusal_log import RefusalLog
-from zyre.services.trust import open_item
 from zyre.support.plain_text import text_of
+from zyre.support.refusal_log import RefusalLog
 from zyre.support.system.definitions import Definition
 from zyre.valid_names import check_service
 from zyre.waiting.watchdog import Watchdog
@@ -208,7 +207,8 @@ class Calls:
             has_waiting = bool(self._serving.queues[name].waiting)
             self._call_worker_if_needed()
         if open_as:
-            open_item(self.host, open_as, name)
+            with self.host.calling("open") as driver:
+                driver.open_item(open_as, name)
         if has_waiting and in_loop and self.runner is not None:
             self.runner.launch(self)
         if earlier is not None and not definition.is_distinct:
@@ -235,7 +235,7 @@ class Calls:
 
     def log_refusal(self, caller: Peer) -> None:
         """Log that a caller is not paired, once for each computer. Called with the node's lock held."""
-        self._refusal_log.note(caller.name, caller.address, "a call")
+        self._refusal_log.note(caller.name, caller.address, "a request")
 
     def find_caller(self, peer: PeerId) -> Peer | None:
         """A connected node or a guest. Unlike ``host.roster``, this can be used with the node's lock held."""

@@ -6,17 +6,16 @@ such as "function" or "state", and a name.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
+from zyre.engine.pairing.advice import pairing_advice
 from zyre.errors import InvalidType
 
 if TYPE_CHECKING:
     from zyre.core.host import Host
     from zyre.identity import PeerId
-    from zyre.roster import Peer
 
-__all__ = ["admits", "open_item", "pairing_advice", "require_flag", "strangers_advice"]
+__all__ = ["admits", "open_item", "pairing_advice", "require_flag"]
 
 
 def admits(host: Host, peer: PeerId, kind: str = "", name: str = "") -> bool:
@@ -37,23 +36,3 @@ def open_item(host: Host, kind: str, name: str) -> None:
     """Admit strangers to an item, for the rest of the node's life."""
     with host.calling("open") as driver:
         driver.open_item(kind, name)
-
-
-def pairing_advice(peers: Iterable[Peer]) -> str:
-    """Say why these peers are refused, and what to do about it. Empty without peers."""
-    names = sorted({repr(peer.name) for peer in peers})
-    if not names:
-        return ""
-    listed = ", ".join(names[:3]) + (f" and {len(names) - 3} more" if len(names) > 3 else "")
-    from zyre.engine.pairing.pairings import known_problem  # only here, because it loads libzmq
-
-    remedy = known_problem() or "run `zyre pair` on both"
-    return f"{listed} {'is' if len(names) == 1 else 'are'} here but not paired; {remedy}"
-
-
-def strangers_advice(host: Host, peers: Iterable[Peer], kind: str = "", name: str = "") -> str:
-    """The end of an error about an item that nobody has. It names those ``peers`` that could have the item, but are not
-    admitted to it, and is empty or begins with a semicolon."""
-    trust = host.machine.trust
-    advice = pairing_advice(one for one in peers if "services" in one.extensions and not trust.admits(one, kind, name))
-    return advice and f"; {advice}"

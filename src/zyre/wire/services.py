@@ -21,7 +21,7 @@ __all__ = [
     "FILES",
     "FIRSTS",
     "FOR_STRANGERS",
-    "FUNCTIONS",
+    "HIDDEN",
     "JOBS",
     "KNOCK",
     "LOGS",
@@ -61,9 +61,9 @@ SHARE: Final = 16
 FIRSTS: Final = 17
 RETAINED: Final = 18
 PAIRINGS: Final = 19
-FUNCTIONS: Final = 20  # only tells a stranger that it must pair; calls are requests
+HIDDEN: Final = 20  # only tells a stranger that it must pair
 #: The services that only carry published messages, or a refusal. Strangers may use them, although nothing is open.
-FOR_STRANGERS: Final = frozenset({RELAY, RETAINED, FUNCTIONS})
+FOR_STRANGERS: Final = frozenset({RELAY, RETAINED, HIDDEN})
 
 
 def is_service_message(content: Sequence[bytes | memoryview]) -> bool:

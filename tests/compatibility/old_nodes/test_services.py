@@ -16,7 +16,8 @@ from zyre.wire import services
 
 #: The kinds of service messages that ``uses`` does not cause, each with the reason.
 ELSEWHERE = {
-    "FUNCTIONS": "tests/strangers/test_calls.py: it only tells a stranger to pair",
+    "HIDDEN": "only tells a stranger to pair; tests/strangers/test_calls.py",
+    "PAIRINGS": "only between paired computers; tests/strangers/test_spreading.py",
     "BRIDGE": "test_bridges.py",
     "FIRSTS": "only between nodes that see each other across a bridge; test_bridges.py",
     "DIAGNOSIS": "test_errors.py",

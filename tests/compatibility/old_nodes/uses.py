@@ -133,7 +133,8 @@ def files(user):
     user.node.files.receive(inbox, accept="always")
 
     def check():
-        user.node.files.send(user.peer, path).wait(0.1)
+        with suppress(zyre.InvalidPeer):  # a stranger gets no files
+            user.node.files.send(user.peer, path).wait(0.1)
         return any(inbox.rglob(user.theirs))
 
     return check

@@ -27,13 +27,14 @@ from zyre.cli.common.output import Output, make_output
 from zyre.cli.common.refused_nodes import refusals_reported, with_refusal
 from zyre.cli.common.sending import EVENT_DISCARD_INTERVAL, forget_events
 from zyre.cli.common.terminal import warn
+from zyre.cli.common.unpaired_nodes import unpaired_advice
 from zyre.cli.common.waiting import let_others_answer
 from zyre.cli.data_and_work.job_results import ResultFiles
 from zyre.jobs import JobFailed, JobInfo, Jobs
 from zyre.jobs.values import STATES, parse_id
 from zyre.peer_versions import upgrade_advice
 from zyre.services.runtime import runtime_of
-from zyre.services.trust import strangers_advice
+from zyre.services.trust import pairing_advice
 from zyre.support.event_json import content_record, timestamp
 from zyre.support.folders.left_out import LeftOut, reason_of
 from zyre.support.system.command_lines import quote
@@ -45,6 +46,8 @@ __all__ = ["jobs"]
 _SETTLE_DELAY = 0.5
 #: Seconds after which ``put`` reports that no worker is in the group.
 _NO_WORKER_WARNING_DELAY = 5.0
+#: If a stranger has jobs, and no paired worker has appeared after this many seconds, ``put`` ends.
+_PAIRING_TIMEOUT = 1.5
 #: Maximum size of a file that is put as a job. It is 1 KiB below the limit for jobs, which also covers the file's name.
 _MAX_FILE_BYTES = Jobs.MOST_BYTES - 1024
 #: Matches the suffixes of the additional files that a node keeps beside its store.
@@ -127,7 +130,7 @@ def put(
             ticket = queue.ticket(info.id)
             if ticket is not None:
                 ticket.retry()
-        waiting = _Waiting(node, queue, output, files, seconds)
+        waiting = _Waiting(node, queue, output, files, seconds, store is not None)
         if not texts:
             waiting.save_missing()
         if texts or waiting.open:
@@ -213,13 +216,21 @@ class _Waiting:
     """Puts jobs, waits for them, and prints each one that has ended."""
 
     def __init__(
-        self, node: zyre.Node, queue: Jobs, output: Output, files: ResultFiles | None, seconds: float | None
+        self,
+        node: zyre.Node,
+        queue: Jobs,
+        output: Output,
+        files: ResultFiles | None,
+        seconds: float | None,
+        has_store: bool,
     ) -> None:
         self._node, self._queue, self._output, self._files = node, queue, output, files
         self._changes = queue.changes()
         self._deadline = None if seconds is None else runtime_of(node).host.now() + seconds
         self.open = {info.id for state in ("waiting", "retrying", "running") for info in queue.list(state)}
         self._failed = 0
+        self._gives_up = seconds is None and not has_store
+        """Whether to end if only computers that are not paired have jobs."""
         self._missed_at: float | None = runtime_of(node).host.now() + _NO_WORKER_WARNING_DELAY
         """The time at which to warn if the group has no worker; None once this check has been made."""
 
@@ -273,7 +284,7 @@ class _Waiting:
             group = self._queue.group
             raise NoResult(
                 f"{what} not ended in time; workers of {group} run: zyre jobs work {quote(group)} -- PROGRAM"
-                + ("" if self._queue._group.has_workers else _strangers(self._node))
+                + ("" if self._queue._group.has_workers else unpaired_advice(self._node, "jobs", group))
             )
         self.pause()
 
@@ -306,14 +317,21 @@ class _Waiting:
             self._print(info)
 
     def _report_no_worker(self) -> None:
-        """Warn once if the group has no worker. Unlike a hint, this warning is also printed without a terminal."""
-        if self._missed_at is None or runtime_of(self._node).host.now() < self._missed_at:
+        """Warn once if the group has no worker. Unlike a hint, this warning is also printed without a terminal. Raises
+        NoResult if the workers may be on a computer that is not paired."""
+        if self._missed_at is None:
             return
-        self._missed_at = None
-        group = self._queue.group
-        if not self._queue._group.has_workers:
-            start = f"to start one: zyre jobs work {quote(group)} -- PROGRAM"
-            warn(f"no worker is in {group} yet; {start}{_strangers(self._node)}")
+        if self._queue._group.has_workers:
+            self._missed_at = None
+            return
+        group, left = self._queue.group, self._missed_at - runtime_of(self._node).host.now()
+        start = f"to start one: zyre jobs work {quote(group)} -- PROGRAM"
+        refusing = self._queue._group.service.left_out.knock(group)
+        if refusing and self._gives_up and _NO_WORKER_WARNING_DELAY - left >= _PAIRING_TIMEOUT:
+            raise NoResult(f"no paired computer has a worker in {group}. {pairing_advice(refusing)}")
+        if left <= 0:
+            self._missed_at = None
+            warn(f"no worker is in {group} yet; {start}{unpaired_advice(self._node, 'jobs', group)}")
 
     def _print(self, info: JobInfo, path: str | None = None) -> None:
         """Print a job that has ended. Save its result at ``path``, by default in a new file."""
@@ -331,10 +349,6 @@ class _Waiting:
             self._output.result("job", _sentence(info, what), **_record(info), **content_record(result.content))
         else:
             self._output.result("job", _sentence(info, info.reason), **_record(info))
-
-
-def _strangers(node: zyre.Node) -> str:
-    return strangers_advice(runtime_of(node).host, node.peers)
 
 
 def _sentence(info: JobInfo, what: str) -> str:
@@ -433,7 +447,8 @@ def _find_members(node: zyre.Node, queue: Jobs, timeout: float, store: str | Non
         )
         and store is None
     ):
-        why = f"no program with jobs is in the group {queue.group!r}; waited {timeout:g} s{_strangers(node)}"
+        why = f"no program with jobs is in the group {queue.group!r}; waited {timeout:g} s"
+        why += unpaired_advice(node, "jobs", queue.group)
         raise NoResult(with_refusal(node, why + upgrade_advice(node.peers_in(queue.group))))
     known = len(node.peers_in(queue.group))
     let_others_answer(node, queue.group, timeout, settle=0)

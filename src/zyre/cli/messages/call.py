@@ -25,14 +25,14 @@ from zyre.cli.common.terminal import say, warn
 from zyre.cli.common.waiting import let_others_answer, skip_events, wait_for, wait_for_all_peers
 from zyre.cli.messages.call_arguments import read_arguments
 from zyre.cli.messages.call_offers import description_of, print_offers, services_of
-from zyre.config import OPEN
 from zyre.conversion import to_frames
 from zyre.functions.directory import announced_in, offered
 from zyre.functions.providers import Providers, Wanted
 from zyre.groups.gathering import SETTLE
 from zyre.peer_versions import upgrade_advice
+from zyre.services.meeting.pairing_hint import is_unpaired
 from zyre.services.runtime import runtime_of
-from zyre.services.trust import strangers_advice
+from zyre.services.trust import pairing_advice
 from zyre.support.event_json import content_record
 from zyre.waiting.parkers import in_thread, run
 
@@ -129,7 +129,8 @@ def _list(node: zyre.Node, choice: _Choice, as_json: bool) -> None:
     if not print_offers(node, partial(choice.allows, node), as_json):
         which = "the chosen nodes" if choice.peer or choice.group else counted(len(node.peers), "node")
         chosen = list(filter(partial(choice.allows, node), node.peers))
-        advice = upgrade_advice(chosen) + strangers_advice(runtime_of(node).host, chosen)
+        pairing = pairing_advice(one for one in chosen if is_unpaired(runtime_of(node).host, one))
+        advice = upgrade_advice(chosen) + (pairing and f"; {pairing}")
         raise NoResult(f"no function or service at {which}{advice or '; a program offers one with @node.function'}")
     make_output(as_json).hint("call one with: zyre call FUNCTION ARGUMENT NAME=ARGUMENT")
 
@@ -149,13 +150,9 @@ def _providers_of_service(node: zyre.Node, name: str, choice: _Choice) -> list[z
     if find_function():
         return []
     chosen = [one for one in node.peers if choice.allows(node, one)]
-    if choice.peer is not None and any(_hides_services(one) for one in chosen):
-        return chosen  # it does not tell us its services, so we simply send the request
-    return services_of(node, chosen).get(name, [])
-
-
-def _hides_services(peer: zyre.Peer) -> bool:
-    return "services" in peer.extensions and not peer.paired and OPEN not in peer.extensions
+    # These peers do not tell us their services, so we simply send the request.
+    meant = [one for one in chosen if is_unpaired(host, one) and (choice.peer is not None or name in one.paired_for)]
+    return services_of(node, chosen).get(name, meant)
 
 
 def _call(node: zyre.Node, name: str, words: Sequence[str], choice: _Choice, as_json: bool) -> None:
@@ -244,7 +241,7 @@ def _explain(error: zyre.CallError) -> str:
     if isinstance(error, zyre.NotPaired):
         return str(error).replace("use node.remote(..., open=True)", "add --open")
     if isinstance(error, zyre.NoSuchFunction):
-        text = str(error).replace("node.remote(..., timeout=60)", "--timeout 60")
+        text = str(error).removesuffix(".").replace("node.remote(..., timeout=60)", "--timeout 60")
         return f"{text.replace('node.remote(..., peer=NAME)', '--peer NAME')}. 'zyre call' lists all functions"
     return str(error).removesuffix(", as request(..., retry=True) does")
 

@@ -16,6 +16,8 @@ from zyre.cli.common.terminal import say, styled, warn
 from zyre.cli.common.waiting import skip_events
 from zyre.functions.directory import describe, offered
 from zyre.functions.wire import HEADER, Description
+from zyre.services.meeting.pairing_hint import is_unpaired
+from zyre.services.runtime import runtime_of
 from zyre.support.plain_text import safe
 from zyre.vitals import Watch
 from zyre.vitals.selection import MAX_WATCHED_PEERS
@@ -57,7 +59,8 @@ def services_of(node: zyre.Node, peers: Sequence[zyre.Peer]) -> dict[str, list[z
     Nodes announce their functions in a header, but not their other services. The names of these appear only in a node's
     statistics (vitals), so we request those.
     """
-    asked = [peer for peer in peers if peer.extensions and peer.via is None]
+    host = runtime_of(node).host
+    asked = [peer for peer in peers if peer.extensions and peer.via is None and not is_unpaired(host, peer)]
     with Watch(node) as watch:
         if watch.is_partial and len(asked) > MAX_WATCHED_PEERS:
             warn(

@@ -17,7 +17,19 @@ from zyre.core.peers.followers import PATTERNS_HEADER, Followers, is_for_followe
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.states import READY
 from zyre.core.timers import NEVER
-from zyre.events import Enter, Exit, ExitReason, Gap, Join, Leave, Shout, Updated, Whisper, new_shout, new_whisper
+from zyre.events import (
+    Exit,
+    ExitReason,
+    Gap,
+    Join,
+    Leave,
+    Shout,
+    Updated,
+    Whisper,
+    new_enter,
+    new_shout,
+    new_whisper,
+)
 from zyre.identity import GuestId, PeerId
 from zyre.roster import Peer
 from zyre.security.grants import PAIRED, STRANGER, Grant
@@ -269,7 +281,10 @@ class GuestTable(Component):
         self._bridges.clear()
         self._directory.changed = True
         if former is None:
-            self._events.append(Enter(record.peer, record.name, record.address, record.headers, record.groups))
+            rights = record.paired or self._trust.is_open, record.paired_for
+            self._events.append(
+                new_enter(record.peer, record.name, record.address, record.headers, record.groups, *rights)
+            )
             self._events += (Join(record.peer, record.name, group) for group in sorted(record.groups))
         else:
             self._report_changes(record, *former)

@@ -635,10 +635,8 @@ class Membership(Part):
         self.peer_updates.check_patterns(record)
         self.failure_detector.presence.record_heartbeat(record, now)
         self._directory.changed = True
-        admitted = self._directory.trust.admits(record)
-        self._events.append(
-            new_enter(record.peer, record.name, record.address, record.headers, record.groups, admitted)
-        )
+        rights = self._directory.trust.admits(record), record.paired_for
+        self._events.append(new_enter(record.peer, record.name, record.address, record.headers, record.groups, *rights))
         self._events += [new_join(record.peer, record.name, group) for group in hello_fields.groups]
         for notify in self._entry_listeners:
             notify(record, now)

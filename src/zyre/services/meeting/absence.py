@@ -8,7 +8,7 @@ from typing import Final
 from zyre.core.admission.access import VIOLATIONS
 from zyre.refusals import EXPLANATIONS, RefusalCode
 
-__all__ = ["add_refusal", "why_absent"]
+__all__ = ["add_refusal", "has_met_private", "why_absent"]
 
 #: Reasons for refusing a peer that mostly come from wrong settings on one of the two machines.
 _MISTAKES: Final[tuple[RefusalCode, ...]] = (
@@ -21,6 +21,11 @@ def why_absent(violations: Mapping[str, int]) -> str:
     ``statistics().violations``. Returns an empty text if there was no refusal that comes from wrong settings."""
     code = next((code for code in _MISTAKES if violations.get(VIOLATIONS[code])), None)
     return "" if code is None else f"another node was refused: {EXPLANATIONS[code]}"
+
+
+def has_met_private(violations: Mapping[str, int]) -> bool:
+    """Whether a private or secured node has turned this one away as a stranger."""
+    return bool(violations.get(VIOLATIONS["secured peer"]))
 
 
 def add_refusal(error: Exception, violations: Mapping[str, int]) -> None:

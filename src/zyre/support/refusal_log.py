@@ -7,12 +7,17 @@ from collections.abc import Callable
 from functools import partial
 from typing import Final
 
-__all__ = ["RefusalLog"]
+__all__ = ["RefusalLog", "computer_of"]
 
 #: Maximum number of computers that are named, so that a neighbour who changes addresses cannot fill the log.
 _MAX_COMPUTERS: Final = 256
 
 _log = logging.getLogger("zyre")
+
+
+def computer_of(address: str) -> str:
+    """The host in a peer's address."""
+    return address.removeprefix("tcp://").rpartition(":")[0] or address
 
 
 class RefusalLog:
@@ -24,8 +29,8 @@ class RefusalLog:
         self._computers: set[str] = set()
 
     def note(self, name: str, address: str, what: str) -> None:
-        """Record that the peer with this name and address was refused. ``what`` is, for example, "a call"."""
-        computer = address.removeprefix("tcp://").rpartition(":")[0] or address
+        """Record that the peer with this name and address was refused. ``what`` is, for example, "a request"."""
+        computer = computer_of(address)
         if computer not in self._computers and len(self._computers) < _MAX_COMPUTERS:
             self._computers.add(computer)
             text = "refused %s of %r at %s, which is not paired for it; to allow it, run `zyre pair` on both computers"

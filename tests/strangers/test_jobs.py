@@ -1,0 +1,83 @@
+"""Jobs: a worker serves no stranger, and an issuer gives a stranger neither its jobs nor their list."""
+
+import pytest
+
+import zyre
+from tests.cli.command import run
+from tests.support.computers import overhear
+
+ADVICE = "is here but not paired; run `zyre pair` on both"
+
+
+def work(lan, node, group="RENDER", **options):
+    """Let a node do jobs. Returns the list of their texts."""
+    done, jobs = [], node.jobs(group, **options)
+    lan.spawn(lambda: jobs.work(lambda job: done.append(job.text) or node.name))
+    return done
+
+
+@pytest.mark.parametrize("groups", [[], ["RENDER"]], ids=["hidden", "joined by the program"])
+def test_no_job_passes_to_or_from_a_stranger(lan, groups):
+    mine, eve = lan.node("mine", groups=groups), lan.node("eve", paired=False, open=True)
+    mine.function(name="other", open=True)(lambda: None)  # with an open item, the messages of strangers reach services
+    heard, taken = overhear(lan, eve), work(lan, eve)
+    ticket = mine.jobs("RENDER").put("my scene")
+    with pytest.raises(zyre.Timeout, match=f"'eve' {ADVICE}"):
+        ticket.result(timeout=10)
+    assert eve.jobs("RENDER").list_all() == []
+    assert not eve.jobs("RENDER").cancel(ticket.id)
+    assert taken == []
+    assert b"my scene" not in heard
+    assert (b"RENDER" in heard) == bool(groups)
+
+    done = work(lan, mine, "PRINT")
+    with pytest.raises(zyre.Timeout):
+        eve.jobs("PRINT").put("his page").result(timeout=10)
+    assert done == []
+
+
+@pytest.mark.parametrize("is_late", [False, True])
+def test_strangers_work_together_if_both_open_the_group(lan, is_late):
+    issuer, worker = lan.node("issuer", groups=["RENDER"]), lan.node("worker", paired=False)
+    work(lan, worker, open=True)
+    closed = work(lan, worker, "PRINT")
+    if is_late:
+        issuer.jobs("RENDER")
+        lan.settle()
+    assert issuer.jobs("RENDER", open=True).put("scene").result(timeout=10).text == "worker"
+    with pytest.raises(zyre.Timeout):
+        issuer.jobs("PRINT", open=True).put("page").result(timeout=10)
+    assert closed == []
+
+
+def test_a_friend_gets_just_its_group(lan):
+    worker, bob = lan.node("worker"), lan.node("bob", paired_for=["RENDER"])
+    work(lan, worker)
+    closed = work(lan, worker, "PRINT")
+    assert bob.jobs("RENDER").put("scene").result(timeout=10).text == "worker"
+    with pytest.raises(zyre.Timeout):
+        bob.jobs("PRINT").put("page").result(timeout=10)
+    assert closed == []
+
+
+def test_a_job_that_waits_makes_an_unpaired_worker_log_the_remedy(lan, caplog):
+    issuer, worker = lan.node("issuer"), lan.node("worker", paired=False)
+    work(lan, worker)
+    ticket = issuer.jobs("RENDER").put("scene")
+    lan.spawn(lambda: (lan.sleep(60), ticket.cancel()))
+    with pytest.raises(zyre.JobCancelled):
+        ticket.result()
+    assert f"'worker' {ADVICE}" in caplog.text
+    assert caplog.text.count("refused a request of 'issuer'") == 1
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "words", [["put", "RENDER", "scene"], ["list", "RENDER", "--timeout", "2"]], ids=["put", "list"]
+)
+def test_commands_name_the_remedy(own, computer, port, words):
+    own("worker").jobs("RENDER")
+    with computer().logged_in():
+        code, lines, error = run("jobs", *words, "--interface", "lo", "--port", str(port))
+    assert (code, lines) == (1, [])
+    assert f"'worker' {ADVICE}" in error
