@@ -88,7 +88,7 @@ def test_a_different_digest_is_repaired(meet):
 
 
 def test_a_node_answers_requests(meet):
-    node, raw = meet(None)
+    node, raw = meet(None, open=True)
     node.service("add", codec="json")(lambda request: sum(request.json()))
     for id, service in enumerate(("add", "subtract")):
         raw.send("REQUEST", id=id, milliseconds=0xFFFFFFFF, service=service, content=[b"[1,2]"])
