@@ -13,8 +13,9 @@ from tests.support.nodes import until
 from zyre.engine.memory.borrower import Borrower
 from zyre.engine.memory.channel import Channel
 from zyre.engine.memory.loans import Loans
-from zyre.engine.memory.segments import Descriptor, _memfd_create, create_segment, map_segment
+from zyre.engine.memory.segments import Descriptor, create_segment, map_segment
 from zyre.errors import DecodeError
+from zyre.support.system.memory_files import new_memory_file
 from zyre.wire import direct_stream as wire
 from zyre.wire import zre
 
@@ -29,7 +30,7 @@ def test_a_descriptor_allows_only_reading():
 
 
 def test_memory_that_could_shrink_or_is_too_short_is_refused():
-    unsealed = Descriptor(_memfd_create())
+    unsealed = Descriptor(new_memory_file("zyre"))
     os.write(unsealed.number, bytes(65536))
     for descriptor in (unsealed, create_segment(4096)[1]):
         with pytest.raises(DecodeError):

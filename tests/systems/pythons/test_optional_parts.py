@@ -44,7 +44,6 @@ REQUIRED = {
 COMPANIONS = {
     "os.EFD_": "os.eventfd",
     "os.eventfd_": "os.eventfd",
-    "os.MFD_": "os.memfd_create",
     "os.POSIX_FADV_": "os.posix_fadvise",
     "select.EPOLL": "select.epoll",
     "socket.NETLINK_": "socket.AF_NETLINK",

@@ -17,13 +17,13 @@ from functools import lru_cache
 from typing import Any, Final
 
 from zyre.errors import DecodeError
+from zyre.support.system.memory_files import new_memory_file
 
 __all__ = ["Descriptor", "check_support", "create_segment", "map_segment", "slot_type"]
 
-# Constants from linux/mman.h, memfd.h and fcntl.h. We define them here because Python lacks them if it was built
+# Constants from linux/mman.h and fcntl.h. We define them here because Python lacks them if it was built
 # against an old C library, as conda's is.
 _MAP_FIXED: Final = 0x10
-_MFD_CLOEXEC, _MFD_ALLOW_SEALING = 1, 2
 _ADD_SEALS, _GET_SEALS = 1033, 1034
 _SEAL_SHRINK, _SEAL_GROW, _SEAL_FUTURE_WRITE = 2, 4, 0x10  # the last one needs Linux 5.1
 #: These seals prevent any process from resizing the file, which could kill readers with SIGBUS. They also forbid new
@@ -52,18 +52,9 @@ def _last_error() -> OSError:
     return OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
 
 
-def _memfd_create() -> int:
-    flags = _MFD_CLOEXEC | _MFD_ALLOW_SEALING
-    if hasattr(os, "memfd_create"):
-        return os.memfd_create("zyre", flags)
-    if (number := int(_libc.memfd_create(b"zyre", flags))) < 0:
-        raise _last_error()
-    return number
-
-
 def create_segment(size: int) -> tuple[mmap.mmap, Descriptor]:
     """Return new writable memory, and a descriptor with which other processes can only read it. Raises OSError."""
-    descriptor = Descriptor(_memfd_create())
+    descriptor = Descriptor(new_memory_file("zyre"))
     os.fchmod(descriptor.number, 0o400)
     # Allocate the pages now, so that a lack of memory raises OSError here instead of causing a signal at a later write.
     os.posix_fallocate(descriptor.number, 0, size)
@@ -113,5 +104,5 @@ def check_support() -> None:
     """Raise OSError if this process cannot create and map a segment. Old kernels and sandboxes refuse that."""
     try:
         map_segment(create_segment(mmap.PAGESIZE)[1], mmap.PAGESIZE)
-    except (DecodeError, AttributeError) as error:  # glibc has memfd_create only since 2.27
+    except DecodeError as error:
         raise OSError(str(error)) from None

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import errno
 import os
 import tempfile
 from collections.abc import Iterator
@@ -11,6 +10,7 @@ from pathlib import Path
 from typing import IO, Final
 
 from zyre.errors import StoreError
+from zyre.support.system.memory_files import new_memory_file
 
 __all__ = ["path_with", "system_folder", "temporary_file", "temporary_place"]
 
@@ -62,7 +62,7 @@ def temporary_file(*, is_small: bool = False) -> IO[bytes]:
     """
     if is_small or system_folder() is None:
         with suppress(OSError):
-            return _file_in_memory()
+            return open(new_memory_file("zyre-temporary"), "w+b")
     return tempfile.TemporaryFile(dir=temporary_place())
 
 
@@ -80,9 +80,3 @@ def path_with(data: bytes) -> Iterator[Path]:
         path = Path(folder, "key.pem")
         path.write_bytes(data)
         yield path
-
-
-def _file_in_memory() -> IO[bytes]:
-    if not hasattr(os, "memfd_create"):
-        raise OSError(errno.ENOSYS, "this Python has no memfd_create")
-    return open(os.memfd_create("zyre-temporary", os.MFD_CLOEXEC), "w+b")  # a sandbox may refuse the call
