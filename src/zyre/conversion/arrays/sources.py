@@ -90,6 +90,8 @@ def _convert(value: Any) -> Any:
 
 def _convert_buffer(value: Any, view: memoryview) -> Any:
     numpy = _require_numpy(value)
+    if hasattr(value, "_b_base_"):  # ctypes, whose buffer formats don't describe unions
+        return numpy.frombuffer(value, numpy.dtype(type(value))).reshape(view.shape)
     return numpy.asarray(view)
 
 
