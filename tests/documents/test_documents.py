@@ -219,9 +219,9 @@ def test_wrong_arguments_are_named(lan):
 
 def test_pycrdt_is_named_if_it_is_missing(lan, monkeypatch):
     monkeypatch.setitem(sys.modules, "pycrdt", None)
-    monkeypatch.delitem(sys.modules, "zyre.documents.replica", raising=False)
-    monkeypatch.delitem(sys.modules, "zyre.documents.service", raising=False)
-    with pytest.raises(zyre.InvalidConfig, match=r"node.document\(\) needs pycrdt; .*\n.*\[documents\]"):
+    for name in [name for name in sys.modules if name.startswith("zyre.documents")]:
+        monkeypatch.delitem(sys.modules, name)
+    with pytest.raises(zyre.InvalidConfig, match=r"node.document\(\) needs pycrdt; .*extra 'documents'"):
         lan.node("alice").document("notes")
 
 

@@ -14,13 +14,7 @@ from collections.abc import Callable, Iterator
 from hashlib import blake2b
 from typing import Any
 
-from zyre.errors import InvalidConfig
-from zyre.support.installation import how_to_install
-
-try:
-    import pycrdt
-except ImportError:
-    raise InvalidConfig(f"node.document() needs pycrdt; {how_to_install('documents')}") from None
+import pycrdt
 
 from zyre.documents.shared_doc import SharedDoc
 

@@ -225,6 +225,7 @@ class Services:
         open until the node stops, or until ``notes.close()``. Needs the extra ``documents``. Raises InvalidName,
         InvalidConfig, NodeNotStarted, StoreError.
         """
+        from zyre.documents.handle import DocumentHandle
         from zyre.documents.service import Documents
 
         documents = self._service("documents", Documents)
@@ -233,10 +234,6 @@ class Services:
         # Wait for the peers' edits now instead of at the first read: every edit reads the text inside a transaction,
         # where waiting is not possible.
         documents.wait_for(name, document)
-        # Import this last: if pycrdt is missing, importing ``Documents`` above raises an error that says how to install
-        # it.
-        from zyre.documents.handle import DocumentHandle
-
         return DocumentHandle.of(document, self._node_runtime.host)
 
     def jobs(self, group: str) -> Jobs:
