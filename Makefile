@@ -16,6 +16,7 @@ help:
 	@echo "make release  builds and checks all that users get, in dist/VERSION (PARTS='requirements wheel source npm board program java c')"
 	@echo "make version  copies the number in src/zyre/version.py to the npm package and the files for boards, Java and C"
 	@echo "make program  dist/zyre: the command in one file, for computers without Python"
+	@echo "make gate-tests  the quick tests and the most valuable slow ones, as .ci/run runs them"
 	@echo "make lab     tests with browsers, foreign peers and networks with faults (Linux)"
 	@echo "make full    lab and the long runs: chaos, large clusters, the one file, further systems (PARTS='core web')"
 	@echo "make windows  the quick tests with Python for Windows under Wine, and its talks with Linux"
@@ -111,7 +112,7 @@ test-peers: $(VENV)/.dev
 		$(BIN)/python -m tests.devices.boards; $(BIN)/python -m tests.systems.pythons.setup; wait
 
 # The quick tests and the slow ones of tests/full/gate.py, in one run, because collecting them takes a minute.
-gate-tests: $(VENV)/.compiled
+gate-tests: $(VENV)/.compiled test-peers
 	$(PYTEST) -p tests.full.gate
 
 lab: $(VENV)/.compiled test-peers
