@@ -304,4 +304,4 @@ def test_the_command_says_how_to_install_the_library():
     command = [sys.executable, "-c", script, "bridge", "nats://127.0.0.1", "--group", "lab-*"]
     ended = subprocess.run(command, capture_output=True, text=True)
     assert ended.returncode == 2
-    assert "[nats]'" in ended.stderr
+    assert "extra 'nats'" in ended.stderr

@@ -175,7 +175,7 @@ def test_pictures_without_matplotlib(scenario, monkeypatch):
     monkeypatch.setitem(sys.modules, "matplotlib", None)
     done = sim(scenario, "--pictures", scenario.parent / "out")
     assert done.exit_code == 2
-    assert "[pictures]" in done.stderr
+    assert "extra 'pictures'" in done.stderr
     assert not (scenario.parent / "out").exists()
 
 

@@ -5,6 +5,7 @@ import os
 import re
 import shutil
 import time
+from contextlib import suppress
 
 import pytest
 
@@ -199,6 +200,11 @@ def test_a_shared_folder_in_a_new_container_passes_on_edits_and_deletions_withou
     folder.mkdir()
     copy.mkdir()
 
+    def has_copied(files):
+        with suppress(FileNotFoundError):  # a file can be deleted between the listing and the reading
+            return {path.name: path.read_text() for path in copy.glob("[!.]*")} == files
+        return False
+
     def share_from_new_container(files):
         for name in ("kept", "deleted"):
             if name in files:
@@ -206,7 +212,7 @@ def test_a_shared_folder_in_a_new_container_passes_on_edits_and_deletions_withou
             else:
                 (folder / name).unlink()
         with Container(volume, volume).zyre("share", folder, "notes", *place) as command:
-            until(lambda: {path.name: path.read_text() for path in copy.glob("[!.]*")} == files, "an equal copy")
+            until(lambda: has_copied(files), "an equal copy")
             assert command.stop() == 143
 
     with Command("share", copy, "notes", *place):
