@@ -9,7 +9,7 @@ process.setMaxListeners(0);
 // Each function opens a page that calls `show` with each new list, and returns a function that signs up or out.
 const open = {
   async zyre(show) {
-    const { join } = await import("./zyre/zyre-node.js");
+    const { join } = await import("./zyre/zyre.js");
     const list = await (await join([], { url: `http://${host}/#bench` })).state();
     list.subscribe(show);
     return (name) => list.set((now) => ({ writer: now.writer ? undefined : { name } }));

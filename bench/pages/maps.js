@@ -2,7 +2,7 @@
 // Prints, for each map and each kind of write, the milliseconds until the write is confirmed and both have seen it.
 // Each map has a gateway of its own. They take turns, so that other load on the computer affects both.
 import { setTimeout as pause } from "node:timers/promises";
-import { join } from "./zyre/zyre-node.js";
+import { join } from "./zyre/zyre.js";
 
 const call = process.argv[2];
 const [changes, smallPort, smallKeys, largePort, largeKeys] = process.argv.slice(3).map(Number);

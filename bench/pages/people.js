@@ -2,7 +2,7 @@
 // Prints, in milliseconds, the age of each position that some of the pages would draw, at moments that do not depend
 // on its arrival. So the age includes the wait for the next position.
 import { setTimeout as pause } from "node:timers/promises";
-import { join } from "./zyre/zyre-node.js";
+import { join } from "./zyre/zyre.js";
 
 const [port, people, seconds] = process.argv.slice(2).map(Number);
 const STEP = 50; // ms between two moves of a person

@@ -37,7 +37,6 @@ def project(tmp_path_factory):
     folder = shutil.copytree(TOOLS_SOURCE, tmp_path_factory.mktemp("npm") / "project")
     (folder / "package.json").write_text('{"type": "module", "dependencies": {"zyre": "*"}}')
     install_package(folder)
-    shutil.copytree(MODULES / "ws", folder / "node_modules" / "ws")
     return folder
 
 

@@ -27,7 +27,7 @@ __all__ = ["Bundles", "without_version"]
 #: import, unless an earlier bundle has them. Each remaining module becomes a bundle of its own.
 _TOGETHER: Final = (("zyre.js",), ("page.js", "zyre-invite.js"), ("files.js",), ("zyre-kit.js", "zyre-question.js"))
 #: Scripts that no page imports. They are served as they are.
-_UNBUNDLED: Final = ("zyre-develop.js", "zyre-fallback.js", "zyre-language.js", "zyre-node.js", "zyre-worker.js")
+_UNBUNDLED: Final = ("zyre-develop.js", "zyre-fallback.js", "zyre-language.js", "zyre-worker.js")
 #: The style sheet in each value is appended to the one in its key.
 _APPENDED: Final = {"zyre-pages.css": "zyre-stage.css"}
 
