@@ -8,7 +8,7 @@ BIN    := $(VENV)/bin
 # Packages for tests are installed with --no-compile, which halves the time. Python compiles the used modules, once.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: demo test release version program program-check newest-dask docs npm install-check newest-python wheels lowest gate-tests lab full windows arm test-peers lint types check bench scale swarm presence order fuzz clean help python-version
+.PHONY: demo test release version program program-check newest-dask docs npm install-check newest-python wheels gate-tests lab full windows arm test-peers lint types check bench scale swarm presence order fuzz clean help python-version node-version
 
 help:
 	@echo "make demo    four nodes find each other on this machine, and one dies"
@@ -23,12 +23,11 @@ help:
 	@echo "make arm     Debian for arm64 and armhf under qemu: installation, wire formats, stores, and talks with x86"
 	@echo "make docs    the documentation as a web site with a search, in build/site"
 	@echo "make npm     zyre.js as a package for Node.js, Deno and Bun, in dist"
-	@echo "make install-check  wheel, source package, clone and git URL, with all Pythons from 3.11 to 3.15 that are here"
+	@echo "make install-check  wheel, source package, clone and git URL, with each supported Python that is here"
 	@echo "make newest-python  README's lines and examples with the newest Python of conda-forge (needs micromamba)"
 	@echo "make wheels  asks pip whether each requirement has a wheel for each supported computer"
-	@echo "make lowest  the quick tests with the lowest versions of all packages"
 	@echo "make program-check  builds dist/zyre, and tests it"
-	@echo "make check   lint and types, of Python and JavaScript (needs Node.js and npm)"
+	@echo "make check   lint and types, of Python and JavaScript (needs Node.js 26 and npm)"
 	@echo "make bench   how fast, beside libzyre, pyre, zenoh and pyzmq; then on a model of Wi-Fi (BENCH=--quick)"
 	@echo "make scale   a thousand simulated nodes for a minute, and a hundred for an hour"
 	@echo "make swarm   ten thousand simulated networks with random faults (SEEDS=0:10000)"
@@ -93,14 +92,6 @@ newest-python: $(VENV)/.test
 
 wheels: $(VENV)/.test
 	$(BIN)/python -m tests.installation.wheels
-
-# The quick tests with the lowest version of each package that pyproject.toml allows. Those need Python 3.11 or 3.12.
-lowest: | python-version
-	$(PYTHON) -m venv --clear build/lowest
-	$(PYTHON) -m tests.lowest_versions >build/lowest/constraints.txt
-	build/lowest/bin/python -m pip install -q --disable-pip-version-check -c build/lowest/constraints.txt -e '.[test]'
-	@touch build/lowest/.test
-	$(MAKE) test VENV=build/lowest
 
 # Tests run in private networks, so their foreign peers are installed before.
 test-peers: $(VENV)/.dev
@@ -174,11 +165,13 @@ clean:
 
 python-version:
 	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 14))' || \
-		{ echo "zyre needs Python 3.14 or newer; say which with: make PYTHON=/path/to/python3.14"; exit 1; }
+		{ echo "zyre needs Python 3.14 or newer: see docs/guides/install.md. Say which with: make PYTHON=/path/to/python3.14"; exit 1; }
 
-node_modules/.installed: package.json package-lock.json
-	@command -v npm >/dev/null || \
-		{ echo "The checks of JavaScript need Node.js and npm: apt install nodejs npm"; exit 1; }
+node-version:
+	@command -v npm >/dev/null && node -e 'process.exit(+(parseInt(process.versions.node) < 26))' || \
+		{ echo "The checks of JavaScript need Node.js 26 or newer, and npm. Debian's are too old: see https://nodejs.org/en/download"; exit 1; }
+
+node_modules/.installed: package.json package-lock.json | node-version
 	npm ci --include=dev --ignore-scripts --no-audit --no-fund --no-update-notifier
 	@touch $@
 

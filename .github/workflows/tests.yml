@@ -23,7 +23,7 @@ jobs:
       fail-fast: false
       matrix:
         system: [ubuntu-latest, windows-latest, macos-latest]
-        python: ["3.11", "3.13", "3.15"]
+        python: ["3.14", "3.15"]
     steps:
       - uses: actions/checkout@v5
         with:
@@ -64,5 +64,8 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.11"
+          python-version-file: .python-version
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 26
       - run: make check
