@@ -139,7 +139,7 @@ def _describe(item, name, classes):
         return "callable"
     if inspect.isroutine(item):
         return _signature(item)
-    if isinstance(item, UnionType):  # Python 3.14 has renamed its class
+    if isinstance(item, UnionType):  # the recorded interfaces have this name, but the class is called Union
         return {"constant": "UnionType"}
     return {"constant": item if isinstance(item, (str, int, float)) else type(item).__name__}
 

@@ -6,7 +6,7 @@ from contextlib import nullcontext
 from pathlib import Path
 
 MISSING = (
-    "guided fuzzing needs atheris, which has wheels for Linux and CPython 3.11 to 3.13 and elsewhere needs clang: "
+    "guided fuzzing needs atheris, which needs clang unless it has a wheel for this system and Python: "
     "pip install atheris. Without it `make test` tries the same decoders with hypothesis."
 )
 

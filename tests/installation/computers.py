@@ -69,7 +69,7 @@ OTHERS = [
     *_computers("linux", "x86_64", _musl("x86_64")),
     *_computers("linux", "aarch64", _musl("aarch64")),
     *_computers("linux", "armv7l", _glibc("armv7l", 36), from_system=("pyzmq",)),
-    *_computers("android", "aarch64", ("android_24_arm64_v8a",), PYTHONS[PYTHONS.index("3.13") :]),
-    *_computers("linux", "x86_64", _glibc("x86_64"), PYTHONS[PYTHONS.index("3.14") :], is_free_threaded=True),
+    *_computers("android", "aarch64", ("android_24_arm64_v8a",)),
+    *_computers("linux", "x86_64", _glibc("x86_64"), is_free_threaded=True),
     *_computers("linux", "x86_64", _glibc("x86_64"), [_NEXT_PYTHON]),
 ]

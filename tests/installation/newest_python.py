@@ -31,9 +31,8 @@ def follow_readme(folder, python):
     shutil.copytree(ROOT / "src", folder / "src", ignore=shutil.ignore_patterns("__pycache__"))
     for name in ("pyproject.toml", "README.md", "LICENSE"):
         shutil.copy(ROOT / name, folder)
-    lines = [line for line in INSTALLATION.splitlines() if not line.startswith("sudo apt ")]
     settings = (f"PATH={python.parent}{os.pathsep}{os.environ['PATH']}", "CC=false", "CXX=false", "PIP_COMPILE=no")
-    run(folder, "env", *settings, "sh", "-ec", "\n".join(lines))
+    run(folder, "env", *settings, "sh", "-ec", INSTALLATION)
     return folder / ".venv/bin/zyre"
 
 

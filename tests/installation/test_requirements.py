@@ -40,7 +40,7 @@ def test_the_build_leaves_out_what_pip_would_try_to_compile(monkeypatch, bits, i
 
 def test_usual_computers_get_every_feature_of_the_guides_for_hosts():
     listed = (line for extra in ("web", "share", "compression") for line in PROJECT["optional-dependencies"][extra])
-    wanted = {Requirement(line).name for line in listed} - {"zyre", "backports.zstd"}
+    wanted = {Requirement(line).name for line in listed} - {"zyre"}
     for computer in USUAL:
         installed = names(README_EXTRAS, computer.interpreter)
         assert installed >= wanted | names(["security", "documents"], computer.interpreter), computer
@@ -48,15 +48,13 @@ def test_usual_computers_get_every_feature_of_the_guides_for_hosts():
 
 def test_an_unknown_computer_does_without_the_compiled_packages_of_the_extras():
     unknown, usual = Interpreter(PYTHONS[0], "freebsd15", "amd64"), USUAL[0].interpreter
-    assert names(README_EXTRAS, usual) - names(README_EXTRAS, unknown) == {
-        *("backports.zstd", "cryptography", "pillow", "pillow-heif", "pycrdt", "pyfastcdc", "pypdfium2", "spake2"),
-        "watchfiles",
-    }
+    compiled = {"cryptography", "pillow", "pillow-heif", "pycrdt", "pyfastcdc", "pypdfium2", "spake2", "watchfiles"}
+    assert names(README_EXTRAS, usual) - names(README_EXTRAS, unknown) == compiled
 
 
 def test_the_manual_and_the_workflow_name_the_same_pythons_and_extras():
     for page in ("README.md", "docs/guides/install.md", "docs/reference/installation.md"):
         text = (ROOT / page).read_text("utf-8")
-        assert set(re.findall(r"Python (3\.\d+) to (3\.\d+)", text)) == {(PYTHONS[0], PYTHONS[-1])}, page
+        assert set(re.findall(r"Python (3\.\d+) (?:or|to) (3\.\d+)", text)) == {(PYTHONS[0], PYTHONS[-1])}, page
         assert f"[{','.join(README_EXTRAS)}]" in text
     assert f'"{PYTHONS[-1]}"' in (ROOT / ".github/workflows/tests.yml").read_text()

@@ -7,7 +7,7 @@ from packaging.utils import canonicalize_name
 
 from tests.cli.command import Command, run
 from tests.installation.computers import USUAL
-from tests.installation.requirements import README_EXTRAS, Interpreter, requirements_of
+from tests.installation.requirements import PYTHONS, README_EXTRAS, Interpreter, requirements_of
 from tests.pages.content import heic, photo
 from tests.pages.host import Guest, Host
 from tests.support.nodes import until
@@ -16,7 +16,7 @@ from zyre.cli import READY_PAGES
 pytestmark = pytest.mark.slow
 
 #: No marker is true for it, so it lacks every package that README's line may leave out.
-UNKNOWN = Interpreter("3.11", "freebsd15", "amd64")
+UNKNOWN = Interpreter(PYTHONS[0], "freebsd15", "amd64")
 LEFT_OUT = {one.name for one in requirements_of(README_EXTRAS, USUAL[0].interpreter)} - {
     one.name for one in requirements_of(README_EXTRAS, UNKNOWN)
 }

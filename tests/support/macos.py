@@ -23,9 +23,9 @@ import ifaddr
 
 __all__ = ["MAC", "behave_like_macos"]
 
-#: Names that Python 3.11 has on Linux, but not on macOS. AF_PACKET stays, because tests record the network with it.
+#: Names that Python has on Linux, but not on macOS. AF_PACKET stays, because tests record the network with it.
 _MISSING = {
-    os: ("eventfd", "memfd_create", "posix_fadvise", "posix_fallocate", "sched_getaffinity", "waitid"),
+    os: ("eventfd", "memfd_create", "posix_fadvise", "posix_fallocate", "sched_getaffinity"),
     select: ("epoll",),
     socket: ("AF_NETLINK", "SO_PEERCRED", "SO_PRIORITY", "TCP_KEEPIDLE", "TCP_USER_TIMEOUT"),
     time: ("CLOCK_BOOTTIME",),

@@ -1,6 +1,6 @@
 """Installs zyre on the emulated computers with the commands of the manual: ``python -m tests.systems.arm.install``.
 
-Tests run in private networks, so `make arm` does this before them. Arguments such as ``trixie-armhf`` choose machines.
+Tests run in private networks, so `make arm` does this before them. Arguments such as ``forky-armhf`` choose machines.
 """
 
 import ast
@@ -64,8 +64,7 @@ def follow(machine, steps):
 def requirements_in(pip_install, machine):
     """What a command asks for. The host's pip downloads it, and would evaluate zyre's markers for its own processor."""
     *packages, clone = (word for word in shlex.split(pip_install)[2:] if not word.startswith("-"))
-    (library,) = machine.outside("/usr/lib").glob("python3.*")
-    interpreter = Interpreter(library.name.removeprefix("python"), "linux", machine.uname)
+    interpreter = Interpreter(machine.python_version, "linux", machine.uname)
     return [*packages, *map(str, requirements_of(clone.strip(".[]").split(","), interpreter))]
 
 
@@ -123,7 +122,7 @@ def add_test_packages(machine):
     folder = machine.outside(TEST_PACKAGES)
     if (folder / "numpy").is_symlink():
         return
-    pure = ["--platform", "any", "--python-version", "3.11", "--only-binary", ":all:", "--no-compile"]
+    pure = ["--platform", "any", "--python-version", machine.python_version, "--only-binary", ":all:", "--no-compile"]
     output_of(sys.executable, "-m", "pip", "install", "--target", folder, *pure, *TEST_TOOLS)
     add_packages(machine, "python3-numpy")
     (folder / "numpy").symlink_to("/usr/lib/python3/dist-packages/numpy")

@@ -1,4 +1,4 @@
-"""The emulated computers: one for each recipe in docs/reference/raspberry-pi.md."""
+"""The emulated computers: one for each recipe for Debian in docs/reference/raspberry-pi.md."""
 
 import tempfile
 from dataclasses import dataclass
@@ -11,6 +11,8 @@ PROJECT = Path(__file__).resolve().parents[3]
 CLONE, TEST_PACKAGES = "/srv/zyre", "/srv/test-packages"
 #: qemu comes from this release on every host, because its versions differ in the system calls that they know.
 QEMU_RELEASE = "trixie"
+#: Debian 14, the first release with a Python for zyre.
+RELEASE = "forky"
 
 
 def native_root(release):
@@ -43,10 +45,15 @@ class Machine:
         return self.outside("/srv/installed")
 
     @property
+    def python_version(self):
+        """The version of the system's ``python3``. Debian may have files of a second one."""
+        return self.outside("/usr/bin/python3").readlink().name.removeprefix("python")
+
+    @property
     def recipe(self):
         """The commands of the manual. The last one starts zyre."""
         page = (PROJECT / "docs/reference/raspberry-pi.md").read_text(encoding="utf-8")
-        section = page.partition(f"\n## {self.heading}\n")[2].partition("\n## ")[0]
+        section = page.partition(f"\n### {self.heading}\n")[2].partition("\n#")[0]
         return [line.removeprefix("$ ") for line in section.splitlines() if line.startswith("$ ")]
 
     def shell(self, line):
@@ -73,8 +80,8 @@ class Machine:
 
 # The processors are those of a Pi 4 and a Pi 2.
 MACHINES = [
-    Machine("64 bits", Root("bookworm", "arm64"), "aarch64", "qemu-aarch64", "cortex-a72", 64),
+    Machine("64 bits", Root(RELEASE, "arm64"), "aarch64", "qemu-aarch64", "cortex-a72", 64),
     Machine(
-        "32 bits", Root("trixie", "armhf"), "armv7l", "qemu-arm", "cortex-a7", 32, ("cffi", "pillow", "pillow_heif")
+        "32 bits", Root(RELEASE, "armhf"), "armv7l", "qemu-arm", "cortex-a7", 32, ("cffi", "pillow", "pillow_heif")
     ),
 ]

@@ -24,7 +24,7 @@ GLIBC = range(17, 37)
 def provide_wheels(machine, requirements, environment):
     machine.outside(WHEELS).mkdir(exist_ok=True)
     _add_native_pip(machine)
-    _compile(machine, requirements, environment)
+    _compile(machine, environment)
     tags = ["linux", "manylinux2014", *(f"manylinux_2_{minor}" for minor in GLIBC)]
     options = ["--only-binary=:all:", *(f"--platform={tag}_{machine.uname}" for tag in tags)]
     with _system_packages_as_wheels(machine):
@@ -59,27 +59,25 @@ def _system_packages_as_wheels(machine):
             wheel.unlink()
 
 
-def _compile(machine, requirements, environment):
+def _compile(machine, environment):
     missing = [name for name in machine.compiled if not any(machine.outside(WHEELS).glob(f"{name}-*.whl"))]
     if not missing:
         return
     native = native_root(machine.root.release)
     native.unpack(f"gcc-{TARGET}")
-    (headers,) = machine.outside("/usr/include").glob("python3.*")
     compiler = f"{native.folder}/usr/bin/{TARGET}-gcc --sysroot=/"
     settings = environment | {
         "AR": f"{native.folder}/usr/bin/{TARGET}-ar",
         "CC": compiler,
         "LDSHARED": f"{compiler} -shared",
-        "CFLAGS": f"-O0 -g0 -I/usr/include/{headers.name}",
+        "CFLAGS": f"-O0 -g0 -I/usr/include/python{machine.python_version}",
         "LDFLAGS": f"-L/usr/lib/{TARGET}",
         "SETUPTOOLS_EXT_SUFFIX": ".so",
         "_PYTHON_HOST_PLATFORM": f"linux-{machine.uname}",
     }
 
     def build(name):
-        limited = [one for one in requirements if one.replace("-", "_").startswith(f"{name}<")]
-        _native_pip(machine, settings, "wheel", "--no-deps", "--no-binary", name, "-w", WHEELS, name, *limited)
+        _native_pip(machine, settings, "wheel", "--no-deps", "--no-binary", name, "-w", WHEELS, name)
 
     with ThreadPoolExecutor() as pool:
         list(pool.map(build, missing))

@@ -19,7 +19,7 @@ from tests.support.network import enter_private_network
 from .computer import PYTHON, TEMPLATE, WindowsComputer, windows_path, wine_environment
 
 ROOT = CACHE.parent
-VERSION = "3.12"
+VERSION = "3.14"
 PACKAGES = PYTHON / "Lib/site-packages"
 
 _PROGRAMS = {"wine": "wine wine64", "x86_64-w64-mingw32-ld": "binutils-mingw-w64-x86-64"}
@@ -43,7 +43,7 @@ def install():
     """Install the parts that are missing or out of date. This may move the process into a private network."""
     if obstacle := _obstacle():
         raise NotInstalled(obstacle)
-    conda_environment(PYTHON.name, f"python={VERSION}", platform="win-64")
+    conda_environment(PYTHON.name, f"python={VERSION}.*=*_cp{VERSION.replace('.', '')}", platform="win-64")
     project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
     wanted = sorted({*project["dependencies"], *_extra(project, "test"), *_ONLY_ON_WINDOWS, "pip"})
     _once(_install_packages, [one for one in wanted if not one.startswith(_SOURCE_ONLY)])
