@@ -85,7 +85,7 @@ def _without_owner(entry: tarfile.TarInfo) -> tarfile.TarInfo:
 
 def main() -> None:
     if sys.platform == "linux" and not (shutil.which("objdump") and shutil.which("cc")):
-        sys.exit("program: the build needs objdump and cc; on Debian, run: apt install gcc libpython3-dev")
+        sys.exit("program: the build needs objdump and cc; on Debian, run: apt install gcc")
     say("installing zyre with all extras")
     python = install()
     say("collecting Python and the packages, which takes a minute or two")

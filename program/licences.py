@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import platform
 import re
 import shutil
@@ -47,6 +48,9 @@ def licences_of(sources: Iterable[str]) -> str:
             files -= own
     library = Path(sysconfig.get_path("stdlib")).resolve()
     parts[f"Python {platform.python_version()}"] = _read(library / "LICENSE.txt", Path(sys.base_prefix, "LICENSE.txt"))
+    for name, text, own in _conda_packages(files):
+        parts[name] = text
+        files -= own
     for file in sorted(files):
         is_python = file.is_relative_to(library) and "site-packages" not in file.parts
         if not is_python and not file.name.startswith("libpython"):
@@ -80,6 +84,19 @@ def _of_package(package: Distribution) -> str:
     if not texts and not declared:
         return ""
     return "\n".join([*declared, *origin, "", texts or "The package brings no licence file."])
+
+
+def _conda_packages(files: set[Path]) -> Iterator[tuple[str, str, set[Path]]]:
+    """If Python comes from conda, so do its libraries. Yield the name, the licence and the bundled files of each."""
+    prefix = Path(sys.base_prefix)
+    for record in sorted(prefix.glob("conda-meta/*.json")):
+        package = json.loads(record.read_text("utf-8"))
+        own = files & {(prefix / name).resolve() for name in package["files"]}
+        if own and package["name"] != "python":
+            # The licence files stay in conda's cache of packages.
+            texts = _read(*sorted(Path(package["extracted_package_dir"], "info", "licenses").rglob("*")))
+            origin = f"License: {package.get('license')}\nSource: see info/recipe in the conda package {record.stem}"
+            yield f"{package['name']} {package['version']}", texts and f"{origin}\n\n{texts}", own
 
 
 def _of_system_library(file: Path) -> tuple[str, str]:

@@ -11,7 +11,7 @@ SOURCE = Path(SPECPATH).parent / "src"
 LOADED_BY_NAME = ["uvicorn", "websockets", "wsgidav", "dask", "distributed", "dns", "msgspec", "markdown_it", "rich", "anyio",
                   "zeroconf", "pyfastcdc"]
 #: Programs of pages and tasks of Dask may use all of the standard library, except for these parts.
-UNUSED = ["tkinter", "turtle", "turtledemo", "idlelib", "lib2to3", "distutils", "ensurepip", "venv", "pydoc_data",
+UNUSED = ["tkinter", "turtle", "turtledemo", "idlelib", "ensurepip", "venv", "pydoc_data",
           "antigravity", "this", "test", "readline", "_dbm", "_gdbm"]  # the last three need libraries under the GPL or alike
 #: Some libraries import these if they are there, and work without them.
 OPTIONAL = ["pytest", "_pytest", "setuptools", "pkg_resources", "pip", "PyInstaller", "IPython", "zstandard._cffi"]

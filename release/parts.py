@@ -50,7 +50,7 @@ def source(folder: Path) -> list[Path]:
 
 
 def npm(folder: Path) -> list[Path]:
-    require(shutil.which("npm"), "the npm package needs Node.js and npm: apt install nodejs npm")
+    require(shutil.which("npm"), "the npm package needs Node.js 26 and npm")
     written = folder / run(folder, sys.executable, "-m", "zyre", "npm").strip()
     file = written.rename(folder / f"zyre-{VERSION}.tgz")
     (folder / "package.json").write_text('{"type": "module"}')
@@ -94,7 +94,7 @@ def program(folder: Path) -> list[Path]:
     shutil.copy(ROOT / "dist/zyre-LICENSES.txt", licences)
     require(
         NO_LICENCE not in licences.read_text("utf-8"),
-        f"dist/zyre-LICENSES.txt has parts with {NO_LICENCE!r}. Those of system libraries need Debian or Ubuntu",
+        f"dist/zyre-LICENSES.txt has parts with {NO_LICENCE!r}. Only those of dpkg's and conda's libraries are found",
     )
     require(UNDER_THE_GPL not in licences.read_text("utf-8"), "the program has x265, which only Linux can leave out")
     require_version(run(folder, "env", f"XDG_CACHE_HOME={folder}", file, "--version"))
