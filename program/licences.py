@@ -12,6 +12,7 @@ import sysconfig
 from collections.abc import Iterable, Iterator
 from importlib.metadata import Distribution, distributions
 from pathlib import Path
+from typing import Any
 
 #: Stands in place of a licence. ``make release`` refuses such a program.
 NO_LICENCE = "NO LICENCE FOUND"
@@ -93,10 +94,18 @@ def _conda_packages(files: set[Path]) -> Iterator[tuple[str, str, set[Path]]]:
         package = json.loads(record.read_text("utf-8"))
         own = files & {(prefix / name).resolve() for name in package["files"]}
         if own and package["name"] != "python":
-            # The licence files stay in conda's cache of packages.
-            texts = _read(*sorted(Path(package["extracted_package_dir"], "info", "licenses").rglob("*")))
-            origin = f"License: {package.get('license')}\nSource: see info/recipe in the conda package {record.stem}"
-            yield f"{package['name']} {package['version']}", texts and f"{origin}\n\n{texts}", own
+            yield f"{package['name']} {package['version']}", _of_conda_package(package, record.stem), own
+
+
+def _of_conda_package(package: dict[str, Any], build: str) -> str:
+    """The declared licence, and the licence files. Most of these stay in conda's cache of packages."""
+    cached = Path(package["extracted_package_dir"], "info", "licenses").rglob("*")
+    installed = (Path(sys.base_prefix, name) for name in package["files"] if name.startswith("share/licenses/"))
+    texts, declared = _read(*sorted(cached), *installed), package.get("license")
+    if not texts and not declared:
+        return ""
+    origin = f"Source: see info/recipe in the conda package {build}"
+    return f"License: {declared or 'see below'}\n{origin}\n\n{texts or 'The package brings no licence file.'}"
 
 
 def _of_system_library(file: Path) -> tuple[str, str]:
