@@ -253,6 +253,7 @@ class Services:
 
         Only paired computers share the document. With ``open=True`` on both sides, any computer in the network does.
         """
+        from zyre.documents.handle import DocumentHandle
         from zyre.documents.service import Documents
 
         documents = self._service("documents", Documents)
@@ -261,10 +262,6 @@ class Services:
         # Wait for the peers' edits now instead of at the first read: every edit reads the text inside a transaction,
         # where waiting is not possible.
         documents.wait_for(name, document)
-        # Import this last: if pycrdt is missing, importing ``Documents`` above raises an error that says how to install
-        # it.
-        from zyre.documents.handle import DocumentHandle
-
         return DocumentHandle.of(document, self._node_runtime.host)
 
     def jobs(self, group: str, *, open: bool = False) -> Jobs:
