@@ -81,7 +81,7 @@ CALLS = {
     "sockets sub": Call(f"--bind {_AT_PORT}", LISTENS),
     "send": Call("--timeout 0.2 V/talk.md ada", code=1),
     "receive": Call("--into V/folder", _STOP),
-    "share": Call("V/folder name", _STOP),
+    "share": Call("V/folder name", "Only this computer takes part"),
     "trash": Call("V/folder", code=1),
     "localsend list": Call("--timeout 0.2", code=1, needs_folder=True),
     "localsend receive": Call("--into V/folder", _STOP, needs_folder=True),

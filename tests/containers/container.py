@@ -14,6 +14,7 @@ import pytest
 
 from tests.cli.command import Command
 from tests.support.patience import PATIENCE
+from zyre.engine.pairing.pairings import shared_pairings
 
 _NAMESPACES = ("--map-root-user", "--mount", "--uts", "--pid", "--fork", "--kill-child", "--mount-proc")
 #: A user id that has no entry in /etc/passwd, like those of ``docker run --user`` and of OpenShift.
@@ -33,6 +34,8 @@ class Container:
         }
         runtime = (sys.executable, "-P", str(Path(__file__).with_name("runtime.py")), json.dumps(settings))
         self.prefix = ["unshare", *_NAMESPACES, *runtime, *(() if home else _UNKNOWN_USER)]
+        if "ZYRE_PAIRINGS" in os.environ:
+            shared_pairings()  # creates the key that pairs it with the test; a read-only container cannot
         left_out = ("HOME", "TMP", "TEMP", "XDG_", "COLUMNS")
         self.variables = {name: value for name, value in os.environ.items() if not name.startswith(left_out)}
         self.variables |= ({"HOME": str(home)} if home else {}) | (variables or {})
