@@ -62,7 +62,7 @@ def test_a_port_waits_longer_for_a_distant_receiver(site, reply, seconds):
 
 def test_a_shared_folder_waits_longer_after_each_timeout_and_then_forgets_it(clock):
     with patch("zyre.share.own_node.GroupLimit"):
-        members = Members(Mock(), "photos", Mock(), Mock())
+        members = Members(Mock(), "photos", Mock(), Mock(), Mock())
     with patch("zyre.requests.outgoing_requests.request", side_effect=RequestTimeout("share", "a", 1)) as request:
         for pause in (0, 30, 30, 30, 300):
             clock.now += pause

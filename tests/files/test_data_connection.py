@@ -59,7 +59,8 @@ def send(a, b, folder):
 @pytest.mark.parametrize("kind", ["unix", "tcp"])
 def test_large_files_travel_on_data_connections(pair, tmp_path, requests, monkeypatch, kind):
     if kind == "tcp":
-        monkeypatch.setattr("zyre.files.own_node.OwnNode.is_near", lambda self, peer: False)
+        for question in ("is_near", "_is_local_user"):
+            monkeypatch.setattr(f"zyre.files.own_node.OwnNode.{question}", lambda self, peer: False)
     send(*pair, tmp_path)
     assert requests.count("read") >= 9
 

@@ -363,8 +363,9 @@ def test_a_node_between_two_others_passes_changes_on_at_once(hall, monkeypatch):
 @pytest.mark.slow
 def test_a_member_without_extensions_hears_of_changes_at_once(hall, tmp_path, monkeypatch):
     monkeypatch.setattr("zyre.share.folder._POLL_INTERVAL", 3600.0)
-    a, b, plain = hall.share("a"), hall.share("b"), fill(tmp_path / "plain")
-    hall.folders.append(hall.enter_context(SharedFolder(hall.node("plain", extensions=()), plain, "photos")))
+    a, b, plain = hall.share("a", open=True), hall.share("b", open=True), fill(tmp_path / "plain")
+    node = hall.node("plain", extensions=())  # it cannot prove a key, so it is a stranger
+    hall.folders.append(hall.enter_context(SharedFolder(node, plain, "photos", open=True)))
     for path in (a, plain, b, plain):
         (path / "notes").write_bytes(os.urandom(20))
         hall.until(lambda: content(a) == content(b) == content(plain))
