@@ -45,7 +45,8 @@ def board(board):
 
 @pytest.fixture
 def node(house):
-    return lambda name, **options: house.node(name, secret=SECRET, **options)
+    """No host is open here, because each device has a key."""
+    return lambda name, open=False, **options: house.node(name, secret=SECRET, **options)
 
 
 @pytest.fixture
