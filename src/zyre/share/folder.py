@@ -152,8 +152,6 @@ class SharedFolder(Closing):
         self._is_released = False
         self._watcher = Watcher(self.path, self._scan_wanted.set)
         self._player: PlayServer | None = None
-        self.names_strangers = True
-        """Whether to log which computers are here, but must be paired before they can take part."""
         self._shares.folders[name] = self
         self._files.folders[self._members.group] = ServedFolder(self._members.includes, self._serve_part)
         self._members.join(is_open=open)
@@ -404,7 +402,7 @@ class SharedFolder(Closing):
                 due_at = min(polled + _POLL_INTERVAL, self._notices.forwarding.due_at)
                 if time.monotonic() < naming_at:
                     due_at = min(due_at, naming_at)
-                elif self.names_strangers:
+                else:
                     self._members.name_strangers()
                 self._work.wait(
                     min(due_at - time.monotonic(), _BUSY_RETRY_DELAY if self._keeper.has_busy_files else _POLL_INTERVAL)

@@ -20,7 +20,7 @@ from zyre.peer_versions import speaks_other_protocol
 from zyre.requests import outgoing_requests
 from zyre.services.circles import circles_of
 from zyre.services.group_limit import GroupLimit
-from zyre.services.meeting.pairing_hint import unpaired_nodes
+from zyre.services.meeting.pairing_hint import omits_pairing_hints, unpaired_nodes
 from zyre.services.runtime import runtime_of
 from zyre.services.sending import send_to
 from zyre.services.trust import open_item
@@ -120,6 +120,8 @@ class Members:
         A stranger hides its folders from this node, unless they are open. So while this folder has no other member, any
         stranger may be the one for which the user waits.
         """
+        if omits_pairing_hints(self._node):
+            return
         members = {peer.uuid for peer in self.peers}
         for peer in unpaired_nodes(runtime_of(self._node).host, _KIND, self.name):
             if peer.uuid not in members and (not members or self.group in peer.groups):

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from zyre.core.host import Host
     from zyre.roster import Peer
 
-__all__ = ["PairingHint", "is_unpaired", "omit_pairing_hints", "unpaired_nodes"]
+__all__ = ["PairingHint", "is_unpaired", "omit_pairing_hints", "omits_pairing_hints", "unpaired_nodes"]
 
 #: Seconds for which paired members may still appear and reply, after data was opened or a stranger has entered.
 _HINT_DELAY: Final = 2.0
@@ -50,6 +50,10 @@ class _Settings:
 def omit_pairing_hints(node: ServiceNode) -> None:
     """Log no hint on this node, because its program names unpaired nodes itself, or needs no other member."""
     service_of(node, _Settings, lambda node: _Settings()).is_omitted = True
+
+
+def omits_pairing_hints(node: ServiceNode) -> bool:
+    return service_of(node, _Settings, lambda node: _Settings()).is_omitted
 
 
 class PairingHint:
