@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import json
+import os
 import queue
+import secrets
 import signal
 import socket
 import subprocess
@@ -11,9 +13,12 @@ import sys
 import threading
 import time
 from contextlib import suppress
+from functools import cache
 from typing import IO, Any, Self
 
 from zyre.cli.start.demo.chronicle import Report
+from zyre.engine.pairing.pairings import shared_pairings
+from zyre.engine.security.arguments_and_environment import SECRET_VARIABLE, is_secured_by_default
 from zyre.support.closing import Closing
 from zyre.support.disk.temporary import temporary_file
 from zyre.support.system.processes import WITHOUT_CTRL_C
@@ -24,6 +29,15 @@ NAMES = ("ada", "ben", "cleo", "dan")
 
 #: Seconds that a process gets to stop its node and exit, before it is killed.
 _EXIT_TIMEOUT = 2.0
+
+
+@cache
+def _environment() -> dict[str, str] | None:
+    """The variables of the processes, or None for our own. Without a writable home, each process would have another
+    key, so a secret pairs them."""
+    if is_secured_by_default() or not shared_pairings().problem:
+        return None
+    return {**os.environ, SECRET_VARIABLE: secrets.token_hex()}
 
 
 class Actor:
@@ -42,6 +56,7 @@ class Actor:
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             stderr=self._errors,
+            env=_environment(),
             start_new_session=True,
             creationflags=WITHOUT_CTRL_C,
         )
