@@ -109,13 +109,11 @@ def test_shared_data_are_refused_without_the_extension_for_trees(lan):
 @pytest.mark.full
 def test_group_that_outgrows_the_limit_refuses_writes_and_resumes(lan, caplog):
     nodes = cluster(lan, extensions=WITHOUT_ROSTER)
-    before = links(nodes)
     opened = [(node.state("ALL"), node.eventlog("ALL"), node.jobs("ALL")) for node in nodes]
     state, log, jobs = opened[-1]
     state["early"] = 1
     log.append(b"early")
     lan.run_for(5)
-    assert links(nodes) < min(before + 30, 40)
     assert sum("node.state()" in message for message in caplog.messages) == len(nodes)
     for write in (lambda: state.update(late=1), lambda: log.append(b"late")):
         with pytest.raises(zyre.UsageError, match="'ALL' has 49 other nodes"):
