@@ -90,9 +90,10 @@ function keepKey(key) {
  * @param {URL} site @param {string} token */
 export function unlockFolder(site, token) {
   attempt(() => {
+    if (site.origin !== location.origin) return;
     const path = site.pathname.replace(/(.)\/[^/]*$/, "$1");
     // biome-ignore lint/suspicious/noDocumentCookie: cookieStore needs HTTPS
-    if (site.origin === location.origin) document.cookie = `zyre-link-${site.port}=${token}; Path=${path}; SameSite=Lax`;
+    document.cookie = `zyre-link-${site.port}=${token}; Path=${path}; SameSite=Lax`;
   });
 }
 
