@@ -82,12 +82,17 @@ def test_the_key_is_hidden_beside_the_question_for_a_name(web, browser):
     assert not other.run(IS_HIDDEN)
 
 
-def test_phones_and_guests_keep_their_links(web, browser):
+def test_a_phone_hides_the_hosts_key_and_guests_keep_their_links(web, browser):
     host = web("vote", "Where?", "Here", "There")
-    phone, screen = browser.open(host.host_url), browser.open(host.url, PROJECTOR)
+    phone, *guests = browser.open(host.host_url), browser.open(host.url), browser.open(host.url, PROJECTOR)
+    phone.until(IS_HIDDEN)
+    shown = phone.run("location.href")
+    assert not opens(shown)
+    phone.go("about:blank")
+    phone.go(shown)
     phone.tap("Here")
-    screen.says("100%")
-    assert [page.run("location.href") for page in (phone, screen)] == [host.host_url, host.url]
+    guests[1].says("100%")
+    assert [page.run("location.href") for page in guests] == [host.url] * 2
 
 
 def test_without_the_computer_only_a_guest_can_copy_its_link(web, browser):

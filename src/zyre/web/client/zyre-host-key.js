@@ -1,15 +1,9 @@
-// Takes the host's key out of the address bar, which a whole room can read on a projector. An alias takes its place.
-// It works only in this browser, but there also after a reload, in a new tab and as a bookmark.
+// Takes the host's key out of the address bar, where others can read it on a projector or over a shoulder. An alias
+// takes its place. It works only in this browser, but there also after a reload, in a new tab and as a bookmark.
 import { HIDDEN, realHash } from "./zyre-alias.js";
 import { attempt, random } from "./zyre-connection.js";
-import { isTV } from "./zyre-devices.js";
 import { keyIn, siteUrl } from "./zyre-link.js";
 import { mayReload } from "./zyre-switch.js";
-
-/** Phones and tablets keep the key, because an icon on their home screen may not share the browser's storage. */
-const WATCHED = "(pointer: fine), (pointer: none), (min-width: 1400px)";
-
-const isWatched = () => matchMedia(WATCHED).matches || isTV();
 
 /** A user's own page must ask for the alias, because it may read `location.hash`. library.py marks the ready pages. */
 export const isReadyPage = () => "zyreReady" in document.documentElement.dataset;
@@ -22,7 +16,6 @@ const itemOf = (hash) =>
  * @param {string} hash the part of the host's link from "#"
  * @param {HTMLAnchorElement} home a link, whose address a browser shows under the mouse */
 export function hideKey(hash, home) {
-  if (!isWatched()) return;
   const item = itemOf(hash) ?? `${HIDDEN}#host-${random(4)}`;
   const alias = item.slice(HIDDEN.length);
   attempt(() => {
@@ -43,7 +36,7 @@ const askIfPrivate = (hash) =>
  * @param {HTMLAnchorElement} home */
 export async function hideIfPrivate(home) {
   const hash = realHash();
-  if (!isWatched() || !keyIn(location) || !(itemOf(hash) || (await askIfPrivate(hash)))) return false;
+  if (!keyIn(location) || !(itemOf(hash) || (await askIfPrivate(hash)))) return false;
   hideKey(hash, home);
   return true;
 }
