@@ -1,24 +1,75 @@
 """The entry point of the command ``zyre``. Ctrl-C ends the command without a traceback, even while Python still loads
-modules. As the first process of a container, the command also does the work of an init process.
+modules. As the first process of a container, the command also does the work of an init process. Before all else, it
+overwrites passwords and keys in the process list.
 
 This module is outside of the package ``zyre``, because importing a module from a package loads the package first.
 """
 
 import os
+import re
 import signal
 import sys
 
-__all__ = ["end_quietly", "main"]
+__all__ = ["end_quietly", "main", "without_secrets"]
 
 _INTERRUPTED = 130  # equal to ExitCode.INTERRUPTED, which may not be loaded yet
 #: Linux's ``si_code`` for a signal that the kernel has sent, such as that of Ctrl-C in a terminal.
 _SI_KERNEL = 0x80
+#: Patterns for the arguments, joined by NUL. The first group is a secret: the value of an option, a setting for libzmq
+#: or in a URL's query, the user and password in an address, and all that follows a command which takes a
+#: pairing code.
+_SECRETS = (
+    rb"\0--(?:key|pin|wifi-password)[\0=]([^\0]+)",
+    rb"(?:password|_secretkey)=([^\0]+)",
+    rb"[a-z]://([^\0]+)@",
+    rb"\A\0(?:pair(?!\0list|\0remove)|private\0join)\0(.+)",
+)
 
 
 def end_quietly() -> None:
     """Let Ctrl-C end the process at once, until the command has been loaded and handles it."""
     if signal.getsignal(signal.SIGINT) is signal.default_int_handler:  # a command in the background may ignore it
         signal.signal(signal.SIGINT, lambda number, frame: os._exit(_INTERRUPTED))
+
+
+def without_secrets(arguments: list[bytes]) -> list[bytes]:
+    """Return the command's arguments with a ``*`` for each byte of a secret."""
+    line = bytearray(b"".join(b"\0" + word for word in arguments))
+    for pattern in _SECRETS:
+        for found in re.finditer(pattern, bytes(line), re.DOTALL):
+            line[found.start(1) : found.end(1)] = re.sub(rb"[^\0]", b"*", found[1])
+    return bytes(line).split(b"\0")[1:]
+
+
+def _hide_secrets() -> None:
+    """Overwrite the secrets among the arguments that the system has passed, which all users of the computer can read.
+    ``sys.argv`` is a copy, and keeps them. Windows shows the arguments only to their user and to administrators."""
+    if sys.platform == "win32":
+        return
+    given = [os.fsencode(word) for word in sys.argv[1:]]
+    if (shown := without_secrets(given)) == given:
+        return
+    import ctypes  # only now, because few commands have a secret
+
+    try:
+        libc = ctypes.CDLL(None)
+        if sys.platform == "darwin":
+            libc._NSGetArgv.restype = ctypes.POINTER(ctypes.POINTER(ctypes.c_void_p))
+            address = libc._NSGetArgv()[0][0]
+        else:
+            address = ctypes.c_void_p.in_dll(libc, "program_invocation_name").value
+    except AttributeError, OSError, ValueError:  # another C library
+        return
+    if not address:
+        return
+    # The arguments lie behind each other, and those of the interpreter come first.
+    for _ in range(max(1, len(sys.orig_argv) - len(given))):
+        address += len(ctypes.string_at(address)) + 1
+    for old, new in zip(given, shown, strict=True):
+        if ctypes.string_at(address) != old:  # a program has called ``main`` with other arguments
+            return
+        ctypes.memmove(address, new, len(new))
+        address += len(old) + 1
 
 
 def _leave_init_behind() -> None:
@@ -70,6 +121,7 @@ def _has_terminal() -> bool:
 
 def main() -> None:
     """Load the command, and run it."""
+    _hide_secrets()  # before a fork, so that it holds for both processes
     if os.getpid() == 1 and sys.platform == "linux":
         _leave_init_behind()
     end_quietly()

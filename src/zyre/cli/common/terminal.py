@@ -22,7 +22,17 @@ from zyre.support.log_shield import escape_record, safe_traceback
 from zyre.support.plain_text import SafeText, safe
 from zyre.support.system.terminal_encoding import substitute
 
-__all__ = ["confirm", "guard_streams", "is_interactive", "line_eraser", "say", "styled", "warn", "write_data"]
+__all__ = [
+    "ask_secret",
+    "confirm",
+    "guard_streams",
+    "is_interactive",
+    "line_eraser",
+    "say",
+    "styled",
+    "warn",
+    "write_data",
+]
 
 #: Name of the codec error handler that substitutes characters which the encoding of the terminal lacks.
 _SUBSTITUTE = "zyre.substitute"
@@ -58,6 +68,11 @@ def is_interactive() -> bool:
 def confirm(question: str) -> bool:
     """Ask for yes or no. Raises click.Abort."""
     return click.confirm(safe(question), default=False)
+
+
+def ask_secret(name: str) -> str:
+    """Ask for a password without showing it. Raises click.Abort."""
+    return str(click.prompt(safe(name), hide_input=True, err=True))
 
 
 def write_data(data: bytes) -> None:

@@ -15,6 +15,7 @@ from zyre.cli.common.errors_and_exit_codes import NoResult
 from zyre.cli.common.options import DrivePath, combined, ending_options, for_option, json_option, seconds_option
 from zyre.cli.common.output import counted, make_output
 from zyre.cli.common.progress import follow, readable
+from zyre.cli.common.secret_values import SOURCES, Secret
 from zyre.cli.common.waiting import deadline_after, sleep_until
 from zyre.cli.files.paths import existing
 from zyre.cli.files.receive import ask
@@ -79,7 +80,9 @@ def _line(device: RemoteDevice) -> str:
 @localsend.command()
 @click.argument("paths", nargs=-1, type=existing, metavar="PATH...")
 @click.argument("target", metavar="DEVICE")
-@click.option("--pin", default="", metavar="PIN", help="PIN that the other device asks for.")
+@click.option(
+    "--pin", type=Secret("PIN"), default="", metavar="PIN", help=f"PIN that the other device asks for. {SOURCES}"
+)
 @seconds_option("--timeout", default=5.0, help="Seconds to look for the device.")
 @_device_options
 @json_option
@@ -125,7 +128,7 @@ def send(
     help="Folder for the files.",
 )
 @click.option("--yes", is_flag=True, help="Accept all files without a question.")
-@click.option("--pin", default="", metavar="PIN", help="Ask senders for this PIN.")
+@click.option("--pin", type=Secret("PIN"), default="", metavar="PIN", help=f"Ask senders for this PIN. {SOURCES}")
 @ending_options("transfers")
 @_device_options
 @json_option
@@ -176,7 +179,7 @@ def _ask(offer: Offer) -> bool:
 
 @localsend.command()
 @click.argument("paths", nargs=-1, required=True, type=existing, metavar="PATH...")
-@click.option("--pin", default="", metavar="PIN", help="Ask for this PIN.")
+@click.option("--pin", type=Secret("PIN"), default="", metavar="PIN", help=f"Ask for this PIN. {SOURCES}")
 @for_option
 @click.option("--name", metavar="NAME", help="Title of the page.  [default: name of this host]")
 @click.option("--interface", metavar="NAME|IP", help="Network interfaces to use.  [default: ZYRE_INTERFACE]")

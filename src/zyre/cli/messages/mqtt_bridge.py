@@ -6,6 +6,7 @@ import click
 
 from zyre.cli.common.options import NodeSettings, for_option, node_options
 from zyre.cli.common.output import make_output
+from zyre.cli.common.secret_values import AddressWithSecret
 from zyre.cli.messages.broker_bridge import ca_option, groups_option, run_bridge
 from zyre.errors import UsageError
 
@@ -27,7 +28,9 @@ def _split(context: click.Context, parameter: click.Parameter, values: tuple[str
 
 
 @click.command("bridge")
-@click.argument("broker", metavar="")  # shown as part of the name of the command
+@click.argument(
+    "broker", type=AddressWithSecret("password of the broker"), metavar=""
+)  # shown as part of the name of the command
 @groups_option
 @click.option(
     "--subscribe", multiple=True, callback=_split, metavar="TOPIC=GROUP", help="Also pass messages of TOPIC to GROUP."
@@ -51,6 +54,9 @@ def mqtt_bridge(
     """Connect groups with an MQTT broker, in both directions. Runs until Ctrl-C.
 
     Messages of GROUP are on the topic zyre/group/GROUP.
+
+    With a password, the address is mqtt://USER:PASSWORD@HOST. In place of PASSWORD, '-' asks for it, and file:PATH
+    and env:NAME read it.
     """
     output = make_output(as_json)
     with (

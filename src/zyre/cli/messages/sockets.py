@@ -20,6 +20,7 @@ import click
 
 from zyre.cli.common.errors_and_exit_codes import EPILOG, NoResult, exit_codes
 from zyre.cli.common.input_lines import input_lines
+from zyre.cli.common.secret_values import read_secret
 from zyre.cli.common.terminal import say, warn, write_data
 from zyre.sockets import TYPES, Fault, InvalidOption, Kind, Message, OptionValue, Socket, SocketTimeout, proxy, version
 from zyre.sockets.option_types import find
@@ -119,7 +120,7 @@ def _to_json(frame: bytes) -> object:
 
 
 def _options(ctx: click.Context, parameter: click.Parameter, given: tuple[str, ...]) -> dict[str, OptionValue]:
-    return dict(map(_option, given))
+    return {} if ctx.resilient_parsing else dict(map(_option, given))
 
 
 def _option(text: str) -> tuple[str, OptionValue]:
@@ -130,6 +131,8 @@ def _option(text: str) -> tuple[str, OptionValue]:
         option = find(name, Fault("--option"))
     except InvalidOption as error:  # its text suggests a similar name
         raise click.BadParameter(str(error.strerror)) from None
+    if name.endswith(("_password", "_secretkey")):
+        value = read_secret(value, name)
     if option.kind is Kind.BOOL:
         return name, value.lower() in ("1", "true", "yes", "on")
     try:

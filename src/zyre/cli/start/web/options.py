@@ -15,6 +15,7 @@ import click
 import zyre
 from zyre.cli.common.errors_and_exit_codes import SystemFailure
 from zyre.cli.common.options import Command, NodeSettings, UserPath, combined, node_options, seconds_option
+from zyre.cli.common.secret_values import SOURCES, Secret
 from zyre.process.garbage_collection import without_collections
 
 if TYPE_CHECKING:
@@ -35,7 +36,12 @@ _OPTIONS: Final = (
     click.option("--hotspot", is_flag=True, help="Let this computer be the Wi-Fi (needs NetworkManager)."),
     click.option("--wifi", metavar="NAME", help="Wi-Fi for the second code.  [default: that of this computer]"),
     click.option(
-        "--wifi-password", metavar="TEXT", envvar="ZYRE_WIFI_PASSWORD", show_envvar=True, help="Its password."
+        "--wifi-password",
+        type=Secret("password of the Wi-Fi"),
+        metavar="TEXT",
+        envvar="ZYRE_WIFI_PASSWORD",
+        show_envvar=True,
+        help=f"Its password. {SOURCES}",
     ),
     click.option("--no-wifi", is_flag=True, help="Show no code for the Wi-Fi."),
     click.option("--encrypt", is_flag=True, help="Encrypt the pages. Each phone installs a certificate once."),
@@ -44,7 +50,9 @@ _OPTIONS: Final = (
         "--guests", type=click.IntRange(1), default=250, show_default=True, help="Most guests at the same time."
     ),
     click.option("--http", type=click.IntRange(0, 65535), metavar="PORT", help="TCP port.  [default: from 8080]"),
-    click.option("--key", metavar="TEXT", help="Secret text in the link. It outlives a restart."),
+    click.option(
+        "--key", type=Secret("key"), metavar="TEXT", help=f"Secret text in the link. It outlives a restart. {SOURCES}"
+    ),
     click.option("--keep-link/--new-link", default=None, help="Use the link of the last start, or make it invalid."),
     click.option("--host", "hosts", multiple=True, metavar="NAME", help="Name of this computer for the link."),
     click.option("--http-address", metavar="IP", help="Listen only there, such as 127.0.0.1 behind a proxy."),

@@ -12,6 +12,7 @@ from click.core import ParameterSource
 from zyre.cli.command_list import READY_PAGES
 from zyre.cli.common.options import UserPath
 from zyre.cli.common.output import make_output
+from zyre.cli.common.secret_values import AddressWithSecret
 from zyre.cli.start.web.door_options import internet_options, site_of_door
 from zyre.cli.start.web.options import SiteSettings, function_option, site_options
 
@@ -20,6 +21,7 @@ __all__ = ["COMMANDS"]
 #: Pages that keep their link across restarts by default, because people return to them, or their QR code hangs on a
 #: wall.
 _LASTING: Final = ("films", "music", "game", "review", "door", "camera", "inbox", "notes", "talk")
+_CAMERA: Final = AddressWithSecret("password of the camera")
 
 
 class _Place(UserPath):
@@ -92,7 +94,7 @@ _silent_option = click.option("--silent", is_flag=True, help="Never play music o
 @click.option("--talk", type=_FILE, metavar="FILE", help="Slides: a PDF, or Markdown.")
 @click.option("--notes", type=_NEW_FILE, metavar="FILE", help="File of the notes.")
 @click.option("--door", default="", metavar="COMMAND", help="Command that opens the door.")
-@click.option("--camera", default="", metavar="SOURCE", help="Webcam or address of a camera.")
+@click.option("--camera", type=_CAMERA, default="", metavar="SOURCE", help="Webcam or address of a camera.")
 @_hearts_option
 @_silent_option
 @_fresh_option
@@ -196,7 +198,7 @@ def door(
 
 
 @click.command()
-@click.argument("source", default="")
+@click.argument("source", type=_CAMERA, default="")
 @click.option("--format", default="", metavar="NAME", help="Format of ffmpeg for SOURCE, such as dshow or lavfi.")
 @site_options
 def camera(site: SiteSettings, source: str, format: str) -> None:
