@@ -176,7 +176,7 @@ class SharedFolder:
     def _answer(self, path: Path) -> Response:
         # Fail now if the file is unreadable; once the response has begun, we cannot send an error.
         path.open("rb").close()
-        return FileAnswer(path, WithoutPlace(path) if self._rules.hides_place else None)
+        return FileAnswer(path, WithoutPlace(path) if self._rules.hides_place_of(path.name) else None)
 
     def find(self, name: str) -> Path | None:
         """Return the path of a file, or None for a name that is not allowed. A name that is too long for this disk is
@@ -253,7 +253,7 @@ class SharedFolder:
 
     async def _finish(self, id: str, path: Path, query: Mapping[str, str]) -> str:
         """Move a complete upload to the shared folder, and return its name there."""
-        await asyncio.to_thread(self._prepare, self._partial / id, query.get("time", ""))
+        await asyncio.to_thread(self._prepare, self._partial / id, path.name, query.get("time", ""))
         async with self._naming:  # without hard links, two uploads that finish together could take the same name
             may_repeat = self._rules.keeps_one_copy or "repeated" in query
             copy = await asyncio.to_thread(self._drop_if_there, self._partial / id, path) if may_repeat else ""
@@ -267,8 +267,8 @@ class SharedFolder:
             self.on_upload()
         return name
 
-    def _prepare(self, path: Path, modified: str) -> None:
-        if self._rules.cleans_uploads:
+    def _prepare(self, path: Path, name: str, modified: str) -> None:
+        if self._rules.cleans_upload(name):
             remove_place(path)
         with suppress(ValueError, OverflowError, OSError):  # none was given, or the disk cannot store it
             os.utime(path, (float(modified),) * 2)
@@ -281,7 +281,7 @@ class SharedFolder:
             size = upload.stat().st_size
             names = [file["name"] for file in self.latest if file["size"] == size]
             others += [self.folder / name for name in (*names, *self._done.values())]  # these may not be listed yet
-        equal = equal_file(upload, dict.fromkeys(others), hides_place=self._rules.cleans_uploads)
+        equal = equal_file(upload, dict.fromkeys(others), hides_place=self._rules.cleans_upload(path.name))
         if equal is None:
             return ""
         remove_file(upload)

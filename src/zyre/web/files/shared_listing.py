@@ -51,14 +51,19 @@ class Sharing:
     """Whether an upload with the content of a file in the folder is dropped, and answered with that file's name."""
     hides_place: bool = False
     """Whether location data, such as the GPS position, is removed from photos and films on upload and download."""
+    hides_place_in: tuple[str, ...] = ()
+    """Endings of the files from which it is removed even without ``hides_place``."""
     stores_place: bool = False
     """Whether uploads are stored with their location in spite of ``hides_place``. It is then removed only on download,
     so only the host can see it."""
 
-    @property
-    def cleans_uploads(self) -> bool:
+    def hides_place_of(self, name: str) -> bool:
+        """Whether the place is removed from the file with this name before a guest gets it."""
+        return self.hides_place or name.lower().endswith(self.hides_place_in)
+
+    def cleans_upload(self, name: str) -> bool:
         """Whether the place is removed from an upload before it is stored."""
-        return self.hides_place and not self.stores_place
+        return self.hides_place_of(name) and not self.stores_place
 
     def shows(self, name: str) -> bool:
         """Whether pages may read the file with this name."""

@@ -11,6 +11,9 @@ A film is also converted if its first sound track is not both the default and th
 embedded subtitles. A stream can copy H.264 from MP4 or MKV, given ffmpeg 5 or later, unless the film is rotated. A
 whole file can copy H.264, and also HEVC, VP9 and AV1 if the browser plays them. H.264 with 10 bits, open GOPs or
 interlacing is always re-encoded. Re-encoded films and thumbnails are deinterlaced and tone-mapped.
+
+No converted film has the original's GPS position. So a film from whose file the position cannot be removed is
+converted, too, and it is re-encoded if the position lies in its video stream.
 """
 
 from __future__ import annotations
@@ -39,6 +42,7 @@ from zyre.web.files.media.ffmpeg import FFMPEG, Media, Packet, ffmpeg, has_ffmpe
 from zyre.web.files.media.ffmpeg_errors import Incomplete, check_complete, read_errors, report_failure
 from zyre.web.files.media.film_filters import filters_for_film, tags_for_copy
 from zyre.web.files.media.h264_encoders import h264_arguments
+from zyre.web.files.media.place_removal.any_file import has_place_in_frames, why_withheld
 from zyre.web.site.page import Caller, Page, Refusal
 
 __all__ = ["WholeFilms", "format_of", "is_playable", "lack_for", "serve_streams"]
@@ -88,9 +92,10 @@ def _suits_apple(media: Media) -> bool:
 
 def format_of(path: Path) -> dict[str, bool]:
     """Return the facts with which a page chooses between a film and its converted form."""
-    media = probe(path)
+    media, is_withheld = probe(path), bool(why_withheld(path))
     return {
-        "isPlayable": not media.video or is_playable(media),
+        "isWithheld": is_withheld,
+        "isPlayable": not media.video or (is_playable(media) and not is_withheld),
         "suitsApple": _suits_apple(media),
         "isConvertible": bool(media.video and media.seconds),
         "hasFfmpeg": has_ffmpeg(),
@@ -105,7 +110,7 @@ def _has_common_video(path: Path, state: tuple[int, ...]) -> bool:
     stored after a key frame, but shown before it.
     """
     media = probe(path)
-    if media.video != "h264" or media.has_deep_colours or media.coding.is_interlaced:
+    if media.video != "h264" or media.has_deep_colours or media.coding.is_interlaced or has_place_in_frames(path):
         return False
     frames = packets(path, f"%+#{_SAMPLE_FRAMES}", "V:0", _KEY_FRAME_TIMEOUT) or ()
     return not any(one.is_key_frame and following.second < one.second for one, following in pairwise(frames))
@@ -254,7 +259,7 @@ def _sound_between(first: int, end: int) -> tuple[str, ...]:
 
 
 def _whole_video(film: Path, copy: bool) -> tuple[str, ...]:
-    media = probe(film)
+    media, copy = probe(film), copy and not has_place_in_frames(film)
     if copy and media.video == "hevc":
         return ("-c:v", "copy", "-tag:v", "hvc1")
     if _has_common_video(film, file_state(film)) or (copy and media.video in ("vp9", "av1")):
@@ -339,7 +344,8 @@ class WholeFilms:
                     del self._used_at[path]
         self._folder.mkdir(exist_ok=True)
         self._log.write_bytes(b"")
-        form = ("-disposition:a", "default", "-map_chapters", "-1", "-movflags", "+faststart", "-f", "mp4")
+        no_notes = ("-map_metadata", "-1", "-map_chapters", "-1")
+        form = ("-disposition:a", "default", *no_notes, "-movflags", "+faststart", "-f", "mp4")
         output = ("-progress", f"file:{self._log}", "-y", *form, f"file:{target.with_suffix('.part')}")
         with self._errors.open("wb") as errors:
             return subprocess.Popen([*FFMPEG, *coding, *output], stdout=subprocess.DEVNULL, stderr=errors)

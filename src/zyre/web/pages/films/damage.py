@@ -8,6 +8,7 @@ from typing import Final
 
 from zyre.support.folders.changes import file_state
 from zyre.web.files.media.ffmpeg import has_ffmpeg, packets, probe
+from zyre.web.files.media.place_removal.any_file import why_withheld
 
 __all__ = ["damage_of"]
 
@@ -29,7 +30,7 @@ def damage_of(film: Path) -> str:
                 return "it is empty"
     except OSError as error:
         return str(error.strerror).lower()
-    return _damage(film, file_state(film)) if has_ffmpeg() else ""
+    return _damage(film, file_state(film)) if has_ffmpeg() else why_withheld(film)
 
 
 @lru_cache(maxsize=256)

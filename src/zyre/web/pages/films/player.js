@@ -118,7 +118,7 @@ export function drawPlayer() {
   find("#keep").disabled = isBroken && !kept.has(film.id);
   write(find("#watched span"), isWatched(film) ? t("watched") : t("mark-watched"));
   find("#watched").classList.toggle("watched", isWatched(film));
-  find("#save").hidden = !url;
+  find("#save").hidden = !url || Boolean(playing.about?.isWithheld);
   if (url) find("#save").href = url;
   write(find("#said"), [captions?.note, sentenceOf(playing)].filter(Boolean).join(" "));
   drawMenus(playing);

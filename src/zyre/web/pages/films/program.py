@@ -1,4 +1,4 @@
-"""Films in a folder and its subfolders. The folder is only read."""
+"""Films in a folder and its subfolders. The folder is only read, and guests get no GPS position."""
 
 from __future__ import annotations
 
@@ -68,7 +68,8 @@ def _obstacle(files: SharedFolder) -> Obstacle | None:
 def start(page: Page, folder: Path | None = None) -> None:
     """Show the films in ``folder``. Raises OSError."""
     folder = folder or make_home_folder("Films")
-    files = page.share(folder, Sharing(is_deep=True, endings=FILMS, has_uploads=False, companions=_COMPANIONS))
+    sharing = Sharing(is_deep=True, endings=FILMS, has_uploads=False, companions=_COMPANIONS, hides_place=True)
+    files = page.share(folder, sharing)
     files.files()
     if (collection := files.folder.resolve().name) != "Films":
         page.collection = collection

@@ -12,6 +12,7 @@ import { isWebKit, needsConversion } from "./zyre-safari.js";
  * The answer to the call "about". With a film that an earlier version has stored, it lacks the optional fields.
  * @typedef {object} About
  * @property {boolean} isPlayable
+ * @property {boolean} [isWithheld] the file has a GPS position that cannot be removed, so only conversions are sent
  * @property {boolean} isConvertible
  * @property {boolean} hasFfmpeg
  * @property {(string | Subtitles)[]} [subtitles] only with such a stored film, in place of `subtitleTracks`

@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from zyre.web.files.media.encodings import decode_any, encodings_of
+from zyre.web.files.media.place_removal.text import has_coordinates
 from zyre.web.files.media.reading import Unreadable
 
 if TYPE_CHECKING:
@@ -82,7 +83,12 @@ def read_subtitles(path: Path, language: str, frame_rate: float) -> str:
     text = as_webvtt(path.read_bytes(), language, frame_rate)
     if len(text) > _MAX_TEXT_CHARS:
         raise Unreadable(_TOO_MUCH)
-    return text
+    # Drones and dashcams record their route as subtitles.
+    return "\n\n".join(cue for cue in text.split("\n\n") if not _tells_place(cue))
+
+
+def _tells_place(cue: str) -> bool:
+    return has_coordinates(cue.partition("-->")[2].partition("\n")[2].encode("utf-8", "replace"))
 
 
 def as_webvtt(data: bytes, language: str = "", frame_rate: float = 0.0) -> str:

@@ -23,7 +23,9 @@ from zyre.roster import Peer
 from zyre.services.runtime import runtime_of
 from zyre.share.own_node import GROUP
 from zyre.support.plain_text import counted
+from zyre.web.files.media.endings import FILMS
 from zyre.web.files.media.reading import Unreadable
+from zyre.web.files.shared_listing import Sharing
 from zyre.web.pages.music.begun import BEGUN_CHECK_INTERVAL, Begun
 from zyre.web.pages.music.loudspeaker import Loudspeaker
 from zyre.web.pages.music.songs import Songs
@@ -65,7 +67,7 @@ def start(page: Page, is_silent: bool = False) -> None:
     folder = page.data / "songs"
     shutil.rmtree(folder, ignore_errors=True)
     page.on_end(lambda: shutil.rmtree(folder, ignore_errors=True))
-    page.share(folder)
+    page.share(folder, Sharing(hides_place_in=(*FILMS, ".m4a")))  # a song may be a phone's own recording
     page.keep(page.node.files.share(folder, _SONGS))
     for header in (_HEADER, _LACKS):
         runtime_of(page.node).host.restrict_header(header)

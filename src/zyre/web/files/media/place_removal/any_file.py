@@ -23,7 +23,17 @@ from zyre.web.files.media.place_removal.pictures import blank_picture, has_place
 from zyre.web.files.media.place_removal.text import Withheld, mentions_place
 from zyre.web.files.media.segments import PNG
 
-__all__ = ["SIDECAR", "SIDECARS", "WithoutPlace", "Withheld", "patched", "place_patches", "remove_place"]
+__all__ = [
+    "SIDECAR",
+    "SIDECARS",
+    "WithoutPlace",
+    "Withheld",
+    "has_place_in_frames",
+    "why_withheld",
+    "patched",
+    "place_patches",
+    "remove_place",
+]
 
 #: Endings of sidecar files, in which cameras and photo programs keep metadata and GPS tracks.
 SIDECARS: Final = (
@@ -71,6 +81,26 @@ class WithoutPlace:
         if file_state(self._path) != self._state:
             raise OSError(errno.EAGAIN, "it has changed while it was sent")
         return patched(data, position, self._patches)
+
+
+def why_withheld(path: Path) -> str:
+    """Return the reason why the place cannot be removed from a file, or an empty text. A file that cannot be read has
+    no such reason."""
+    try:
+        WithoutPlace(path)
+    except Withheld as reason:
+        return str(reason)
+    except OSError:
+        pass
+    return ""
+
+
+def has_place_in_frames(film: Path) -> bool:
+    """Whether a film's video stream may contain the place, so that a copy of the stream would, too. Raises OSError."""
+    if not why_withheld(film):
+        return False
+    with film.open("rb") as file:
+        return _is_in_frames(file.read(_END_SEARCH_BYTES))
 
 
 def remove_place(path: Path) -> None:
@@ -126,10 +156,13 @@ def _patches(read: Reader, size: int) -> Iterable[Patch]:
 def _of_film(read: Reader, patches: tuple[Patch, ...]) -> tuple[Patch, ...]:
     """Return ``patches``. Raises Withheld if the film's first frames contain a location that the patches do not
     remove."""
-    begin = patched(read(0, _END_SEARCH_BYTES), 0, patches)
-    if has_place(begin) or any(pattern.search(begin) for pattern in _IN_FRAMES):
+    if _is_in_frames(patched(read(0, _END_SEARCH_BYTES), 0, patches)):
         raise Withheld("the pictures of the film have the place")
     return patches
+
+
+def _is_in_frames(begin: bytes) -> bool:
+    return has_place(begin) or any(pattern.search(begin) for pattern in _IN_FRAMES)
 
 
 def _whole(read: Reader, size: int) -> bytes:

@@ -18,9 +18,16 @@ _SEGMENT, _CLUSTER, _GROUP, _BLOCKS = 0x18538067, 0x1F43B675, 0xA0, (0xA1, 0xA3)
 _TRACKS, _TRACK, _NUMBER, _KIND, _ENCODINGS = 0x1654AE6B, 0xAE, 0xD7, 0x83, 0x6D80
 _TAGS, _TAG, _SIMPLE_TAG, _TAG_NAME = 0x1254C367, 0x7373, 0x67C8, 0x45A3
 _INFO, _TITLE, _ATTACHMENTS, _ATTACHMENT, _CHECKSUM, _VOID = 0x1549A966, 0x7BA9, 0x1941A469, 0x61A7, 0xBF, 0xEC
+_INDEX, _ENTRY, _ENTRY_POSITION, _CUES = 0x114D9B74, 0x4DBB, 0x53AC, 0x1C53BB6B
 _PLAYED, _SUBTITLES = (b"\1", b"\2"), b"\x11"
 #: Longest tag or attachment in bytes that is searched.
 _MAX_ELEMENT_BYTES: Final = 64 << 20
+#: A walk through all frames of a feature film would read its whole file before it can play. A camera that records its
+#: route as subtitles writes numbers from the start. So if the subtitles in this many bytes have none, we skip the rest.
+_SAMPLE_BYTES: Final = 64 << 20
+#: A longer index lists each cluster, and is of no use for skipping them.
+_MAX_INDEX_BYTES: Final = 4096
+_MEASUREMENT: Final = re.compile(rb"\d[.:]\d")
 
 
 class _Element(NamedTuple):
@@ -38,12 +45,16 @@ def matroska_patches(read: Reader, size: int) -> Iterator[Patch]:
     subtitles: set[int] = set()
     checksums: list[_Element] = []
     opened = {_SEGMENT, _TRACKS, _GROUP}
-    for element in _elements(read, _Element(0, 0, 0, size), opened):
+    skipped = {_CLUSTER}
+    for element in _outer_elements(read, size, opened, skipped):
         if element.name == _TRACK and (number := _subtitle_number(read, element)):
             subtitles.add(0x80 | number)
             opened.add(_CLUSTER)  # look into clusters only if there are subtitles: a film has a block for each frame
         elif element.name in _BLOCKS and int.from_bytes(read(element.body, element.body + 1)) in subtitles:
-            if mentions_place(text := _content(read, element)[4:]):
+            text = _content(read, element)[4:]
+            if (is_place := mentions_place(text)) or _MEASUREMENT.search(text):
+                skipped.clear()
+            if is_place:
                 yield Patch(element.body + 4, element.end, re.sub(rb"[^\n]", b" ", text))  # WebVTT needs its lines
                 yield from map(_erased, checksums)
         elif element.name in (_CLUSTER, _CHECKSUM):
@@ -54,6 +65,26 @@ def matroska_patches(read: Reader, size: int) -> Iterator[Patch]:
             inner = list(_elements(read, element, {_TAG}))
             if places := [one for one in inner if _is_place(read, one)]:
                 yield from map(_erased, places + [one for one in inner if one.name == _CHECKSUM])
+
+
+def _outer_elements(read: Reader, size: int, opened: set[int], skipped: set[int]) -> Iterator[_Element]:
+    """Like ``_elements`` for a whole file. If ``skipped`` still names clusters after ``_SAMPLE_BYTES``, go on at the
+    next element that the file's index names."""
+    segment, listed = 0, set[int]()
+    for element in _elements(read, _Element(0, 0, 0, size), opened):
+        if element.name == _SEGMENT:
+            segment = element.body
+        elif element.name == _INDEX and element.end - element.body < _MAX_INDEX_BYTES:
+            entries = (one for one in _elements(read, element, {_ENTRY}) if one.name == _ENTRY_POSITION)
+            listed |= {segment + int.from_bytes(_content(read, one)) for one in entries}
+        elif element.name in skipped and element.start > _SAMPLE_BYTES:
+            rest = _Element(0, 0, min((at for at in listed if at > element.start), default=size), size)
+            first = next(_elements(read, rest, set()), None)
+            if first is not None and first.name in (_CUES, _TAGS, _ATTACHMENTS, _INDEX):
+                yield from _elements(read, rest, opened)
+                return
+            skipped.clear()
+        yield element
 
 
 def _elements(read: Reader, parent: _Element, opened: set[int]) -> Iterator[_Element]:
