@@ -1,4 +1,5 @@
-"""A real node of version 1.1 is a plain peer, and gets nothing of a private page."""
+"""A real node of version 1.1 is a plain peer, and gets no data of a private page. With the cluster's secret, it
+hears the page's shouts, as each member does."""
 
 import json
 import re
@@ -92,14 +93,15 @@ def test_an_old_site_and_old_programs_get_nothing_of_a_private_page(web, stack, 
     mia.frame("ack")
     assert set(mia.call("tell")["state"]) == {"SECRET", "SECRET of Mia"}
     # A program of this version gets the data in the same ways. It passes nothing on to the old nodes.
-    tied = stack.enter_context(zyre.Node("tied", interface="lo", port=port, cluster="family"))
-    state, document = tied.state(group), tied.document(group)
+    paired = stack.enter_context(zyre.Node("paired", interface="lo", port=port, cluster="family"))
+    state, document = paired.state(group), paired.document(group)
     until(lambda: "SECRET of Mia" in state and str(document["text"]) == "SECRET")
-    assert "SECRET" in repr(next(iter(tied.eventlog(group).read())))
+    assert "SECRET" in repr(next(iter(paired.eventlog(group).read())))
     mia.call("finish")
     got = program.communicate(timeout=PATIENCE)[0]
     assert got.count("the end") == 2  # so the old nodes were peers all the time
-    assert [line for line in got.splitlines() if "SECRET" in line or KEY in line] == []
+    lines = [line for line in got.splitlines() if not (secret and line.startswith("Shout("))]
+    assert [line for line in lines if "SECRET" in line or KEY in line] == []
 
     told = tom.call("tell")
     assert (told["state"], told["text"]) == ({"old": "old"}, "old")
@@ -116,11 +118,12 @@ def test_an_old_site_and_old_programs_get_nothing_of_a_private_page(web, stack, 
             assert guest.welcome["gateways"] == []
     assert not opens(at(old, new.host_url), "chat")
     assert not opens(at(new, old.host_url), "chat")
-    assert "gets none of its data" in new.stop()
+    assert "runs an older version" in new.stop()
 
 
 def test_a_page_is_told_that_the_node_that_it_calls_is_old(web, guest, port, monkeypatch):
-    mia = guest(web("chat").url)
+    monkeypatch.setenv("ZYRE_SECRET", "the long secret of this family")
+    mia = guest(web("--only", "chat,vote", "--function", "time").url, "chat")
     monkeypatch.setenv("PYTHONPATH", str(released(LAST) / "src"))
     with Command("listen", "CHAT", "--name", "attic", "--interface", "lo", "--port", port):
         until(lambda: mia.frame("enter")["name"] == "attic")

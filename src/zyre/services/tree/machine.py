@@ -57,6 +57,8 @@ class SharedMachine[C: ReplicaProtocol](GroupMachine[C]):
         elif self._uses is not None:
             self._uses.require_capacity()
 
+    # -- objects -----------------------------------------------------------------------------------------------------
+
     def add(self, group: str, protocol: C, now: float, name: str = "") -> None:
         self._homes[name or group] = group
         if self._hint is not None:
