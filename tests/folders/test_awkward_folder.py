@@ -99,7 +99,7 @@ def offered_to_browsers(folder, copy, patch):
 
 
 def served(folder, copy, patch):
-    with meeting("a") as node, serve(node, folder, key="") as site:
+    with meeting("a") as node, serve(node, folder, open=True) as site:
         pages = browsed(f"http://127.0.0.1:{site.port}/")
     return pages, "circle" * (b"circle" in pages[0])
 
