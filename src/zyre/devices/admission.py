@@ -87,7 +87,7 @@ class Admission:
     def enter(self, hello: Hello, is_encrypted: bool) -> Rights:
         """Like ``rights``, for a new connection. Also refuses the device while we still wait for the revocations of
         another host."""
-        if is_encrypted != bool(hello.ticket):
+        if hello.ticket and not is_encrypted:
             raise UsageError(_NO_KEY)
         rights = self.rights(hello)
         if rights.has_key and self.keyring is not None:
