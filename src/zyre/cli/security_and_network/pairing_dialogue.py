@@ -65,7 +65,7 @@ class Dialogue:
         """Show a code, and wait for the computer that has it. With ``takes_typed``, the user can type the code of the
         other computer instead."""
         invitation = PairingInvitation(self.party, await numbers_in_use(self.port, 1.2 * ANNOUNCE_INTERVAL))
-        hint = "Or type the code of the other computer here." if takes_typed else ""
+        hint = "You can also type the code of the other computer here." if takes_typed else ""
         shown = asyncio.create_task(
             show_and_wait(invitation, self.interface, self.port, self.timeout, self.output, self.command, hint)
         )
