@@ -86,7 +86,7 @@ class FolderLock:
         if not wants_page(Headers(scope=scope)):
             self._warn(path, scope)
             return refused(403, "link-needed", "This address needs a link.")
-        language, text = shared_text(Request(scope), "refusal-link-needed")
+        language, text = shared_text(Request(scope), "refusal-other-page")
         page = html(_UNLOCKING, language=language, text=text, root="../" * depth or "./")
         return HTMLResponse(page, 403, {"Cache-Control": "no-store"})
 
