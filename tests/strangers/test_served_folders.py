@@ -6,7 +6,7 @@ import pytest
 from tests.pages.host import Guest, Host
 from tests.support.nodes import until
 from tests.web.conftest import browser  # noqa: F401
-from tests.web.http_client import LOCAL
+from tests.web.http_client import LOCAL, unlock
 from tests.web.page_client import welcome
 from zyre.web import serve
 
@@ -43,10 +43,6 @@ def client_of(link):
     return httpx.Client(base_url=str(link).partition("#")[0], follow_redirects=True, **LOCAL)
 
 
-def unlock(client, link):
-    return client.post("zyre.link", content=str(link).partition("#")[2]).status_code
-
-
 def test_without_the_link_only_the_page_and_its_parts_are_served(own, folder):
     with serve(own("host"), folder, port=0) as site, client_of(site) as client:
         assert {name: client.get(name).text for name in PUBLIC} == PUBLIC
@@ -55,7 +51,7 @@ def test_without_the_link_only_the_page_and_its_parts_are_served(own, folder):
                 answer = client.get(name, headers=headers)
                 assert (name, answer.status_code, "private" in answer.text) == (name, 403, False)
             assert client.head(name).status_code == 403
-        assert (unlock(client, "#wrong"), unlock(client, "#" + "x" * 10_000), unlock(client, site)) == (403, 403, 204)
+        assert [unlock(client, site.url + more) for more in ("x", "x" * 10_000, "")] == [403, 403, 204]
         assert {client.get(name).text for name in LOCKED} == {"private"}
         assert client.get("grades.csv").headers["Cache-Control"] == "private, no-cache"
 
@@ -123,7 +119,7 @@ def test_a_phone_needs_only_the_link(own, tmp_path, browser):  # noqa: F811
     with serve(node, tmp_path / "game", port=0) as game, serve(node, tmp_path / "handouts", port=0) as handouts:
         browser.open(game.url).says("Ace")
         phone = browser.open(handouts.url.partition("#")[0])
-        phone.says("This address needs a link.")
+        phone.says("Scan the code")
         phone.run(f"location.href = {handouts.url!r}")
         phone.says("sub/")
         phone.go(handouts.url.replace("#", "sub/plan.txt#"))

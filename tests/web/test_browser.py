@@ -97,7 +97,7 @@ def test_a_chat_shows_what_was_said_while_a_phone_was_away(browser, node):
 
     history = [message("one")]
     node.service("history", codec="json")(lambda request: history)
-    with serve(node, PAGES / "chat", groups=["CLASS"], limits=WebLimits(patience=0.1)) as site:
+    with serve(node, PAGES / "chat", groups=["CLASS"], functions=["history"], limits=WebLimits(patience=0.1)) as site:
         mia = enter(browser, site.url, "Mia")
         mia.until(SAYS("one"))
         mia.fill("#room input", "two")

@@ -22,7 +22,7 @@ import zyre.web
 from tests.support.certificates import make_certificate
 from tests.support.nodes import expect, until
 from tests.support.patience import PATIENCE
-from tests.web.http_client import LOCAL
+from tests.web.http_client import LOCAL, unlock
 from tests.web.page_client import PageClient, welcome
 from zyre.cli import cli
 from zyre.cli.start.web.run import show_codes
@@ -293,7 +293,8 @@ def test_a_folder_without_a_first_page_is_reported(node, tmp_path, caplog):
     (tmp_path / "menu.txt").write_text("soup")
     with serve(node, tmp_path, files=tmp_path) as site, new_client() as client:
         assert "omits its shared files" in caplog.text
-        assert "menu.txt" not in client.get(f"http://127.0.0.1:{site.port}/").text
+        assert unlock(client, site) == 204
+        assert "menu.txt" not in client.get(site.url).text
         assert "it is a shared file" in caplog.text
     caplog.clear()
     (tmp_path / "index.html").write_text("hello")

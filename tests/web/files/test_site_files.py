@@ -9,7 +9,7 @@ import httpx
 import pytest
 
 from tests.support.pairing import pair, pairings_in
-from tests.web.http_client import LOCAL
+from tests.web.http_client import LOCAL, unlock
 from zyre.engine.security.secret_text import new_secret
 from zyre.web import serve
 
@@ -33,9 +33,10 @@ PUBLIC = ["page.html", "sub/talk.key", "travel-journal/day.html", "secret/door.h
 
 @pytest.fixture
 def get(node, tmp_path):
-    """Ask for a file of the site in tmp_path."""
+    """Ask for a file of the site in tmp_path, with the link."""
     with serve(node, tmp_path) as site, httpx.Client(**LOCAL) as client:
-        yield lambda name: client.get(f"http://127.0.0.1:{site.port}/{name}", follow_redirects=True)
+        unlock(client, site)
+        yield lambda name: client.get(site.url.partition("#")[0] + name, follow_redirects=True)
 
 
 def write(folder, name, content="content"):

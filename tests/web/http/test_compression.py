@@ -15,7 +15,7 @@ from starlette.routing import Mount
 
 from tests.pages.host import Guest, Host
 from tests.support.patience import PATIENCE
-from tests.web.http_client import LOCAL
+from tests.web.http_client import LOCAL, unlock
 from zyre.web import app, serve
 from zyre.web.http import compression
 from zyre.web.http.ports import listen
@@ -41,6 +41,7 @@ def is_compressed(answer):
 def http(node, tmp_path):
     (tmp_path / "a.js").write_bytes(TEXT)
     with serve(node, tmp_path) as site, client_of(site.url) as client:
+        unlock(client, site)
         yield client
 
 

@@ -66,7 +66,7 @@ def test_settings_are_checked_and_written_as_browsers_do():
 
 
 def test_a_path_with_the_name_of_a_folder_is_never_guessed(node, pages):
-    with serve(node, pages, port=0, proxies=["127.0.0.1"], public_url="https://party.example/rules") as site:
+    with serve(node, pages, port=0, proxies=["127.0.0.1"], public_url="https://party.example/rules", open=True) as site:
         assert "<h1>Rules" in get(site, "/rules/", {}).text
         assert "<h1>Quiz" in get(site, "/rules/", FORWARDED).text
         assert "<h1>Rules" in get(site, "/rules/", FORWARDED | {"X-Forwarded-Prefix": "/rules"}).text
