@@ -13,7 +13,7 @@ from tests.web.conftest import browser, home  # noqa: F401, fixtures
 
 SITE = ROOT / "build" / "site"
 QUESTIONS = {
-    "how do I encrypt": "reference/security",
+    "how do I encrypt": "reference/pairing",
     "qr code": "reference/phones",
     "troubleshooting": "reference/troubleshooting",
     "install": "guides/install",
