@@ -25,6 +25,7 @@
     │   │   ├── PeerGone                           the peer is not here, or left before it answered
     │   │   ├── NoSuchService                      the peer offers no service of that name
     │   │   │   └── NoSuchFunction                 no node offers a function of that name
+    │   │   │       └── NotPaired                  only a computer that is not paired could answer
     │   │   ├── ServiceBusy                        the peer has reached a limit on requests
     │   │   ├── ServiceError                       the service raised an exception; its text is included
     │   │   │   └── InvalidArguments (TypeError)   the arguments do not fit the function, which has not run

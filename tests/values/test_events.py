@@ -42,6 +42,8 @@ def make(kind):
         "stream": 8,
         "site": "home",
         "peers": 3,
+        "admitted": False,
+        "paired_for": frozenset({"G"}),
     }
     return kind(**{field.name: values[field.name] for field in dataclasses.fields(kind)})
 

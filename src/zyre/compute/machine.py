@@ -362,7 +362,8 @@ class Machine:
         if self._random is not None and before - self._paired:
             self._random = Authority(os.urandom(KEY_SIZE))
             if self._scheduler is not None:
-                self._notify("restarted", "the scheduler starts again with a new key, because a pairing has ended")
+                reason = "a pairing has ended"
+                self._notify("restarted", f"the scheduler starts again with a new key, because {reason}", reason=reason)
                 self._scheduler.kill()
 
     def _follow_address(self) -> None:

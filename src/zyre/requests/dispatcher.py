@@ -235,7 +235,7 @@ class Calls:
 
     def log_refusal(self, caller: Peer) -> None:
         """Log that a caller is not paired, once for each computer. Called with the node's lock held."""
-        self._refusal_log.note(caller.name, caller.address, "a request")
+        self._refusal_log.note(caller.name, caller.address, "a request", is_guest=caller.via is not None)
 
     def find_caller(self, peer: PeerId) -> Peer | None:
         """A connected node or a guest. Unlike ``host.roster``, this can be used with the node's lock held."""

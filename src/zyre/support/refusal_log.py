@@ -11,6 +11,8 @@ __all__ = ["RefusalLog", "computer_of"]
 
 #: Maximum number of computers that are named, so that a neighbour who changes addresses cannot fill the log.
 _MAX_COMPUTERS: Final = 256
+_FOR_NODES: Final = "run `zyre pair` on both computers"
+_FOR_GUESTS: Final = "pair its computer, give a device a key with `zyre keys device`, or use open=True"
 
 _log = logging.getLogger("zyre")
 
@@ -28,10 +30,10 @@ class RefusalLog:
         self._call_soon = call_soon
         self._computers: set[str] = set()
 
-    def note(self, name: str, address: str, what: str) -> None:
+    def note(self, name: str, address: str, what: str, *, is_guest: bool = False) -> None:
         """Record that the peer with this name and address was refused. ``what`` is, for example, "a request"."""
         computer = computer_of(address)
         if computer not in self._computers and len(self._computers) < _MAX_COMPUTERS:
             self._computers.add(computer)
-            text = "refused %s of %r at %s, which is not paired for it; to allow it, run `zyre pair` on both computers"
-            self._call_soon(partial(_log.warning, text, what, name, computer))
+            text = "refused %s of %r at %s, which is not paired for it; to allow it, %s"
+            self._call_soon(partial(_log.warning, text, what, name, computer, _FOR_GUESTS if is_guest else _FOR_NODES))

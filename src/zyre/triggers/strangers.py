@@ -51,7 +51,7 @@ class Strangers:
                 return True
             known = self._cluster.take(event)
         if self._rule.selects(event, known):
-            self._refusals.note(enter.name, enter.address, "an event")
+            self._refusals.note(enter.name, enter.address, "an event", is_guest=enter.via is not None)
         return True
 
     def _admits(self, enter: Enter, event: Event) -> bool:
