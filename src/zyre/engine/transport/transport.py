@@ -515,7 +515,7 @@ class ZmqTransport:
                         continue
                     if message_id == _PING and paired_port is not None:
                         frames[1] = unwrap_bare(content)
-                    if frames[1][_MESSAGE_ID] in FIRST_MESSAGE_IDS:
+                    if frames[0] and frames[1][_MESSAGE_ID] in FIRST_MESSAGE_IDS:
                         self._note_sender(frames, frame)
                 if bytes_left <= 0:
                     break
