@@ -54,5 +54,8 @@ def test_each_service_has_figures_for_two_sizes():
     # The row "guests" measures the relay. A diagnosis is between two nodes, on sockets of its own.
     # "firsts" is one question and one answer for each stream from another site, whatever the size of the group.
     # "knock" is one message without an answer, and only an overloaded node in a large group sends it.
-    wanted = {f"{name} {size}" for name in names - {"relay", "diagnosis", "firsts", "knock"} for size in (3, 30)}
+    # "hidden" is one question to each stranger after a call has found no provider. "pairings" follows only a change of
+    # the pairings, and tests/strangers/test_spreading.py checks that.
+    names -= {"relay", "diagnosis", "firsts", "knock", "hidden", "pairings"}
+    wanted = {f"{name} {size}" for name in names for size in (3, 30)}
     assert wanted - figures.read().keys() == set()

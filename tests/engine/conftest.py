@@ -7,6 +7,8 @@ import pytest
 from tests.engine.helpers import VirtualTime, close_engine
 from tests.support.clusters import LabCluster
 from tests.support.nodes import meeting
+from tests.support.pairing import pairings_in
+from zyre.engine import factory
 from zyre.engine.background_thread import Engine
 
 
@@ -25,6 +27,12 @@ def alice(pair):
 @pytest.fixture
 def bob(pair):
     return pair[1]
+
+
+@pytest.fixture
+def unpair(monkeypatch, tmp_path_factory):
+    """A function after which each new node has a key of its own. The nodes are then strangers, and do not encrypt."""
+    return lambda: monkeypatch.setattr(factory, "shared_pairings", lambda: pairings_in(tmp_path_factory.mktemp("key")))
 
 
 @pytest.fixture

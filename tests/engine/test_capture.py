@@ -55,7 +55,8 @@ def secured(kind, lab):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("kind", ["open", "secret", "certificate", "membership"])
-def test_a_capture_shows_nothing_but_keys_and_times(kind, tmp_path):
+def test_a_capture_shows_nothing_but_keys_and_times(kind, tmp_path, unpair):
+    unpair()
     options = secured(kind, tmp_path)
     with capture() as seen, maker(interface="va", groups=["the-group"], headers={"the-header": "the-value"}) as start:
         one, two = (start(name, **options(name)) for name in ("name-of-one", "name-of-two"))

@@ -68,7 +68,7 @@ def test_libzmq_ends_only_after_the_last_node_has_said_goodbye(monkeypatch):
 def test_a_forked_child_gives_up_the_sockets_and_the_history_of_a_node(port):
     with zyre.Node(port=port, interface="lo") as node:
         host = node._host
-        assert host.endpoints[0] == [node.endpoint]
+        assert host.endpoints[0] == [node.endpoint, f"tcp://127.0.0.1:{host.transport.paired_port}"]
         if (child := os.fork()) == 0:
             is_clean = False
             try:

@@ -72,8 +72,15 @@ def check(monkeypatch, caplog):
 
 @any_error
 @sides(OFFERING + CONNECTING, DIALLING + CONNECTING)
-def test_direct_connections(check, side, step, error):
+def test_direct_connections(check, unpair, side, step, error):
+    unpair()
     check(side, step, error)
+
+
+@any_error
+@sides(("SecuredOffering.offer", "SecuredOffering.answer"), ("SecuredAccepting.take", "SecuredAccepting.check"))
+def test_direct_connections_of_one_user(check, side, step, error):
+    check(side, f"direct.handshakes.{step}", error)
 
 
 @any_error

@@ -14,7 +14,7 @@ from tests.support.patience import PATIENCE
 from zyre.core.circuits.effects import DropCircuit, Hop, SetCircuit, TryPath
 from zyre.engine.circuits.listener import CircuitListener
 from zyre.engine.circuits.loop import SocketLoop
-from zyre.wire.door import CALL_SIZE, Call, Purpose, encode_call
+from zyre.wire.door import CALL_SIZE, INBOX, Call, Purpose, encode_call
 
 HOST, TOKEN, BACK_TOKEN = "127.0.0.1", "ab" * 16, "cd" * 16
 CALL = encode_call(Call(Purpose.FORTH, TOKEN))
@@ -35,7 +35,7 @@ class Row:
         self.first.set(SetCircuit(TOKEN, None, to_relay))
 
     def _door(self):
-        door = CircuitListener([HOST], (), self.inbox.getsockname()[1], socket.socket.close)
+        door = CircuitListener([HOST], (), {INBOX: self.inbox.getsockname()[1]}, socket.socket.close)
         self._stack.callback(door.wait_closed, PATIENCE)
         self._stack.callback(door.close)
         return door
@@ -48,7 +48,7 @@ class Row:
         return self.keep(socket.create_connection((HOST, port), source_address=(source, 0)))
 
     def link(self):
-        return self.connect(self.first.open_entrance(1, TOKEN).port), self.keep(self.inbox.accept()[0])
+        return self.connect(self.first.open_entrance(1, TOKEN, INBOX).port), self.keep(self.inbox.accept()[0])
 
 
 @pytest.fixture
@@ -142,4 +142,4 @@ def test_a_closed_door_refuses_an_entrance(row):
     row.first.close()
     row.first.wait_closed(PATIENCE)
     with pytest.raises(OSError, match="closed"):
-        row.first.open_entrance(1, TOKEN)
+        row.first.open_entrance(1, TOKEN, INBOX)

@@ -193,8 +193,10 @@ def test_a_goodbye_comes_after_the_last_messages(alice, bob):
 
 
 @pytest.mark.only_on_linux("has no abstract Unix domain sockets")
-def test_strangers_cannot_use_an_offer(alice, bob, monkeypatch):
+def test_strangers_cannot_use_an_offer(unpair, request, monkeypatch):
     """Connections without the secret are closed, and the right one still comes about."""
+    unpair()
+    alice, bob = request.getfixturevalue("pair")
     made = []
     offer = meetings.Opener.offer
 

@@ -33,7 +33,8 @@ def test_offers_and_attempts_fail_at_their_deadlines(virtual):
 def test_strangers_displace_each_other_but_no_peer_that_has_greeted(listener, monkeypatch):
     monkeypatch.setattr(opening, "_MAX_UNAUTHENTICATED_CONNECTIONS", 1)
     meeting = opening.Opener(threading.Lock(), list, 0, print)
-    meeting.engine, meeting._greeting_size, meeting._offers[1] = instant_engine(), 5, Mock(deadline=NEVER)
+    monkeypatch.setattr(opening, "greeting_size", lambda start: 5)
+    meeting.engine, meeting._offers[1] = instant_engine(), Mock(deadline=NEVER)
     for arrived in (b"hello", b"1", b"2"):
         with socket.create_connection(listener.getsockname()):
             meeting._on_arrival(listener)

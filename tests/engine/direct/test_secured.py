@@ -55,10 +55,11 @@ def relay(far, monkeypatch):
 
 
 @pytest.fixture
-def cluster(lab):
+def cluster(lab, unpair):
     """Starts nodes in a mode, and lets them meet."""
+    unpair()
     options = {
-        "open": lambda name: {},
+        "open": lambda name: {"open": True},
         "secret": lambda name: {"secret": SECRET},
         "certificates": lambda name: {"certificate": zyre.new_certificate(), "access": "*"},
         "authority": lambda name: {"membership": lab.member(name)},

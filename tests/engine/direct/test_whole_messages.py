@@ -23,7 +23,8 @@ FRAME = random.Random(1).randbytes(2_500_000)
 
 @pytest.mark.parametrize("secret", [None, SECRET], ids=["open", "encrypted"])
 @pytest.mark.veth
-def test_a_flood_goes_whole_survives_a_break_and_is_replayed(secret, monkeypatch, tmp_path):
+def test_a_flood_goes_whole_survives_a_break_and_is_replayed(secret, monkeypatch, tmp_path, unpair):
+    unpair()
     whole, encode = [], chunk.encode_whole
     monkeypatch.setattr(chunk, "encode_whole", lambda *some: whole.append(some) or encode(*some))
     monkeypatch.setattr(link_speed, "_FAST_WINDOW_SECONDS", PATIENCE)
