@@ -36,7 +36,7 @@ HIGHEST_IMPORT = {"sockets": 0}
 #: The layers inside a package, from the lowest. Parts of one layer do not import each other. "" is its __init__.py.
 INNER_LAYERS = {
     "web": [
-        {"half_characters"},
+        {"digest", "half_characters"},
         {"edition", "limits", "frames", "http"},
         {"access"},
         {"files"},

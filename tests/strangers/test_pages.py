@@ -101,6 +101,10 @@ def test_no_ready_page_mixes_with_that_of_a_neighbour(home, computer, web, runni
         assert (tmp_path / name / "Zyre/Notes.md").read_text() == f"only for {name}\n"
     with pytest.raises(zyre.CallError):
         eve.request("ann", "history")
+    hers["chat"].send("request", id=1, peer=hers["chat"].welcome["gateway"], service="history")
+    history = json.dumps(hers["chat"].frame("answer"))
+    assert ("secret" in history, "foreign" in history) == (True, False), history
+    assert "paired" not in ann.stop()
 
 
 @pytest.mark.slow

@@ -5,6 +5,7 @@ Users of a node, such as ``web``, import them from here, so that they do not dep
 
 from __future__ import annotations
 
+from zyre.core.guests.visibility import lists_as_private
 from zyre.core.host import PEER_POLL_INTERVAL as PEER_POLL_INTERVAL
 from zyre.core.peers.followers import (
     MAX_HEADER_BYTES,
@@ -16,6 +17,7 @@ from zyre.core.peers.followers import (
 )
 from zyre.core.timers import NEVER
 from zyre.wire.extensions import application_headers
+from zyre.wire.guests import PRIVATE_GROUPS_HEADER
 from zyre.wire.services import WEB as WEB_SERVICE
 
 __all__ = [
@@ -24,9 +26,11 @@ __all__ = [
     "NEVER",
     "PATTERNS_HEADER",
     "PEER_POLL_INTERVAL",
+    "PRIVATE_GROUPS_HEADER",
     "WEB_SERVICE",
     "application_headers",
     "format_patterns",
     "is_cheap",
+    "lists_as_private",
     "read_patterns",
 ]

@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-from zyre.core.guests.visibility import lists_as_private
 from zyre.identity import GuestId, PeerId
 from zyre.node.base import BaseNode
+from zyre.node.protocol import PRIVATE_GROUPS_HEADER, lists_as_private
 from zyre.services.circles import circles_of
 from zyre.services.runtime import runtime_of
 from zyre.valid_names import check_group
-from zyre.wire.guests import PRIVATE_GROUPS_HEADER
 
 __all__ = ["keep_from_other_sites", "keep_from_strangers"]
 

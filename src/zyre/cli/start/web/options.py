@@ -17,6 +17,7 @@ from zyre.cli.common.errors_and_exit_codes import SystemFailure
 from zyre.cli.common.options import Command, NodeSettings, UserPath, combined, node_options, seconds_option
 from zyre.cli.common.secret_values import SOURCES, Secret
 from zyre.process.garbage_collection import without_collections
+from zyre.services.meeting.pairing_hint import omit_pairing_hints
 
 if TYPE_CHECKING:
     # Help and completion must work without the optional web packages.
@@ -142,7 +143,9 @@ class SiteSettings:
 
     def node(self, name: str, groups: Iterable[str], store: str | None) -> zyre.Node:
         """Create the site's node."""
-        return self.settings.node(name, groups, store=store)
+        node = self.settings.node(name, groups, store=store)
+        omit_pairing_hints(node)  # a site needs no other member, and a neighbour is no fault
+        return node
 
 
 def site_options(function: Command) -> Command:

@@ -19,7 +19,7 @@ from zyre.events import Event, Exit, Join, Shout
 from zyre.guests import Guest
 from zyre.guests.fields import is_internal
 from zyre.node.node import Node
-from zyre.wire.guests import PRIVATE_GROUPS_HEADER
+from zyre.node.protocol import PRIVATE_GROUPS_HEADER
 
 __all__ = ["COUNTER", "Traffic"]
 
