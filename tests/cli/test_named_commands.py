@@ -27,6 +27,8 @@ def problem_of(text):
         word = words[0]
         if command.name == "web" and not re.fullmatch("[a-z]+", word):
             command = command.commands["home" if word.startswith("-") else "folder"]
+        elif command.name == "pair" and word not in command.commands:  # this group has options and a code of its own
+            break
         elif word.isupper():
             return None
         elif (command := command.get_command(click.Context(command), words.pop(0))) is None or command.hidden:

@@ -23,6 +23,9 @@ ELSEWHERE = {
     "partial files": lambda: SAMPLES.glob(f"{LAST}/services/partial/inbox/.zyre-*.json"),  # test_service_samples.py
     "scenario": lambda: released(LAST).glob("examples/scenarios/*.toml"),  # test_released_manual.py
 }
+#: Only its own version replays a journal; see test_journal_samples.py. Pairing has replaced the approvals of folders;
+#: test_service_samples.py shares a folder that still has them.
+NOT_READ = {"journal", "known_computers", "known_computers_secret"}
 
 
 def released_rows(page, heading):
@@ -62,7 +65,7 @@ def samples():
     for sample in samples_of("formats.tar.xz"):
         with tarfile.open(path := SAMPLES / sample) as archive:
             for name, expected in json.load(archive.extractfile("expected.json")).items():
-                if name != "journal":  # only its own version replays one; see test_journal_samples.py
+                if name not in NOT_READ:
                     yield pytest.param(path, name, expected, id=f"{path.parent.name}-{name}")
 
 

@@ -25,10 +25,11 @@ from zyre.support.disk.damage import report_damage, set_aside
 from zyre.support.disk.plain_files import pem_mistake
 from zyre.support.disk.syncing import make_private, write_file
 from zyre.support.disk.textfiles import user_path
+from zyre.support.environment import from_environment
 from zyre.support.folders.walk import files_in
 from zyre.support.installation import how_to_install
 
-__all__ = ["BridgeKeys", "known_files"]
+__all__ = ["BridgeKeys", "default_keys", "known_files"]
 
 _FIRST_LINE: Final = "# zyre bridge 1\n"
 _PEM_BEGIN: Final = "-----BEGIN CERTIFICATE-----"
@@ -37,6 +38,11 @@ _PAIR_AGAIN: Final = "Pair again, by --pair (in a program: code=)"
 #: An OpenSSL flag that Python has no name for. It turns off the check of a certificate's validity period, because the
 #: clock of a computer without a battery can be wrong by years.
 _NO_CHECK_TIME: Final = ssl.VerifyFlags(0x200000)
+
+
+def default_keys() -> str:
+    """The directory with the keys of this machine's bridges."""
+    return from_environment("ZYRE_BRIDGES") or "~/.zyre-bridges"
 
 
 def known_files(directory: str | os.PathLike[str]) -> dict[str, Path]:

@@ -11,7 +11,7 @@ import click
 
 import zyre
 from zyre.bridge import PORT, SiteStatus, Trunk, trunk
-from zyre.bridge.keys import BridgeKeys
+from zyre.bridge.keys import BridgeKeys, default_keys
 from zyre.cli.common.errors_and_exit_codes import NoResult, SystemFailure
 from zyre.cli.common.options import NodeSettings, Size, for_option, node_options
 from zyre.cli.common.output import Output, make_output
@@ -21,11 +21,10 @@ from zyre.cli.common.waiting import deadline_after
 from zyre.core.own_addresses import is_address
 from zyre.errors import InvalidConfig
 from zyre.security.invitation_codes import read_code
-from zyre.support.environment import from_environment
 from zyre.support.plain_text import counted, safe_join
 from zyre.support.system.command_lines import quote
 
-__all__ = ["bridge", "default_keys", "read_place"]
+__all__ = ["bridge", "read_place"]
 
 #: Seconds between two checks of the connections.
 _STATUS_POLL_INTERVAL: float = 0.1
@@ -50,11 +49,6 @@ class _ByAddress(click.Command):
 
             return nats_bridge.make_context(f"{info_name} nats://HOST", args, parent, **extra)
         return super().make_context(info_name, args, parent, **extra)
-
-
-def default_keys() -> str:
-    """The directory with the keys of this machine's bridges."""
-    return from_environment("ZYRE_BRIDGES") or "~/.zyre-bridges"
 
 
 @click.command(cls=_ByAddress)

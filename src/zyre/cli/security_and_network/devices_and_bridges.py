@@ -5,10 +5,9 @@ They have keys of their own, because they connect by TLS, and have no node in th
 
 from __future__ import annotations
 
-from zyre.bridge.keys import known_files
+from zyre.bridge.keys import default_keys, known_files
 from zyre.cli.common.errors_and_exit_codes import NoResult
 from zyre.cli.common.output import Output
-from zyre.cli.messages.bridge import default_keys
 from zyre.devices.keys.keyring import device_store
 from zyre.devices.keys.marks import new_revocation
 from zyre.devices.keys.names import devices_with_keys

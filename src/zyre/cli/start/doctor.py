@@ -63,7 +63,8 @@ def doctor(settings: NodeSettings, peer: str | None, seconds: float, bridge: str
 
 def _findings_about(bridge: str) -> tuple[Finding, ...]:
     from zyre.bridge.check import check
-    from zyre.cli.messages.bridge import default_keys, read_place
+    from zyre.bridge.keys import default_keys
+    from zyre.cli.messages.bridge import read_place
 
     host, port = read_place(bridge)
     reason, hello = check(host, port, default_keys())
