@@ -15,6 +15,7 @@ MAY_LIST = {
     "compute.scratch": "its own temporary folders",
     "compute.worker_process": "/proc",
     "devices.keys.marks": "its own files, of which only the names count",
+    "devices.keys.names": "its own files",
     "engine.network.interface_kinds": "/sys",
     "engine.security.private_computer": "its own new keys, to give them to their user",
     "engine.transport.descriptor_budget": "/dev/fd",

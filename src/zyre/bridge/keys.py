@@ -26,6 +26,7 @@ from zyre.support.disk.plain_files import pem_mistake
 from zyre.support.disk.syncing import make_private, write_file
 from zyre.support.disk.textfiles import user_path
 from zyre.support.environment import from_environment
+from zyre.support.folders.changes import file_state
 from zyre.support.folders.walk import files_in
 from zyre.support.installation import how_to_install
 
@@ -95,12 +96,9 @@ class BridgeKeys:
         self.damaged = damaged
         return found
 
-    def changed_at(self) -> int:
-        """A time that changes when a certificate of another bridge is added or removed."""
-        try:
-            return (self.directory / "known").stat().st_mtime_ns
-        except OSError:
-            return 0
+    def state(self) -> tuple[int, ...]:
+        """A value that changes when a certificate of another bridge is added or removed."""
+        return file_state(self.directory / "known")
 
     def remember(self, name: str, certificate: str) -> None:
         """Store the certificate of another bridge. Called after pairing, in which that bridge has proved that it knows

@@ -113,8 +113,8 @@ class Trunk(Closing):
         new_session = partial(secrets.token_bytes, 16)
         self._relay = Relay(self._own_node, node.name, groups, new_session, prefix=prefix, joins=joins)
         self._connections: dict[Link, Connection] = {}
-        self._checked: tuple[int, tuple[Connection, ...]] = 0, ()
-        """The time of the stored certificates, and the connections that were last compared with them."""
+        self._checked: tuple[tuple[int, ...], tuple[Connection, ...]] = (), ()
+        """The state of the stored certificates, and the connections that were last compared with them."""
         runtime_of(node).last_messages.add(self._finish)
         self._thread.start(at_exit=self.close)
 
@@ -203,7 +203,7 @@ class Trunk(Closing):
 
     def _close_removed(self) -> None:
         """End the connections of bridges whose certificates the user has removed."""
-        state = self._keys.changed_at(), tuple(self._connections.values())
+        state = self._keys.state(), tuple(self._connections.values())
         if state != self._checked:
             self._checked, known = state, self._keys.known().values()
             for connection in state[1]:
