@@ -67,7 +67,7 @@ def start(page: Page, is_silent: bool = False) -> None:
     folder = page.data / "songs"
     shutil.rmtree(folder, ignore_errors=True)
     page.on_end(lambda: shutil.rmtree(folder, ignore_errors=True))
-    page.share(folder, Sharing(hides_place_in=(*FILMS, ".m4a")))  # a song may be a phone's own recording
+    page.share(folder, Sharing(hides_place_in=FILMS))  # a guest may add a film from their phone as a song
     page.keep(page.node.files.share(folder, _SONGS))
     for header in (_HEADER, _LACKS):
         runtime_of(page.node).host.restrict_header(header)
