@@ -93,10 +93,11 @@ def test_english_fills_the_gaps_and_replaces_a_damaged_file(site, folder, caplog
     assert "ar.json are left out" in caplog.text
 
 
-def test_the_list_of_a_folder_is_translated(site, folder):
+def test_the_list_of_a_folder_is_translated(node, folder):  # noqa: F811
     (folder / "index.html").unlink()
     (folder / "empty").mkdir()
-    assert "keine Dateien" in get(site, "de", "empty/").text
+    with serve(node, folder, open=True) as site:
+        assert "keine Dateien" in get(site, "de", "empty/").text
 
 
 @pytest.mark.slow

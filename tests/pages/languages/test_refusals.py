@@ -32,6 +32,7 @@ EXEMPT = {
     "it is advice on the setup, which only the host can follow": (
         *("Content-Security-Policy blocks", "A page with https", 'Does "zyre web" run', "Another server than zyre"),
         *("serve it with groups=", "Vite gets no answer", "the peer takes no requests"),
+        "serve the page with --function",
     ),
     "a page that works never causes it; guests read a translated 'Not sent' before it": (
         *("like a message of zyre itself", "services of zyre itself", "belong to zyre itself"),

@@ -83,7 +83,7 @@ def test_each_encoding_has_its_own_etag(http):
         assert [again.headers[name] for name in ("etag", "vary", "cache-control")] == [
             etag,
             "Accept-Encoding",
-            "no-cache",
+            "private, no-cache",
         ]
     assert http.get("a.js", headers={**PLAIN, "If-None-Match": etag}).content == TEXT
 
