@@ -131,7 +131,7 @@ def internet_door(folder, new_guests=list):
 def write_notes(folder):
     from zyre.web.pages.notes.base_copy import Base, write_base
 
-    write_base(folder / "notes.base", Base("pay 100 euros\n", b"document", "key"))
+    write_base(folder / "notes.base", Base("pay 100 euros\n", b"document"))
 
 
 def read_notes(folder):

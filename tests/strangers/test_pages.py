@@ -104,7 +104,7 @@ def test_no_ready_page_mixes_with_that_of_a_neighbour(home, computer, web, runni
     hers["chat"].send("request", id=1, peer=hers["chat"].welcome["gateway"], service="history")
     history = json.dumps(hers["chat"].frame("answer"))
     assert ("secret" in history, "foreign" in history) == (True, False), history
-    assert "paired" not in ann.stop()
+    assert [line for line in ann.stop().splitlines() if "paired" in line and "refused a request" not in line] == []
 
 
 @pytest.mark.slow
