@@ -52,6 +52,8 @@ _MAX_NAT_WATCH_SECONDS: Final = 3.0
 _NO_NETWORK: Final = ("no-network", "interface-alone")
 #: Codes of the findings which say that other nodes refuse this node's certificate.
 _NO_CERTIFICATE: Final = ("certificate-invalid", "certificate-refused")
+#: Codes of the findings which say that another node was heard, but one of the two has refused the other.
+_REFUSALS: Final = ("open-peer", "secured-peer", "wrong-secret")
 #: Codes of the findings that only guess at a cause. They are left out if a NAT was found, which is the better
 #: explanation.
 _GUESSES: Final = ("join-silent", "join-one-way", "peer-unknown", "peer-unnamed", "peer-blocked", "alone", "nobody")
@@ -212,7 +214,7 @@ def examine_cluster(service: RemoteDiagnosis, seconds: float) -> Diagnosis:
     # a definite error on this computer already explains why nodes are missing
     if all(one.severity != "error" or one.code in _GUESSES for one in own):
         found += [*_missing_nodes(service, cluster), *_unanswered_joins(service, cluster)]
-        if not found and not own.codes & {*_NO_NETWORK, "beacons-off"}:
+        if not found and not own.codes & {*_NO_NETWORK, *_REFUSALS, "beacons-off"}:
             found += [*_solitude(cluster), *_peers_apart(service, cluster)]
     found += [one for one in own if one.code != "no-broadcast" or not _has_peers_on(one.subject, cluster)]
     nodes = service.host.roster.nodes
