@@ -28,14 +28,17 @@ def wall(host, *open_ports):
 @pytest.mark.full
 @pytest.mark.parametrize("nodes_on_each", [1, 2])
 def test_the_printed_ports_are_enough(made, nodes_on_each):
-    """Of the range of TCP ports, only one for each node on a host is open: the first ones."""
+    """Of the range of TCP ports, only two for each node on a host are open: the first and the last ones."""
     udp, tcp = openings(PORT)
-    tcp = tcp._replace(last=tcp.first + nodes_on_each - 1)
+    plain, encrypted = (
+        tcp._replace(last=tcp.first + nodes_on_each - 1),
+        tcp._replace(first=tcp.last - nodes_on_each + 1),
+    )
     with ExitStack() as running:
         peers = []
         for name in ("one", "two", "three"):
             host = made.host(name, "lan")
-            wall(host, udp, tcp)
+            wall(host, udp, plain, encrypted)
             for number in range(nodes_on_each):
                 peer = ReferencePeer("zyre", name=f"{name}{number}", port=PORT, interface="*", prefix=host.prefix)
                 peers.append(running.enter_context(peer))
