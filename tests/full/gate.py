@@ -14,7 +14,8 @@ VALUABLE = (
     "tests/shortest/test_last_writes.py",
     "tests/web/stores/test_page_state.py",
     "tests/interop/",  # libzyre, pyre and zyre.js
-    "tests/private/",
+    "tests/private/",  # what strangers get
+    "tests/strangers/",
     "tests/examples/",  # what a new user tries first
     "tests/docs/test_programs.py",
     "tests/cli/test_talking.py",
