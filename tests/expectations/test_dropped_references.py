@@ -26,7 +26,15 @@ from tests.support.nodes import expect, until
 from tests.support.patience import PATIENCE
 
 #: Results of methods that have public names, but are for other parts of zyre.
-INTERNAL = {"core.Host", "eventlog.AgreedDisk", "eventlog.Disk", "eventlog.Handout", "jobs.GroupJobs", "jobs.Task"}
+INTERNAL = {
+    "core.Host",
+    "eventlog.AgreedDisk",
+    "eventlog.Disk",
+    "eventlog.Handout",
+    "jobs.GroupJobs",
+    "jobs.Task",
+    "web.FolderLock",
+}
 #: The classes without a case of their own, each with the reason.
 EXCEPTIONS = {
     "roster.Roster": "a snapshot",
