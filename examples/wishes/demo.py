@@ -44,7 +44,9 @@ class Computer:
     """A process that runs a command of zyre with ``--json``."""
 
     def __init__(self, command: list[str], home: Path) -> None:
-        environment = os.environ | {"HOME": str(home), "USERPROFILE": str(home)}
+        # All computers belong to one person. Real ones would have run `zyre pair`; these share the folder of pairings.
+        pairings = home.with_name("pairings")
+        environment = os.environ | {"HOME": str(home), "USERPROFILE": str(home), "ZYRE_PAIRINGS": str(pairings)}
         self._process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, env=environment)
         self._records: queue.SimpleQueue[dict[str, Any] | None] = queue.SimpleQueue()
         self._reader = threading.Thread(target=self._read, daemon=True)
