@@ -29,6 +29,7 @@ from zyre.security.keys import is_key
 from zyre.security.member_names import is_member_name
 from zyre.security.own_computers import MAX_LIST_BYTES, Computer, Name, OwnComputers, Voucher
 from zyre.security.pairing_list import PairingList
+from zyre.support.system.command_lines import quote
 
 __all__ = ["Ceremony", "Paired", "PairingInvitation", "Party"]
 
@@ -105,7 +106,7 @@ class Ceremony:
         if self._only and self._other.key in self._before.own.keys:
             raise UsageError(
                 f"{party.name.text} counts {self._name} among its own computers, which may use everything: first run "
-                f"'zyre pair remove {self._name}' on {party.name.text}"
+                f"'zyre pair remove {quote(self._name)}' on {party.name.text}"
             )
         self._theirs = OwnComputers(party.me)
 

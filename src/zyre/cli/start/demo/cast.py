@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import os
 import queue
 import secrets
 import signal
@@ -18,9 +17,10 @@ from typing import IO, Any, Self
 
 from zyre.cli.start.demo.chronicle import Report
 from zyre.engine.pairing.pairings import shared_pairings
-from zyre.engine.security.arguments_and_environment import SECRET_VARIABLE, is_secured_by_default
+from zyre.engine.security.arguments_and_environment import is_secured_by_default
 from zyre.support.closing import Closing
 from zyre.support.disk.temporary import temporary_file
+from zyre.support.environment import environment_with
 from zyre.support.system.processes import WITHOUT_CTRL_C
 
 __all__ = ["NAMES", "Actor", "Cast"]
@@ -32,12 +32,10 @@ _EXIT_TIMEOUT = 2.0
 
 
 @cache
-def _environment() -> dict[str, str] | None:
-    """The variables of the processes, or None for our own. Without a writable home, each process would have another
-    key, so a secret pairs them."""
-    if is_secured_by_default() or not shared_pairings().problem:
-        return None
-    return {**os.environ, SECRET_VARIABLE: secrets.token_hex()}
+def _settings() -> dict[str, str]:
+    """Further variables of the processes. Without a writable home, each would have another key, so a secret pairs
+    them."""
+    return {} if is_secured_by_default() or not shared_pairings().problem else {"SECRET": secrets.token_hex()}
 
 
 class Actor:
@@ -56,7 +54,7 @@ class Actor:
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             stderr=self._errors,
-            env=_environment(),
+            env=environment_with(_settings()),
             start_new_session=True,
             creationflags=WITHOUT_CTRL_C,
         )
