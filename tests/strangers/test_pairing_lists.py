@@ -12,7 +12,6 @@ import sys
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from functools import cache
-from types import SimpleNamespace
 from unittest.mock import ANY
 
 import pytest
@@ -299,7 +298,7 @@ def test_without_a_writable_home_only_this_process_has_the_key(tmp_path, monkeyp
     monkeypatch.setenv("ZYRE_PAIRINGS", str(tmp_path / "file/folder"))
     pairings = shared_pairings()
     assert (pairings is shared_pairings(), len(pairings.grants), "ZYRE_PAIRINGS" in pairings.problem) == (True, 1, True)
-    assert "ZYRE_PAIRINGS" in pairing_advice([SimpleNamespace(name="server")])
+    assert "ZYRE_PAIRINGS" in pairing_advice([zyre.Peer(zyre.PeerId("A" * 32), "server", "", {}, frozenset(), "")])
     with pytest.raises(zyre.StoreError, match="no key can be kept"):
         pairings.set_private(True)
 
