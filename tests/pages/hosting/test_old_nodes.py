@@ -1,5 +1,4 @@
-"""A real node of version 1.1 is a plain peer, and gets no data of a private page. With the cluster's secret, it
-hears the page's shouts, as each member does."""
+"""A real node of version 1.1 is a plain peer, and gets nothing of a private page."""
 
 import json
 import re
@@ -100,8 +99,7 @@ def test_an_old_site_and_old_programs_get_nothing_of_a_private_page(web, stack, 
     mia.call("finish")
     got = program.communicate(timeout=PATIENCE)[0]
     assert got.count("the end") == 2  # so the old nodes were peers all the time
-    lines = [line for line in got.splitlines() if not (secret and line.startswith("Shout("))]
-    assert [line for line in lines if "SECRET" in line or KEY in line] == []
+    assert [line for line in got.splitlines() if "SECRET" in line or KEY in line] == []
 
     told = tom.call("tell")
     assert (told["state"], told["text"]) == ({"old": "old"}, "old")
@@ -110,7 +108,6 @@ def test_an_old_site_and_old_programs_get_nothing_of_a_private_page(web, stack, 
     frames = [json.loads(tom.socket.recv(PATIENCE))]
     while frames[-1]["type"] != "store":
         frames.append(json.loads(tom.socket.recv(PATIENCE)))
-    frames = [frame for frame in frames if not (secret and frame["type"] == "shout")]
     assert [frame for frame in frames if "SECRET" in json.dumps(frame)] == []
 
     # Even the common chat fails over to neither side, and no link opens the other computer.

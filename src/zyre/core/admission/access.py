@@ -139,7 +139,7 @@ class AccessControl(Part):
         group, and the group must not be hidden from the peer."""
         if record.permitted is not None and not self.admits(record, group):
             return False
-        return record.paired or self._views.accepts(record, group)
+        return (record.paired and bool(record.extensions)) or self._views.accepts(record, group)
 
     def refuse(self, code: RefusalCode, source: str, peer: PeerId = NOBODY, name: str = "", times: int = 1) -> bool:
         """Count a refusal. Returns True if the application gets an event: only for the first refusal with this reason

@@ -106,10 +106,10 @@ class Views:
 
     def hides(self, peer: Grantee, group: str) -> bool:
         """Whether a peer must not learn that this node uses a group."""
-        if peer.paired:
-            return False
         if group in self._groups.private:
             return self._groups.excludes(peer, group)
+        if peer.paired:
+            return False
         users = self._users.get(group)
         return users is not None and not any(item is None or self._trust.admits(peer, *item) for _, item in users)
 

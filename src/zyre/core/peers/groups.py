@@ -14,6 +14,8 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from zyre.core.peers.followers import PATTERNS_HEADER, Followers, is_for_followers, permits
 from zyre.core.peers.peer import PeerRecord
 from zyre.identity import PeerId
+from zyre.roster import Peer
+from zyre.version import PROTOCOL
 from zyre.wire.bundle import Content
 
 if TYPE_CHECKING:
@@ -95,8 +97,12 @@ class Groups:
         return True
 
     def excludes(self, peer: Grantee, group: str) -> bool:
-        """Whether a group is private, and the peer is not admitted to it."""
-        return group in self.private and not self._trust.admits(peer, *self.private[group])
+        """Whether a group is private, and the peer is not admitted to it. A node with another protocol never is, even
+        with the cluster's secret, because it would pass the shouts on to guests that lack the page's link."""
+        if group not in self.private:
+            return False
+        has_other_protocol = isinstance(peer, PeerRecord | Peer) and peer.protocol not in (0, PROTOCOL)
+        return has_other_protocol or not self._trust.admits(peer, *self.private[group])
 
     def has_stranger(self, group: str) -> bool:
         """Whether a member is paired for nothing, so that the group's name is no secret."""
