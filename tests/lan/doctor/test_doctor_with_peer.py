@@ -144,7 +144,7 @@ def tcp_is_rejected_at_bob(pair):
 def only_answers_come_in_at_bob(pair):
     """The usual firewall of a desktop computer."""
     pair.firewall(pair.b, "input", "iifname lo accept", "ct state established,related accept", "iifname eth0 drop")
-    return {"incoming-blocked"}, {"bob", "network"}
+    return {"incoming-blocked"}, {"bob"}
 
 
 def bob_uses_another_port(pair):
