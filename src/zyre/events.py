@@ -18,6 +18,7 @@ from typing import ClassVar, Literal, TypeAlias
 from zyre.identity import PeerId
 from zyre.payload import FromPeer, Payload
 from zyre.refusals import EXPLANATIONS, RefusalCode
+from zyre.version import PROTOCOL
 
 __all__ = [
     "Enter",
@@ -74,6 +75,8 @@ class Enter(FromPeer):
     ``Peer.paired``, this can still be read after the peer has left."""
     paired_for: frozenset[str] = field(default=frozenset(), compare=False, repr=False, kw_only=True)
     """If the peer is a friend, the names for which it is paired."""
+    protocol: int = field(default=PROTOCOL, compare=False, repr=False, kw_only=True)
+    """The number of the peer's protocol, as in ``Peer.protocol``."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -432,6 +435,7 @@ class _NewEnter(FromPeer):
         groups: frozenset[str],
         admitted: bool,
         paired_for: frozenset[str],
+        protocol: int,
     ) -> None:
         self.peer = peer
         self.name = name
@@ -440,6 +444,7 @@ class _NewEnter(FromPeer):
         self.groups = groups
         self.admitted = admitted
         self.paired_for = paired_for
+        self.protocol = protocol
         self.__class__ = Enter  # type: ignore[assignment]
 
 
@@ -456,7 +461,7 @@ class _NewJoin(FromPeer):
 
 
 #: Creates an Enter event faster than the class itself.
-new_enter: Callable[[PeerId, str, str, Mapping[str, str], frozenset[str], bool, frozenset[str]], Enter] = _NewEnter  # type: ignore[assignment]
+new_enter: Callable[[PeerId, str, str, Mapping[str, str], frozenset[str], bool, frozenset[str], int], Enter] = _NewEnter  # type: ignore[assignment]
 #: Creates a Join event faster than the class itself.
 new_join: Callable[[PeerId, str, str], Join] = _NewJoin  # type: ignore[assignment]
 #: Creates a Whisper event faster than the class itself.

@@ -27,6 +27,7 @@ from zyre.engine.security.signing import signing_key_of
 from zyre.security.grants import PAIRED, Grant
 from zyre.security.own_computers import Voucher
 from zyre.services.trust import pairing_advice
+from zyre.version import PROTOCOL
 
 needs_root = pytest.mark.skipif(not hasattr(os, "geteuid") or os.geteuid() != 0, reason="only root can give files away")
 
@@ -298,7 +299,8 @@ def test_without_a_writable_home_only_this_process_has_the_key(tmp_path, monkeyp
     monkeypatch.setenv("ZYRE_PAIRINGS", str(tmp_path / "file/folder"))
     pairings = shared_pairings()
     assert (pairings is shared_pairings(), len(pairings.grants), "ZYRE_PAIRINGS" in pairings.problem) == (True, 1, True)
-    assert "ZYRE_PAIRINGS" in pairing_advice([zyre.Peer(zyre.PeerId("A" * 32), "server", "", {}, frozenset(), "")])
+    server = zyre.Peer(zyre.PeerId("A" * 32), "server", "", {}, frozenset(), "", protocol=PROTOCOL)
+    assert "ZYRE_PAIRINGS" in pairing_advice([server])
     with pytest.raises(zyre.StoreError, match="no key can be kept"):
         pairings.set_private(True)
 

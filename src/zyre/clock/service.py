@@ -25,7 +25,6 @@ from zyre.engine.receiving.event_queue import EventQueue
 from zyre.engine.receiving.held_events import HeldEvents
 from zyre.errors import BarrierBroken, InvalidConfig, NodeStopped, RecvTimeout, UsageError
 from zyre.identity import PeerId
-from zyre.peer_versions import upgrade_advice
 from zyre.services.feed import Feed
 from zyre.services.group_admission import is_admitted
 from zyre.services.group_limit import GroupLimit
@@ -34,7 +33,7 @@ from zyre.services.meeting.pairing_hint import PairingHint, is_unpaired
 from zyre.services.runner import Runner
 from zyre.services.runtime import ServiceNode, runtime_of, service_of
 from zyre.services.tree.uses import uses_of
-from zyre.services.trust import open_item, pairing_advice, require_flag
+from zyre.services.trust import advice_on_members, open_item, require_flag
 from zyre.support.deadline import deadline_of, seconds_until
 from zyre.valid_names import check_group, check_text
 from zyre.waiting.parkers import NewParker, blocking, run
@@ -422,8 +421,7 @@ class Clock:
         if len(wait.arrivals) >= wait.size:  # all nodes have arrived, but one gave up before it knew of all arrivals
             missing = ()
         nodes = self._host.roster.nodes.in_group(key[0])
-        pairing = pairing_advice(peer for peer in nodes if not self._may_wait(peer, key))
-        advice = upgrade_advice(nodes) + (pairing and f"; {pairing}")
+        advice = advice_on_members(nodes, (peer for peer in nodes if not self._may_wait(peer, key)))
         error = BarrierBroken(*key, len(wait.arrivals), wait.size, missing, advice)
         if len(wait.arrivals) + len(missing) < wait.size:  # a node is not in the group, or not in the cluster
             add_refusal(error, self._host.statistics().violations)

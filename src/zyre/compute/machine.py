@@ -44,7 +44,7 @@ from zyre.errors import CallError, NetworkError, NodeStopped
 from zyre.events import Exit, NetworkChanged, Refused, Updated
 from zyre.identity import PeerId
 from zyre.node import Node
-from zyre.peer_versions import speaks_other_protocol, upgrade_notice
+from zyre.peer_versions import speaks_other_protocol
 from zyre.requests.values import Request
 from zyre.roster import Roster
 from zyre.services.runtime import runtime_of
@@ -557,7 +557,7 @@ class Machine:
         machine reports the members that are not paired or have another protocol, because these get no tasks from us.
         """
         reasons: dict[object, tuple[str, str]] = {
-            peer.uuid: (peer.name, upgrade_notice([peer]) or pairing_advice([peer]))
+            peer.uuid: (peer.name, pairing_advice([peer]))
             for peer in peers
             if speaks_other_protocol(peer) or not self._trust.admits(peer)
         }

@@ -5,7 +5,6 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from zyre.errors import InvalidPeer, UsageError
-from zyre.peer_versions import upgrade_advice
 from zyre.services.trust import pairing_advice
 
 if TYPE_CHECKING:
@@ -40,6 +39,6 @@ def choose_receivers(own_node: OwnNode, target: object, is_open: bool) -> tuple[
     if guest := next((peer for peer in named or everybody if not own_node.has_node(peer)), None):
         raise UsageError(f"{guest.name} is a guest without a node, such as a phone: share files on its page instead")
     if everybody and not named:
-        raise InvalidPeer(target, f"gets no files: {pairing_advice(everybody)}{upgrade_advice(everybody)}")
+        raise InvalidPeer(target, f"gets no files: {pairing_advice(everybody)}")
     # ``find`` raises the error for a name that no peer has, or that several have.
     return named if len(named) == 1 else [own_node.find(target)], ""

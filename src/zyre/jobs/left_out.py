@@ -13,6 +13,7 @@ from zyre.peer_versions import upgrade_advice
 from zyre.roster import Peer
 from zyre.services.knocking import knocking_of
 from zyre.services.runtime import Runtime
+from zyre.services.trust import remedy_for
 from zyre.support.refusal_log import RefusalLog
 
 __all__ = ["LeftOut"]
@@ -59,7 +60,7 @@ class LeftOut:
     def _warn(self, group: str, members: Collection[Peer]) -> None:
         for peer in members:
             if "services" in peer.extensions and not self._host.machine.trust.admits(peer, _KIND, group):
-                self._refusals.note(peer.name, peer.address, "the jobs and results")
+                self._refusals.note(peer.name, peer.address, "the jobs and results", remedy_for(peer))
         if advice := upgrade_advice(members):
             # Log later, because we may hold the node's lock, which a log handler may need.
             self._host.call_soon(partial(_log.warning, "not all members of %r take part in its jobs%s", group, advice))

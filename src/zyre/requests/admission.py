@@ -6,8 +6,7 @@ from collections.abc import Iterable
 from typing import Final
 
 from zyre.core.host import Host
-from zyre.engine.pairing.advice import pairing_advice
-from zyre.peer_versions import speaks_other_protocol, upgrade_advice
+from zyre.engine.pairing.advice import advice_on_members
 from zyre.roster import Peer
 
 __all__ = ["CLOSED", "advice_on", "choosable"]
@@ -29,5 +28,4 @@ def advice_on(host: Host, members: Iterable[Peer], name: str, is_open: bool) -> 
     """The end of an error: which members must be upgraded or paired. It is empty, or begins with a semicolon."""
     members = list(members)
     chosen = set(choosable(host, members, name, is_open))
-    pairing = pairing_advice(one for one in members if one not in chosen and not speaks_other_protocol(one))
-    return upgrade_advice(members) + (pairing and f"; {pairing}")
+    return advice_on_members(members, (one for one in members if one not in chosen))

@@ -26,6 +26,7 @@ from zyre.config import Limits
 from zyre.core.effects import ReportRefusal
 from zyre.core.host import Closed, Host, Parker, ThreadKilled, Waker, why_ended
 from zyre.core.messaging.outcome import Outcome
+from zyre.engine.pairing.advice import remedy_for
 from zyre.errors import DecodeError, ForkedNodeError, InvalidConfig, NodeStopped, NoSuchService, ServiceError, ZyreError
 from zyre.events import Enter, Event, Exit, Leave, ReliableWhisper, Shout, Whisper
 from zyre.identity import NamedPeer, PeerId
@@ -104,8 +105,6 @@ _MAX_RELIABLE_FRAMES: Final = 65535
 _STOPPING: Final = "is stopping"
 #: The ``kind`` of the ServiceError that a caller with another protocol gets.
 _OTHER_PROTOCOL: Final = "OtherProtocol"
-#: The text of the error for a caller that is not admitted. Only callers in other languages show it.
-_PAIRING_NEEDED: Final = "not paired; run `zyre pair` on both computers, or offer the service with open=True"
 _MAGIC_SIZE: Final = len(MAGIC)
 
 _log = logging.getLogger("zyre")
@@ -235,7 +234,7 @@ class Calls:
 
     def log_refusal(self, caller: Peer) -> None:
         """Log that a caller is not paired, once for each computer. Called with the node's lock held."""
-        self._refusal_log.note(caller.name, caller.address, "a request", is_guest=caller.via is not None)
+        self._refusal_log.note(caller.name, caller.address, "a request", remedy_for(caller))
 
     def find_caller(self, peer: PeerId) -> Peer | None:
         """A connected node or a guest. Unlike ``host.roster``, this can be used with the node's lock held."""
@@ -467,9 +466,11 @@ class Calls:
             return Fault(ask.id, Reason.RAISED, _OTHER_PROTOCOL, f"nothing was executed{upgrade_advice([caller])}")
         if peer == self.identity if caller is None else self.serves(caller, ask.service):
             return None
+        text = "not paired"  # only callers in other languages show it
         if caller is not None:
             self.log_refusal(caller)
-        return Fault(ask.id, Reason.UNKNOWN, NOT_PAIRED, _PAIRING_NEEDED)
+            text += f"; {remedy_for(caller)}"
+        return Fault(ask.id, Reason.UNKNOWN, NOT_PAIRED, text)
 
     def _admit(self, job: Job) -> Job | Fault:
         """Accept a newly queued request, wake a worker thread if it needs one, and return ``job``.

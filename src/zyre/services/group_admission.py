@@ -4,9 +4,8 @@ from __future__ import annotations
 
 from zyre.core.elections.voters import is_voter, lease_item
 from zyre.core.host import Host
-from zyre.peer_versions import upgrade_advice
 from zyre.roster import Peer
-from zyre.services.trust import open_item, pairing_advice, require_flag
+from zyre.services.trust import advice_on_members, open_item, require_flag
 
 __all__ = ["advice_for", "is_admitted", "open_if_asked"]
 
@@ -31,5 +30,4 @@ def is_admitted(host: Host, peer: Peer, group: str, lease: str | None = None) ->
 def advice_for(host: Host, group: str, lease: str | None = None) -> str:
     """The end of an error: which members must be upgraded or paired. It is empty, or begins with a semicolon."""
     members = host.roster.nodes.in_group(group)
-    pairing = pairing_advice(peer for peer in members if not is_admitted(host, peer, group, lease))
-    return upgrade_advice(members) + (pairing and f"; {pairing}")
+    return advice_on_members(members, (peer for peer in members if not is_admitted(host, peer, group, lease)))

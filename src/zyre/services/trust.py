@@ -8,14 +8,14 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from zyre.engine.pairing.advice import pairing_advice
+from zyre.engine.pairing.advice import advice_on_members, pairing_advice, remedy_for
 from zyre.errors import InvalidType
 
 if TYPE_CHECKING:
     from zyre.core.host import Host
     from zyre.identity import PeerId
 
-__all__ = ["admits", "open_item", "pairing_advice", "require_flag"]
+__all__ = ["admits", "advice_on_members", "open_item", "pairing_advice", "remedy_for", "require_flag"]
 
 
 def admits(host: Host, peer: PeerId, kind: str = "", name: str = "") -> bool:

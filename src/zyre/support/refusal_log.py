@@ -11,8 +11,6 @@ __all__ = ["RefusalLog", "computer_of"]
 
 #: Maximum number of computers that are named, so that a neighbour who changes addresses cannot fill the log.
 _MAX_COMPUTERS: Final = 256
-_FOR_NODES: Final = "run `zyre pair` on both computers"
-_FOR_GUESTS: Final = "pair its computer, give a device a key with `zyre keys device`, or use open=True"
 
 _log = logging.getLogger("zyre")
 
@@ -23,17 +21,17 @@ def computer_of(address: str) -> str:
 
 
 class RefusalLog:
-    """Logs one line for each refused computer. ``call_soon`` runs the logging, which must not happen under a node's
-    lock."""
+    """Logs one line for each refused computer and remedy. ``call_soon`` runs the logging, which must not happen under
+    a node's lock."""
 
     def __init__(self, call_soon: Callable[[Callable[[], object]], object] = lambda log: log()) -> None:
         self._call_soon = call_soon
-        self._computers: set[str] = set()
+        self._computers: set[tuple[str, str]] = set()
 
-    def note(self, name: str, address: str, what: str, *, is_guest: bool = False) -> None:
+    def note(self, name: str, address: str, what: str, remedy: str) -> None:
         """Record that the peer with this name and address was refused. ``what`` is, for example, "a request"."""
         computer = computer_of(address)
-        if computer not in self._computers and len(self._computers) < _MAX_COMPUTERS:
-            self._computers.add(computer)
+        if (computer, remedy) not in self._computers and len(self._computers) < _MAX_COMPUTERS:
+            self._computers.add((computer, remedy))
             text = "refused %s of %r at %s, which is not paired for it; to allow it, %s"
-            self._call_soon(partial(_log.warning, text, what, name, computer, _FOR_GUESTS if is_guest else _FOR_NODES))
+            self._call_soon(partial(_log.warning, text, what, name, computer, remedy))

@@ -8,6 +8,7 @@ from typing import Final
 
 from zyre.events import Collision, Enter, Event, Exit, Gap, Leader, Leaderless, NetworkChanged, Refused
 from zyre.identity import PeerId
+from zyre.services.trust import remedy_for
 from zyre.support.patterns import selects_group
 from zyre.support.refusal_log import RefusalLog
 from zyre.triggers.cluster import Cluster
@@ -51,7 +52,7 @@ class Strangers:
                 return True
             known = self._cluster.take(event)
         if self._rule.selects(event, known):
-            self._refusals.note(enter.name, enter.address, "an event", is_guest=enter.via is not None)
+            self._refusals.note(enter.name, enter.address, "an event", remedy_for(enter))
         return True
 
     def _admits(self, enter: Enter, event: Event) -> bool:

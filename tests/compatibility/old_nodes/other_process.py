@@ -10,6 +10,8 @@ from contextlib import contextmanager
 from pathlib import Path
 from textwrap import dedent
 
+import pytest
+
 import zyre
 from tests.support.patience import PATIENCE
 from tests.support.releases import released
@@ -26,6 +28,21 @@ NOTICES = {
 
 def environment_of_1_1():
     return {"PYTHONPATH": str(released(VERSION_1_1) / "src")}
+
+
+def why_no_file(node, receivers, path, other):
+    """Send a file, and return why the node "other" does not get it. A node of 1.1 has no key, so it is a stranger, and
+    ``send`` does not even choose it."""
+    if other.protocol == 1:
+        with pytest.raises(zyre.InvalidPeer) as raised:
+            node.files.send(receivers, path)
+        reason = str(raised.value)
+    else:
+        transfer = node.files.send(receivers, path)
+        assert (transfer.wait(PATIENCE), transfer.results) == (True, {"other": "refused"})
+        reason = transfer.reasons["other"]
+    assert "zyre pair" not in reason
+    return reason
 
 
 class OtherProcess:

@@ -8,6 +8,7 @@ import pytest
 
 import zyre
 import zyre.bridge
+from tests.compatibility.old_nodes.other_process import why_no_file
 from tests.support.nodes import expect, until, unused_port
 from tests.support.patience import PATIENCE
 
@@ -81,9 +82,7 @@ def test_the_other_node_runs_nothing_for_a_far_node(bridged, other, tmp_path):
         with pytest.raises(zyre.CallError, match=re.escape(other.notice)):
             call()
     (tmp_path / "film").write_text("film")
-    transfer = bridged.files.send("other", tmp_path / "film")
-    assert transfer.wait(PATIENCE)
-    assert other.notice in transfer.reasons["other"]
+    assert why_no_file(bridged, "other", tmp_path / "film", other).endswith(other.notice)
     bridged.shout("LAB", "the end")
     other.run("until(lambda: any(frames[-1].endswith(b'the end') for frames in received))")
     assert not other.get("[frame for frames in received for frame in frames if frame[:4] in (b'ZYC\\1', b'ZYS\\1')]")

@@ -6,6 +6,7 @@ import pytest
 
 import zyre
 import zyre.recording
+from tests.compatibility.old_nodes.other_process import why_no_file
 from tests.support.nodes import until
 from tests.support.patience import PATIENCE
 
@@ -39,8 +40,9 @@ PROVIDER = """
 @pytest.mark.parametrize("program", [PROVIDER], ids=["provider"])
 @pytest.mark.parametrize("call", CALLS)
 def test_a_call_fails(call, new, other):
-    with pytest.raises(zyre.ZyreError, match=re.escape(other.notice)):
+    with pytest.raises(zyre.ZyreError, match=re.escape(other.notice)) as raised:
         CALLS[call](new)
+    assert (str(raised.value).count(other.notice), "zyre pair" in str(raised.value)) == (1, False)
     assert other.get("len(ran)") == 0
 
 
@@ -64,7 +66,8 @@ def test_the_other_node_learns_why_its_request_is_refused(new, other):
 def test_a_file_is_refused(receivers, new, other, tmp_path):
     other.run(f"node.files.receive({str(tmp_path / 'inbox')!r}, accept='always')")
     (tmp_path / "film").write_text("film")
-    transfer = new.files.send(receivers, tmp_path / "film")
+    assert why_no_file(new, receivers, tmp_path / "film", other).endswith(other.notice)
+    transfer = new.files.send(receivers, tmp_path / "film", open=True)
     assert transfer.wait(PATIENCE)
     assert transfer.results == {"other": "refused"}
     assert other.notice in transfer.reasons["other"]

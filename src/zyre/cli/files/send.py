@@ -21,6 +21,7 @@ from zyre.cli.common.waiting import discover_members, wait_for
 from zyre.cli.files.paths import existing
 from zyre.core.host import wait_for_discovery
 from zyre.files.values import RECEIVES_NO_FILES
+from zyre.peer_versions import speaks_other_protocol
 from zyre.services.runtime import runtime_of
 from zyre.services.trust import pairing_advice
 from zyre.support.system.command_lines import quote
@@ -104,8 +105,9 @@ def _choose(node: zyre.Node, target: str, timeout: float, *, can_ask: bool) -> z
         if (receiver := wait_for(node, find, _PAIRED_PEER_TIMEOUT)) is not None:
             return receiver
         if (stranger := find_only_peer(node, target)) is not None:
+            question = f"{stranger.name} at {stranger.address} is not paired with this computer. Send anyway?"
             with suppress(click.Abort):  # standard input has ended
-                if confirm(f"{stranger.name} at {stranger.address} is not paired with this computer. Send anyway?"):
+                if not speaks_other_protocol(stranger) and confirm(question):
                     return stranger
             raise NoResult(f"nothing was sent: {pairing_advice([stranger])}")
     elif not can_ask and (receiver := wait_for(node, find, timeout)) is not None:

@@ -281,9 +281,9 @@ class GuestTable(Component):
         self._bridges.clear()
         self._directory.changed = True
         if former is None:
-            rights = record.paired or self._trust.is_open, record.paired_for
+            status = record.paired or self._trust.is_open, record.paired_for, other_protocol(record.headers)[0]
             self._events.append(
-                new_enter(record.peer, record.name, record.address, record.headers, record.groups, *rights)
+                new_enter(record.peer, record.name, record.address, record.headers, record.groups, *status)
             )
             self._events += (Join(record.peer, record.name, group) for group in sorted(record.groups))
         else:

@@ -1,24 +1,66 @@
-"""The sentence with which every error and command names the computers that must be paired."""
+"""The sentence with which every error and command names the peers that are refused, and says how to admit them.
+
+``zyre pair`` helps only between nodes of this version in one site. Each other kind of peer has its own remedy.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Iterable
+from typing import TYPE_CHECKING, Final
 
-from zyre.roster import Peer
+from zyre.peer_versions import speaks_other_protocol, upgrade_notice
 from zyre.support.refusal_log import computer_of
+from zyre.version import PROTOCOL
+from zyre.wire.guests import BROKER, NO_NODE_HEADER, ROUTE_HEADER
 
-__all__ = ["pairing_advice"]
+if TYPE_CHECKING:
+    from zyre.events import Enter
+    from zyre.roster import Peer
+
+__all__ = ["advice_on_members", "pairing_advice", "remedy_for"]
+
+_FOR_NODES: Final = "run `zyre pair` on both computers"
+_FOR_OTHER_PROTOCOLS: Final = "upgrade zyre on both computers"
+_FOR_PLAIN_PEERS: Final = "use open=True or --open, because a peer that speaks plain ZRE cannot pair"
+_FOR_GUESTS: Final = "give a device a key with `zyre keys device`, pair the computer of its gateway, or use open=True"
+_FOR_FAR_NODES: Final = "pair the computer of each bridge with the others in its site, or use open=True"
+_FOR_BROKERS: Final = "start the bridge to the broker with --open, if you trust all of the broker's clients"
+
+
+def remedy_for(peer: Peer | Enter) -> str:
+    """What the user must do so that a refused peer is admitted."""
+    if peer.protocol not in (0, PROTOCOL):
+        return _FOR_OTHER_PROTOCOLS
+    if peer.via is None:
+        return _FOR_NODES if peer.protocol else _FOR_PLAIN_PEERS
+    if peer.headers.get(NO_NODE_HEADER) == BROKER:
+        return _FOR_BROKERS
+    return _FOR_FAR_NODES if ROUTE_HEADER in peer.headers and NO_NODE_HEADER not in peer.headers else _FOR_GUESTS
 
 
 def pairing_advice(peers: Iterable[Peer]) -> str:
     """Say why these peers are refused, and what to do about it. Empty without peers."""
-    names = sorted(set(map(_label, peers)))
-    if not names:
-        return ""
-    listed = ", ".join(names[:3]) + (f" and {len(names) - 3} more" if len(names) > 3 else "")
-    from zyre.engine.pairing.pairings import known_problem  # only here, because it loads libzmq
+    by_remedy: dict[str, list[Peer]] = {}
+    for peer in peers:
+        by_remedy.setdefault(remedy_for(peer), []).append(peer)
+    notice = upgrade_notice(by_remedy.pop(_FOR_OTHER_PROTOCOLS, ()))
+    return "; ".join(filter(None, (notice, *(_sentence(by_remedy[remedy], remedy) for remedy in sorted(by_remedy)))))
 
-    remedy = known_problem() or "run `zyre pair` on both"
+
+def advice_on_members(members: Iterable[Peer], refused: Iterable[Peer]) -> str:
+    """The end of an error: which ``members`` must be upgraded, and how to admit the ``refused`` ones. It is empty, or
+    begins with a semicolon."""
+    advice = pairing_advice(dict.fromkeys((*filter(speaks_other_protocol, members), *refused)))
+    return advice and f"; {advice}"
+
+
+def _sentence(peers: Iterable[Peer], remedy: str) -> str:
+    names = sorted(set(map(_label, peers)))
+    listed = ", ".join(names[:3]) + (f" and {len(names) - 3} more" if len(names) > 3 else "")
+    if remedy == _FOR_NODES:
+        from zyre.engine.pairing.pairings import known_problem  # only here, because it loads libzmq
+
+        remedy = known_problem() or "run `zyre pair` on both"
     return f"{listed} {'is' if len(names) == 1 else 'are'} here but not paired; {remedy}"
 
 
