@@ -31,7 +31,8 @@ DEVICE = """
 
 def take_over(folder: Path, failure: str, is_secured: bool) -> float:
     """Let the host of a device fail, and return the seconds until the device works again."""
-    settings = ("env", f"ZYRE_DEVICE_STORE={folder}", *[f"ZYRE_SECRET={secrets.token_hex()}"] * is_secured)
+    security = f"ZYRE_SECRET={secrets.token_hex()}" if is_secured else "ZYRE_OPEN=1"
+    settings = ("env", f"ZYRE_DEVICE_STORE={folder}", security)
     with new_lab() as lab, ExitStack() as running:
         first, second, board = (lab.host(name, "lan") for name in ("first", "second", "board"))
         board.run("ip", "route", "add", "default", "dev", "eth0")
