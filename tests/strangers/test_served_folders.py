@@ -124,3 +124,34 @@ def test_a_phone_needs_only_the_link(own, tmp_path, browser):  # noqa: F811
         phone.says("sub/")
         phone.go(handouts.url.replace("#", "sub/plan.txt#"))
         phone.says("Monday")
+
+
+@pytest.mark.parametrize("first_page", [{}, {"index.html": "<title>Club</title>"}, {"index.html": APP}])
+def test_a_missing_file_gets_the_same_answer_as_a_locked_one(own, tmp_path, first_page, caplog):
+    write(tmp_path, first_page | dict.fromkeys(["plan.txt", "sub/plan.txt", "plan.html"], "private"))
+    with serve(own("host"), tmp_path, port=0) as site, client_of(site) as client:
+        for name in ("{}.txt", "sub/{}.txt", "{}.txt/", "{}.html", "{}.html?zyre-module=0.code.js"):
+            for headers in ({"Referer": site.url}, HTML, HTML | {"X-Forwarded-For": "127.0.0.2"}):
+                for method in ("GET", "HEAD", "PUT"):
+                    locked, missing = (client.request(method, name.format(x), headers=headers) for x in ("plan", "no"))
+                    assert (locked.status_code, locked.text.replace("plan", "no")) == (
+                        missing.status_code,
+                        missing.text,
+                    )
+        unlock(client, site)
+        assert client.get("no.txt").status_code == 404
+    assert "'no.txt' needs the link" not in caplog.text
+
+
+def test_a_missing_file_that_the_page_names_is_reported_as_missing(own, folder):
+    (folder / "js/main.js").unlink()
+    with serve(own("host"), folder, port=0) as site, client_of(site) as client:
+        assert client.get("js/main.js").status_code == 404
+
+
+def test_the_numbered_chunks_beside_a_bundle_of_webpack_are_public(own, tmp_path):
+    bundle = {"index.html": '<script defer src="main.js"></script>', "main.js": 'self.webpackChunkgame; id + ".js"'}
+    answers = {"17.js": 200, "17.css": 200, "17.js.map": 403, "grades.csv": 403, "drafts/a.js": 403}
+    write(tmp_path, bundle | dict.fromkeys(answers, ""))
+    with serve(own("host"), tmp_path, port=0) as site, client_of(site) as client:
+        assert {name: client.get(name).status_code for name in answers} == answers

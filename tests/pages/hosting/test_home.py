@@ -16,7 +16,7 @@ from tests.cli.command import run
 from tests.pages.host import below, opens
 from tests.support.nodes import until
 from tests.support.patience import PATIENCE
-from tests.web.http_client import LOCAL
+from tests.web.http_client import LOCAL, unlock
 from zyre.cli import READY_PAGES, cli
 from zyre.web.pages.home.tiles import HEADINGS
 
@@ -124,6 +124,7 @@ def test_calls_check_the_guest_and_the_arguments(web, guest, tmp_path):
     for body in (*wrong, '{"number":1,"note":NaN}', '{"number":1,"guest":1}', "[" * 100_000):
         assert mia.http.post(mia.address("add"), content=body).status_code == 400, body[:40]
     assert mia.http.post(mia.address("add").replace(mia.uuid, "0" * 32), json={"number": 1}).status_code == 403
+    unlock(mia.http, f"{mia.base}#{host.url.partition('#')[2]}")
     assert [mia.post("missing").status_code, mia.http.get(f"{mia.base}program.py").status_code] == [404, 404]
     assert httpx.get(mia.base.rstrip("/"), follow_redirects=True, **LOCAL).status_code == 200
     assert host.stop() == ""

@@ -12,7 +12,7 @@ from tests.pages.languages.sentences import VALUE, all_sentences
 from tests.pages.languages.test_catalogues import FOLDERS, FORMS, PLACEHOLDER, SHARED, english_of, read
 from tests.pages.languages.test_mechanism import PROGRAM, folder, join, site  # noqa: F401, fixtures
 from tests.web.conftest import node  # noqa: F401, a fixture
-from tests.web.http_client import LOCAL
+from tests.web.http_client import LOCAL, unlock
 from zyre.web.files.client_folder import CLIENT
 from zyre.web.files.refusal_pages import recognize
 from zyre.web.site.app import PAGES
@@ -137,7 +137,9 @@ def test_a_refusal_that_a_browser_shows_as_a_page_is_translated(site):  # noqa: 
     url = site.url.partition("#")[0]
 
     def visit(language, path="missing.jpg", **headers):
-        return httpx.get(url + path, headers={**BROWSER, "Accept-Language": language, **headers}, **LOCAL)
+        with httpx.Client(**LOCAL) as client:
+            unlock(client, site)
+            return client.get(url + path, headers={**BROWSER, "Accept-Language": language, **headers})
 
     for language in set(FORMS) - {"en"}:
         answer = visit(language)

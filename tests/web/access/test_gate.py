@@ -15,7 +15,7 @@ from websockets.sync.client import connect
 from tests.pages.host import Guest, opens
 from tests.support.nodes import until
 from tests.support.patience import PATIENCE
-from tests.web.http_client import LOCAL
+from tests.web.http_client import LOCAL, unlock
 from zyre.cli import READY_PAGES
 from zyre.cli.start.web.run import _start_programs
 from zyre.web import serve
@@ -221,9 +221,8 @@ def test_shared_files_need_the_link_also_in_the_folder_of_the_pages(node, tmp_pa
     for name in ("index.html", "logo.png", "private.jpg"):
         (tmp_path / name).write_text('<img src="logo.png">')
     with serve(node, tmp_path, files=tmp_path) as site, Guest(site.url) as mia:
-        assert [mia.http.get(mia.base + name).status_code for name in ("", "logo.png", "private.jpg")] == [
-            200,
-            200,
-            404,
-        ]
+        names = ("", "logo.png", "private.jpg")
+        assert [mia.http.get(mia.base + name).status_code for name in names] == [200, 200, 403]
+        unlock(mia.http, site)
+        assert mia.http.get(f"{mia.base}private.jpg").status_code == 404
         assert mia.file("private.jpg").status_code == 200

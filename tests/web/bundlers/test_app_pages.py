@@ -5,7 +5,7 @@ import shutil
 import httpx
 import pytest
 
-from tests.web.http_client import LOCAL
+from tests.web.http_client import LOCAL, unlock
 from tests.web.page_client import welcome
 from zyre.web import serve
 from zyre.web.files.app_pages import app_groups
@@ -23,7 +23,9 @@ def build(folder, mark='<meta name="zyre" content="QUIZ,CHAT" data-base="/quiz/"
 
 
 def get(site, path, accept="text/html"):
-    return httpx.get(f"http://127.0.0.1:{site.port}{path}", headers={"Accept": accept}, **LOCAL)
+    with httpx.Client(**LOCAL) as client:
+        unlock(client, site)
+        return client.get(f"http://127.0.0.1:{site.port}{path}", headers={"Accept": accept})
 
 
 @pytest.mark.parametrize(

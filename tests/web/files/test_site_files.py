@@ -100,10 +100,11 @@ def test_links_do_not_lead_to_private_files(get, tmp_path, tmp_path_factory):
 def test_a_shared_folder_within_the_site_is_only_for_guests(node, tmp_path):
     write(tmp_path, "index.html")
     write(tmp_path, "inbox/photo.html")
-    with serve(node, tmp_path, files=tmp_path / "inbox") as site:
-        url = f"http://127.0.0.1:{site.port}/"
-        assert httpx.get(url, **LOCAL).status_code == 200
-        assert httpx.get(f"{url}inbox/photo.html", **LOCAL).status_code == 404
+    with serve(node, tmp_path, files=tmp_path / "inbox") as site, httpx.Client(**LOCAL) as client:
+        url = site.url.partition("#")[0]
+        assert [client.get(url + name).status_code for name in ("", "inbox/photo.html")] == [200, 403]
+        unlock(client, site)
+        assert client.get(f"{url}inbox/photo.html").status_code == 404
 
 
 @pytest.mark.parametrize("name", ["x" * 5000, "%00", "%ff", "..%2f..%2fetc%2fpasswd", "%2e%2e/outside.txt"])

@@ -80,19 +80,18 @@ class FolderLock:
         folder = self._sources.folder
         return str(path) in _ICONS or self._sources.names(folder / "index.html", folder / path, base)
 
-    def refusal(self, path: Path, depth: int, scope: Scope) -> Response:
+    def refusal(self, depth: int, scope: Scope) -> Response:
         """Return the answer to a request without the cookie. Its address lies ``depth`` folders below the site. Reads
         the disk."""
         if not wants_page(Headers(scope=scope)):
-            self._warn(path, scope)
             return refused(403, "link-needed", "This address needs a link.")
         language, text = shared_text(Request(scope), "refusal-other-page")
         page = html(_UNLOCKING, language=language, text=text, root="../" * depth or "./")
         return HTMLResponse(page, 403, {"Cache-Control": "no-store"})
 
-    def _warn(self, path: Path, scope: Scope) -> None:
+    def warn(self, path: Path, scope: Scope) -> None:
         """Tell the developer why a part of the page is missing, because phones show no console."""
-        is_from_page = "referer" in Headers(scope=scope)
+        is_from_page = "referer" in Headers(scope=scope) and not wants_page(Headers(scope=scope))
         if is_from_page and path not in self._refused and len(self._refused) < _MAX_WARNINGS:
             self._refused.add(path)
             remedy = "load it after join(), or serve the folder to everyone with --open"

@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Final
 
 from starlette.datastructures import Headers
+from starlette.exceptions import HTTPException
 from starlette.requests import Request
 from starlette.responses import HTMLResponse, Response
 from starlette.types import Scope
@@ -20,6 +21,7 @@ from zyre.web.files.module_scripts import MODULE_QUERY
 from zyre.web.files.private_files import has_private_name
 from zyre.web.files.site_files import SiteFiles
 from zyre.web.http.media_types import content_type
+from zyre.web.http.proxy import arrival_of
 from zyre.web.http.refusals import refused
 
 __all__ = ["FolderPages"]
@@ -51,10 +53,15 @@ class FolderPages(SiteFiles):
         """Accept a missing folder: a bundler may delete it for a moment."""
 
     async def _uncompressed(self, path: str, scope: Scope) -> Response:
-        may_be_page = scope["method"] in ("GET", "HEAD") and MODULE_QUERY not in Request(scope).query_params
+        if scope["method"] not in ("GET", "HEAD"):
+            raise HTTPException(405)
+        may_be_page = MODULE_QUERY not in Request(scope).query_params
         lock = None if self._lock is None or self._lock.admits(scope) else self._lock
         found = await asyncio.to_thread(self._resolve, Path(path), scope, lock) if may_be_page else path
         if isinstance(found, Response):
+            if self._lock is not None and lock is None:
+                # A new build may have changed the link's groups. The gate would refuse a request with the old ones.
+                self._lock.admits(scope)
             return found
         if lock is not None and (refusal := await asyncio.to_thread(self._refusal, lock, Path(found), path, scope)):
             return refusal
@@ -64,21 +71,26 @@ class FolderPages(SiteFiles):
         return response
 
     def _refusal(self, lock: FolderLock, path: Path, asked: str | Path, scope: Scope) -> Response | None:
-        """Return the refusal for a request without the link, or None if the file is public or missing. A folder stands
-        for its index.html, or for its list."""
+        """Return the refusal for a request without the link, or None if its path is public. A folder stands for its
+        index.html, or for its list. A missing file is refused, too, so that nobody can confirm a guessed name."""
+        is_folder = self._is_folder(path)
+        file = path / _INDEX if is_folder else path
+        exists = bool(self.real_path(file))
+        if (exists or not is_folder) and lock.is_public(file, self._mark.base if self._mark else ()):
+            return None
+        arrival, depth = arrival_of(scope), _depth(Path(asked), scope)
+        if arrival.seems_proxied and depth and self._mark is None and not self._is_folder(Path(*path.parts[:1])):
+            raise HTTPException(404)  # a proxy may have left its prefix in the path; the answer then says so
+        if exists:
+            lock.warn(path, scope)
+        return lock.refusal(depth, scope)
+
+    def _is_folder(self, path: Path) -> bool:
         try:
             found, about = self.lookup_path(str(path))
         except OSError, ValueError:  # a name that no file can have
-            return None
-        if about is None:
-            return None
-        file = path / _INDEX if os.path.isdir(found) else path
-        if self.real_path(file):
-            if lock.is_public(file, self._mark.base if self._mark else ()):
-                return None
-        elif os.path.exists(os.path.join(self._folder, _INDEX)):  # such a site has no lists
-            return None
-        return lock.refusal(path, _depth(Path(asked), scope), scope)
+            return False
+        return about is not None and os.path.isdir(found)
 
     def _resolve(self, asked: Path, scope: Scope, lock: FolderLock | None) -> Response | str:
         """Return the page of an app, or the path of the file to serve. ``lock`` is given for a request without the
@@ -88,6 +100,8 @@ class FolderPages(SiteFiles):
             path = path.relative_to(base)
         if has_private_name(path) or (path.name != _INDEX and self.real_path(path)) or not _wants_page(path, scope):
             return str(path)
+        if lock is not None and path.suffix and path.name != _INDEX:
+            return str(path)  # the app's page would reveal that no file has this name
         for folder in (path, *path.parents)[-_MAX_FOLDER_DEPTH:]:
             if page := self.real_path(folder / _INDEX):
                 answer = self._app_page(Path(page), folder, _depth(asked, scope), scope)

@@ -31,6 +31,9 @@ _MANIFESTS: Final = (".webmanifest", "manifest.json")
 #: Endings of the files that a page may load by computed names before it joins, from a folder that it names. Import maps
 #: and the chunks of webpack work so.
 _CHUNK_TYPES: Final = (".js", ".mjs", ".css", ".wasm")
+#: A bundle of webpack or Rspack has this variable if it loads chunks. By default they lie beside it, and it computes
+#: their names from numbers.
+_CHUNK_LOADER: Final = re.compile(r"webpackChunk|rspackChunk")
 #: Maximum number of pages, scripts and styles that are searched for one page, and of bytes that are read from each.
 _MAX_SOURCE_FILES: Final = 500
 _MAX_SOURCE_BYTES: Final = 16 << 20
@@ -56,6 +59,7 @@ class _Source(NamedTuple):
     digest: bytes
     text: str
     names: tuple[str, ...]
+    loads_chunks: bool
 
 
 def text_encoding(data: bytes) -> str:
@@ -100,7 +104,8 @@ class Sources:
             names.add(f"{unquote(unescape(link))}/index.html" if link else folder)
         if len(self._cache) >= 2 * _MAX_SOURCE_FILES:
             self._cache.clear()
-        source = self._cache[path] = _Source(state, blake2b(data, digest_size=8).digest(), text, tuple(sorted(names)))
+        digest, loads_chunks = blake2b(data, digest_size=8).digest(), bool(_CHUNK_LOADER.search(text))
+        source = self._cache[path] = _Source(state, digest, text, tuple(sorted(names)), loads_chunks)
         return source
 
     def _walk(
@@ -128,8 +133,12 @@ class Sources:
     def names(self, page: Path, path: Path, built_for: tuple[str, ...] = ()) -> bool:
         """Whether a page refers to the file ``path``, directly or through other pages, scripts and styles."""
         found = self._walk(page, (*CODE_TYPES, *_MANIFESTS), built_for)
-        is_chunk = path.suffix.lower() in _CHUNK_TYPES
-        return path in found or (is_chunk and any(one in found for one in path.parents if one != self.folder))
+        if path in found or path.suffix.lower() not in _CHUNK_TYPES:
+            return path in found
+        is_in_named_folder = any(one in found for one in path.parents if one != self.folder)
+        return is_in_named_folder or any(
+            source is not None and source.loads_chunks and one.parent == path.parent for one, source in found.items()
+        )
 
     def version(self, page: Path) -> str:
         """Return a text that changes with a page, its scripts and its styles. It is empty if the page is missing."""
