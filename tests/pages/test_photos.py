@@ -146,3 +146,14 @@ def test_hearts_count_across_two_computers(web, browser, tmp_path):
     until((tmp_path / "south" / "late.jpg").exists)
     south.stop()
     assert Path(south.record("saved")["path"]).read_text("utf-8-sig").split() == ["picture,hearts", "goal.jpg,2"]
+
+
+@pytest.mark.slow
+def test_a_shout_to_a_page_without_guests_causes_no_warning(web, tmp_path):
+    """The page of photos announces each new picture, also when all phones have left."""
+    (folder := tmp_path / "bell").mkdir()
+    (folder / "index.html").write_text("<title>Bell</title>")
+    (folder / "program.py").write_text(
+        "def start(page):\n    page.on_end(lambda: page.node.shout(page.group, 'bye'))\n"
+    )
+    assert "no other node" not in web("--add", folder, "--only", "none").stop()

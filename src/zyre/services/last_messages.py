@@ -55,8 +55,8 @@ class LastMessages:
         """A group without members to which a new node has sent by other means than a shout; see ``before_sending``.
         None once no warning can be needed any more."""
         self.kept_groups: set[str] = set()
-        """The groups in which messages are retained for members that join later, so that sending without receivers
-        needs no warning."""
+        """The groups in which sending without receivers needs no warning: those of pages, and those that retain
+        messages for members that join later."""
         self.topics: Container[str] = ()
         """The groups to which the program has sent with ``publish``. A warning about them speaks of subscribers instead
         of members."""

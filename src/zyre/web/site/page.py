@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any, Literal, NamedTuple
 from zyre.errors import ZyreError
 from zyre.events import Event
 from zyre.node.node import Node
+from zyre.services.runtime import runtime_of
 from zyre.support.deadline import require_seconds
 from zyre.support.folders.left_out import LeftOut
 from zyre.support.system.definitions import Definition
@@ -146,6 +147,7 @@ class Page:
     @group.setter
     def group(self, group: str) -> None:
         keep_from_strangers(self.node, group)
+        runtime_of(self.node).last_messages.kept_groups.add(group)  # a page often has no guests, which needs no warning
         self._group = group
 
     @cached_property
