@@ -93,3 +93,14 @@ def test_a_notice_neither_covers_the_header_nor_moves_the_page(browser, url):
     assert page.run(BOX.format(".notice"))["bottom"] <= page.run(BOX.format("label"))["top"]
     page.run("document.body.style.height = '300vh', scrollTo(0, 300)")
     page.until(f"{BOX.format('.notice')}.top === 0")
+
+
+def test_a_page_with_a_wrong_link_says_so_instead_of_asking_for_a_name(browser, port, tmp_path):
+    (tmp_path / "lunch.html").write_text(FORM.replace("{ asks: false }", ""))
+    with Host(tmp_path / "lunch.html", port=port) as host:
+        for link in (host.url.partition("#")[0], f"{host.url}x"):
+            page = browser.open(link)
+            page.says("This link is not valid")
+            assert "Your name" not in page.text()
+        page.run(f"location.href = {host.url!r}")
+        page.says("Your name")

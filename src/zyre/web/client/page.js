@@ -82,7 +82,17 @@ const linkHash = () => pageKeys()[0].replace(/^./, "#$&"); // as before a router
 const isOpen = globalThis.document && location.protocol === "http:";
 const OPEN = "This page is not encrypted: others in this Wi-Fi can read along.";
 
-const askName = () =>
+/** Whether the site says that it knows none of the page's keys. */
+const isLinkInvalid = async () => {
+  for (const key of pageKeys()) {
+    const answer = await fetch(new URL("zyre.qr?only-key", siteUrl()), { method: "POST", body: `#${key}` });
+    if (!answer.headers.get("Zyre-Refusal")?.includes('"link-invalid"')) return false;
+  }
+  return true;
+};
+
+/** With `checksLink`, the question goes away if the link is not valid, so that `join` can say so at once. */
+const askName = (checksLink) =>
   new Promise((resolve) => {
     const input = make("input", { id: "name", dir: "auto", value: remembered("zyre-name"), maxLength: 80, required: true, autocomplete: "nickname" });
     const form = make(
@@ -102,6 +112,7 @@ const askName = () =>
     };
     (find("main") ?? document.body).prepend(form);
     input.focus();
+    if (checksLink) isLinkInvalid().then((isInvalid) => isInvalid && (form.remove(), resolve("guest")), () => {});
   });
 
 const SILENCE = 5000; // ms; the clock of a connected page gets an answer every four seconds
@@ -207,7 +218,7 @@ export async function enter(given) {
   Object.assign(notice, ownLanguage());
   const isKnown = remembered("zyre-name") && remembered("zyre-entered") === linkHash();
   if (hidesKey) guardAddress(home, asks && !isKnown);
-  const name = isKnown ? remembered("zyre-name") : asks ? await askName() : "guest";
+  const name = isKnown ? remembered("zyre-name") : asks ? await askName(!options.url && options.key === undefined) : "guest";
   say(explain(CONNECTING));
   const timer = setTimeout(() => {
     if (!find("#zyre-problem")) say(explain(FAR));

@@ -33,12 +33,16 @@ class InviteDialog:
 
     async def answer(self, request: Request, host: str, wifi: Wifi | None, problem: str) -> Response:
         """Return a QR code for the page that has sent the request, with an address that phones can reach.
-        ``problem`` is shown below it."""
+        ``problem`` is shown below it. With the query ``only-key``, only check the link, and raise NotAdmitted if it is
+        not valid."""
         try:
             link = urlsplit((await request.body()).decode("utf-8", "replace")[:_MAX_LINK_CHARS])
         except ValueError:
             return PlainTextResponse("This is not the address of a page.\n", 400)
         entry, key = entry_of(request.scope), unquote(link.fragment)
+        if "only-key" in request.query_params:
+            entry.with_key(key)
+            return Response(status_code=204)
         entry.is_public = True  # without a valid link, the answer only repeats the request
         try:
             right = entry.with_key(key)
