@@ -4,6 +4,7 @@ These clients are built into firmware and bundles, so they stay as they are when
 """
 
 import re
+import shutil
 
 import pytest
 
@@ -14,6 +15,7 @@ from tests.devices.clients import puppets
 from tests.support.nodes import expect, meeting, until
 from tests.support.patience import PATIENCE
 from tests.support.releases import LAST, ROOT, released
+from tests.web.bundlers.project import Project
 from tests.web.phones import PAGE, open_phone, shows
 
 pytestmark = [pytest.mark.slow, pytest.mark.lan, pytest.mark.only_on_linux("cannot build the clients")]
@@ -67,8 +69,11 @@ def test_a_bundled_page_has_messages_functions_and_stores(browser, tmp_path):
         text = re.sub(r'"\./([\w-]+\.js)"', r'"./old-\1"', path.read_text("utf-8"))
         text = text.replace("import.meta.url", "import.meta.url.replace('/old-', '/')")
         (tmp_path / f"old-{path.name}").write_text(text, "utf-8")
-    (tmp_path / "index.html").write_text("<title>Empty</title>")
-    with meeting("desk", groups=["A"]) as node, zyre.web.serve(node, tmp_path, groups=["A"]) as site:
+    (tmp_path / "index.html").write_text('<title>Empty</title><script type="module" src="old-zyre.js"></script>')
+    with (
+        meeting("desk", groups=["A"]) as node,
+        zyre.web.serve(node, tmp_path, groups=["A"], functions=["double", "add"]) as site,
+    ):
         node.service("double", codec="json")(lambda request: 2 * request.json())
         node.function(name="add")(lambda a, b: a + b)
         page = browser.open(site.url)
@@ -82,6 +87,29 @@ def test_a_bundled_page_has_messages_functions_and_stores(browser, tmp_path):
         assert page.run("room.remote('add')(1, 2)") == 3
         use_topics(page, node)
         use_stores(page, node)
+
+
+CHUNKS = {
+    "index.html": '<title>Chunks</title><script type="module" src="src/early.js"></script>',
+    "src/early.js": 'import("./room.js");',
+    "src/room.js": """import { join } from "zyre";
+        join("LUNCH").then(async (room) => (await import("./late.js")).greet(room));""",
+    "src/late.js": 'export const greet = (room) => room.shout("hello");',
+}
+
+
+@pytest.mark.full
+def test_a_build_of_vite_loads_its_chunks_before_and_after_it_joins(browser, tmp_path):
+    """The release's module knows nothing of the cookie for a served folder."""
+    project = Project(tmp_path)
+    shutil.rmtree(package := project.folder / "node_modules/zyre")
+    shutil.copytree(RELEASE / "src/zyre/web/pages/shared", package)
+    project.write(CHUNKS)
+    project.build()
+    assert {"room", "late"} <= {path.name.partition("-")[0] for path in project.dist.glob("assets/*.js")}
+    with meeting("desk", groups=["LUNCH"]) as node, zyre.web.serve(node, project.dist) as site:
+        browser.open(site.url)
+        assert expect(node, zyre.Shout).text == "hello"
 
 
 def use_topics(page, node):
