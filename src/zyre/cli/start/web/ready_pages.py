@@ -268,7 +268,8 @@ def vote(site: SiteSettings, question: str, options: tuple[str, ...], out: Path 
 def chat(site: SiteSettings, group: str) -> None:
     """A chat for phones and programs.
 
-    'zyre listen CHAT' and 'zyre shout CHAT hello' take part.
+    'zyre listen CHAT' and 'zyre shout CHAT hello' take part. Strangers can hear and reach these commands, but not the
+    phones.
     """
     _run(site, {"chat": {"group": group}})
 
