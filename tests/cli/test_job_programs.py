@@ -137,7 +137,7 @@ class _Lines(Output):
 
 def test_results_are_printed_while_further_jobs_are_put(node):
     jobs, output = node.jobs("RENDER"), _Lines()
-    waiting = _Waiting(node, jobs, output, None, None)
+    waiting = _Waiting(node, jobs, output, None, None, has_store=False)
     waiting.put(("first",), 0, 1)
     jobs.get(PATIENCE).done("picture")
     waiting.put(("second",), 0, 1)
@@ -146,7 +146,7 @@ def test_results_are_printed_while_further_jobs_are_put(node):
 
 def test_a_lost_job_counts_as_failed_and_the_others_keep_their_order(node):
     jobs, output = node.jobs("RENDER"), _Lines()
-    waiting = _Waiting(node, jobs, output, None, None)
+    waiting = _Waiting(node, jobs, output, None, None, has_store=False)
     tickets = [jobs.put(text) for text in "abcdef"]
     for ticket in tickets:
         jobs.get(PATIENCE).done("picture")
@@ -159,8 +159,9 @@ def test_a_lost_job_counts_as_failed_and_the_others_keep_their_order(node):
 
 
 def test_the_time_limit_also_counts_while_there_is_no_room_for_jobs(node):
-    waiting = _Waiting(node, node.jobs("RENDER"), _Lines(), None, 0.001)
-    waiting._queue = SimpleNamespace(put=Mock(side_effect=zyre.WouldBlock("full")), group="RENDER")
+    waiting = _Waiting(node, node.jobs("RENDER"), _Lines(), None, 0.001, has_store=False)
+    full = Mock(side_effect=zyre.WouldBlock("full"))
+    waiting._queue = SimpleNamespace(put=full, group="RENDER", _group=waiting._queue._group)
     waiting._changes = Mock(get=Mock(side_effect=zyre.RecvTimeout(1.0)))
     with pytest.raises(NoResult, match="not ended in time"):
         waiting.put(("first",), 0, 1)
@@ -169,7 +170,7 @@ def test_the_time_limit_also_counts_while_there_is_no_room_for_jobs(node):
 def test_results_of_jobs_with_one_name_are_saved_after_an_interruption(node, tmp_path):
     """Both jobs are files of one name, from two folders. The second one ends first, so it gets the short name."""
     jobs, pattern = node.jobs("RENDER"), f"{tmp_path}/{{}}.png"
-    waiting = _Waiting(node, jobs, _Lines(), ResultFiles(pattern), None)
+    waiting = _Waiting(node, jobs, _Lines(), ResultFiles(pattern), None, has_store=False)
     for folder in ("first", "second"):
         waiting.put(("scene.blend", folder), 0, 1)
     first, second = jobs.get(PATIENCE), jobs.get(PATIENCE)
@@ -177,7 +178,7 @@ def test_results_of_jobs_with_one_name_are_saved_after_an_interruption(node, tmp
     while not waiting._output.results:
         waiting._next()
     first.done("first")
-    _Waiting(node, jobs, _Lines(), ResultFiles(pattern), None).save_missing()
+    _Waiting(node, jobs, _Lines(), ResultFiles(pattern), None, has_store=False).save_missing()
     assert sorted(path.read_text() for path in tmp_path.iterdir()) == ["first", "second"]
 
 

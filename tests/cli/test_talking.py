@@ -22,8 +22,8 @@ def test_peers_lists_all_nodes(make_node, place):
     ada = make_node("ada", "CHAT", headers={"role": "printer"})
     code, lines, _ = run("peers", "--wait", tolerance(1.5), *place)
     assert code == 0
-    assert lines[0].split() == ["name", "uuid", "address", "groups", "headers", "found", "by", "link"]
-    assert lines[2].split()[:5] == ["ada", ada.uuid.short, ada.endpoint, "CHAT", "role=printer"]
+    assert lines[0].split() == ["name", "uuid", "address", "paired", "groups", "headers", "found", "by", "link"]
+    assert lines[2].split()[:6] == ["ada", ada.uuid.short, ada.endpoint, "yes", "CHAT", "role=printer"]
 
 
 @pytest.mark.slow
@@ -45,6 +45,8 @@ def test_peers_as_json_by_group(make_node, place):
         "groups": ["CHAT"],
         "relay": None,
         "relay_name": None,
+        "paired": True,
+        "paired_for": [],
     }
 
 
