@@ -407,11 +407,17 @@ class RequestTimeout(CallError, Timeout, TimeoutError):
 class PeerGone(CallError):
     """``peer`` is not present, or left before it answered. It may have executed the request."""
 
-    def __init__(self, service: str, peer: object) -> None:
+    def __init__(self, service: str, peer: object, reason: str = "") -> None:
         super().__init__(service, peer)
+        self._reason = reason
+        """The reason of the peer's Exit event, if there was one."""
 
     def __str__(self) -> str:
-        return f"no answer to {self.service!r} from {self.peer}: it is not here, or left before it answered"
+        why = {
+            "replaced": "it was restarted, or a pairing has changed; `zyre peers` shows whether it is still paired",
+            "revoked": "it is no longer admitted",
+        }.get(self._reason, "it is not here, or left before it answered")
+        return f"no answer to {self.service!r} from {self.peer}: {why}"
 
 
 class NoSuchService(CallError):
@@ -446,7 +452,7 @@ class NoSuchFunction(NoSuchService):
 
 class NotPaired(NoSuchFunction):
     """A function or service was not called, because the computers are not paired. ``peer`` has refused the request; it
-    is None if no request was sent, because only strangers could offer the function.
+    is None if no request was sent, because only strangers could have answered it.
     """
 
     def __init__(self, service: str, why: str, peer: object = None) -> None:

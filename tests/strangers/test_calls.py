@@ -1,11 +1,14 @@
 """Functions, services and requests: a node neither serves a stranger nor chooses one."""
 
+import asyncio
+from enum import StrEnum
+
 import pytest
 
 import zyre
 from tests.cli.command import run
 from tests.support.computers import meet, overhear
-from tests.support.nodes import expect
+from tests.support.nodes import expect, until
 from zyre.functions.directory import describe
 from zyre.requests.wire import encode_answer
 from zyre.services.runtime import runtime_of
@@ -99,7 +102,12 @@ def test_both_sides_must_open_a_function(lan):
     lan.settle()
     with pytest.raises(zyre.NotPaired, match=r"use node\.remote\(\.\.\., open=True\)"):
         eve.call("who")
-    assert eve.remote("who", open=True)() == eve.remote("who", peer="server")() == open_eve.call("who") == "server"
+    assert (
+        eve.remote("who", open=True)()
+        == eve.remote("who", peer="server", open=True)()
+        == open_eve.call("who")
+        == "server"
+    )
     assert [one.name for one in describe(eve, server.uuid).functions] == ["who"]
     for call in (eve.remote("closed", open=True), eve.remote("closed", peer="server"), open_eve.remote("closed")):
         with pytest.raises(zyre.NotPaired):
@@ -123,23 +131,27 @@ def test_only_true_opens(lan):
             opening()
 
 
-def test_a_friend_gets_just_its_names(lan):
+def test_a_friend_gets_just_its_names(lan, caplog):
     server, bob = lan.node("server"), lan.node("bob", paired_for=["who"])
     offer(server)
     offer(server, "garage")
     lan.settle()
     assert bob.call("who") == "server"
     assert [one.name for one in describe(bob, server.uuid).functions] == ["who"]
-    for call in (lambda: bob.call("garage"), lambda: bob.request("server", "garage")):
-        with pytest.raises(zyre.NotPaired):
-            call()
+    assert bob.remote("who", peer="server")() == "server"
+    for peer in (None, "server", server.uuid):
+        with pytest.raises(zyre.NotPaired, match="is paired only for who; run `zyre pair --only garage` on both"):
+            bob.call("garage") if peer is None else bob.request(peer, "garage")
+    lan.settle()
+    (line,) = refusals(caplog)
+    assert "which is paired only for who; to allow it, run `zyre pair --only NAME` on both" in line
 
 
 def test_a_paired_peer_wins_its_name(lan):
     caller, his = lan.node("caller"), lan.node("archive", paired=False, open=True)
     taken = offer(his)
     lan.settle()
-    assert caller.request("archive", "who").peer == his.uuid, "like a whisper"
+    assert caller.request("archive", "who", open=True).peer == his.uuid
     mine = lan.node("archive")
     lan.settle()
     assert caller.peers["archive"] == caller.wait_for("archive") == mine.uuid
@@ -208,8 +220,9 @@ def test_a_friend_that_was_removed_learns_why(home, computer):
     server, caller = home.node("server"), other.node("caller")
     calls = offer(server)
     meet(server, caller)
-    with pytest.raises(zyre.NotPaired, match=f"'server' {ADVICE}"):
-        caller.call("who")
+    for call in (caller.remote("who"), lambda: caller.request("server", "who")):
+        with pytest.raises(zyre.NotPaired, match="removed this computer, so run `zyre pair --only who` on both again"):
+            call()
     assert calls == []
 
 
@@ -253,3 +266,87 @@ def test_the_command_calls_the_service_of_a_friend(home, computer, port):
     serve(home.node("server"))
     with other.logged_in():
         assert run("call", "who", "--interface", "lo", "--port", str(port))[:2] == (0, ["server"])
+
+
+class Names(StrEnum):
+    ROBOT = "robot"
+
+
+@pytest.mark.parametrize("name", ["robot", Names.ROBOT])
+@pytest.mark.parametrize("who", [{"paired": False}, {"paired_for": ["photos"]}], ids=["stranger", "friend"])
+@pytest.mark.parametrize("has_function", [True, False])
+def test_a_name_proves_nothing(lan, name, who, has_function):
+    caller, his = lan.node("caller"), lan.node("robot", open=True, **who)
+    heard = overhear(lan, his)
+    if has_function:
+        offer(his)
+    lan.settle()
+    began = lan.now
+    with pytest.raises(zyre.NotPaired, match=r"'robot' is .*`zyre pair"):
+        caller.remote("who", peer=name)("my secret")
+    assert lan.now - began < 2
+    for _ in range(2):  # the second time, the name is in a cache
+        with pytest.raises(zyre.NotPaired, match=r"'robot' is .*`zyre pair.*open=True"):
+            caller.request(name, "who", "my secret")
+    lan.settle()
+    assert b"my secret" not in heard
+
+
+def test_a_stranger_is_called_by_its_identity_or_with_open(lan):
+    caller, his = lan.node("caller"), lan.node("robot", paired=False, open=True)
+    offer(his)
+    lan.settle()
+    for peer in (his.uuid, his.uuid.lower(), caller.peers["robot"]):
+        assert caller.remote("who", peer=peer)() == caller.request(peer, "who").name == "robot"
+    assert caller.remote("who", peer="robot", open=True)() == caller.request("robot", "who", open=True).name == "robot"
+    with pytest.raises(zyre.UsageError, match="True or False"):
+        caller.request("robot", "who", open="no")
+
+
+def test_a_peer_that_cannot_pair_is_asked_by_its_name(lan):
+    caller, plain = lan.node("caller"), lan.node("printer", paired=False, extensions=())
+    serve(plain, open=True)
+    lan.settle()
+    assert caller.request("printer", "who").text == "printer"
+
+
+def test_a_task_that_waits_for_a_name_does_not_ask_a_stranger(home, stranger, port):
+    calls = serve(stranger("printer", open=True))
+
+    async def ask():
+        async with zyre.AsyncNode("caller", port=port, interface="lo") as node:
+            with pytest.raises(zyre.NotPaired, match=ADVICE):
+                await node.request("printer", "who")
+            assert calls == []
+            assert (await node.request("printer", "who", open=True)).text == "printer"
+
+    asyncio.run(ask())
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("provide", [offer, serve])
+def test_the_command_calls_an_unpaired_name_only_with_open(home, stranger, port, provide):
+    calls = provide(printer := stranger("printer", open=True))
+    call = ("call", "who", "--interface", "lo", "--port", str(port), "--peer")
+    code, _, error = run(*call, "printer")
+    assert (code, f"'printer' {ADVICE}" in error, calls) == (1, True, [])
+    assert run(*call, "printer", "--open")[:2] == run(*call, printer.uuid)[:2] == (0, ["printer"])
+
+
+@pytest.mark.parametrize("only", [(), ["tail"]], ids=["own computer", "friend"])
+def test_a_stream_that_a_removal_ends_names_the_cause(home, computer, only):
+    home.pair(other := computer(), only)
+    server, caller = home.node("server"), other.node("caller")
+
+    @server.function
+    def tail():
+        yield from range(10**9)
+
+    until(lambda: "server" in caller.peers)
+    items = caller.call("tail")
+    next(items)
+    home.pairings.change(lambda stored: stored.without(other.pairings.keys.public))
+    until(lambda: (peer := server.peers.get(caller.uuid)) is not None and not (peer.paired or peer.paired_for))
+    with pytest.raises((zyre.PeerGone, zyre.ServiceError), match="a pairing has changed"):
+        for _ in zip(range(10**5), items, strict=False):
+            pass

@@ -92,3 +92,13 @@ def test_the_command_allows_the_own_program_and_the_named_functions(own, port, t
         until(lambda: call(guest, "add") == "3")
         assert (call(guest, "ring"), call(guest, "erase")) == ('"rung"', refusal("erase"))
         assert guest.post("erase").status_code == 404
+
+
+def test_a_page_does_not_ask_a_stranger_by_its_name(own, stranger):
+    server, his, calls = own("server"), stranger("robot", groups=["CLASS"], open=True), []
+    his.function(lambda: calls.append(1), name="drive")
+    meet(server, his)
+    with serve(server, groups=["CLASS"], functions=["drive"], port=0) as site, PageClient(site) as page:
+        page.read("welcome")
+        assert "'robot' is here but not paired" in call(page, "drive", peer="robot")
+    assert calls == []

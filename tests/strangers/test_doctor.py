@@ -83,3 +83,12 @@ def test_the_list_of_peers_shows_who_is_paired(own, stranger, friend, port):
     listed = {one["name"]: (one["paired"], one["paired_for"]) for one in map(json.loads, result.stdout.splitlines())}
     assert listed == {"ann": (True, []), "eve": (False, []), "bob": (False, ["photos"])}
     assert "'eve' is here but not paired; run `zyre pair` on both" in result.stderr
+
+
+@pytest.mark.slow
+def test_the_doctor_advises_only_a_further_name_for_a_friend(own, friend):
+    ann, bob = own("ann"), friend("bob", ["photos"])
+    meet(ann, bob)
+    (finding,) = (one for one in ann.diagnose(0.5, peer="bob") if "paired" in one.code)
+    assert (finding.code, finding.remedy.split()[:4]) == ("partly-paired", ["zyre", "pair", "--only", "NAME"])
+    assert finding.sentence.startswith("bob is paired only for photos")

@@ -33,8 +33,6 @@ WITHOUT_DATA = {"KNOCK", "FIRSTS", "HIDDEN"}
 REFUSING = {"DOCUMENT", "FILES", "TIMELINE"}
 #: The uses that are published messages, and the names of guests.
 PUBLIC = {"retained", "guests"}
-#: A request to a peer that the program names goes out like a whisper, so an open stranger may answer it.
-NAMED = {"request"}
 #: The modules with a request service that checks its callers itself, each with its test. The dispatcher refuses
 #: strangers for all others.
 CHECKING_CALLERS = {
@@ -106,7 +104,7 @@ def test_a_stranger_is_neither_served_nor_chosen(own, stranger, friend, received
         end = time.monotonic() + TRIAL
         while time.monotonic() < end:
             arrived()
-        assert arrived() == [PUBLIC | NAMED, PUBLIC]
+        assert arrived() == [PUBLIC, PUBLIC]
 
         calls = runtime_of(mine).calls
         names = set(calls.service_names()) - {"recipes"}

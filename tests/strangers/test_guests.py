@@ -224,3 +224,12 @@ def test_a_device_reaches_the_paired_one_of_two_namesakes(own, stranger, running
     meet(hall, laptop, eve)
     connect(running(zyre.devices.serve(hall))).send("whisper", b"21", n=1, peer="laptop")
     assert expect(laptop, zyre.Whisper, name="bulb").text == "21"
+
+
+def test_a_device_does_not_ask_a_stranger_by_its_name(own, stranger, running, connect):
+    hall, eve = own("hall"), stranger("eve", groups=["HOME"], open=True)
+    meet(hall, eve)
+    bulb = connect(running(zyre.devices.serve(hall)))
+    bulb.next()
+    bulb.send("request", n=1, id=1, service="add", peer="eve")
+    assert "'eve' is here but not paired" in bulb.next()["error"]

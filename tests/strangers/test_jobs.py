@@ -81,3 +81,35 @@ def test_commands_name_the_remedy(own, computer, port, words):
         code, lines, error = run("jobs", *words, "--interface", "lo", "--port", str(port))
     assert (code, lines) == (1, [])
     assert f"'worker' {ADVICE}" in error
+
+
+@pytest.mark.parametrize("first", ["issuer", "worker"])
+def test_a_worker_names_an_unpaired_issuer(lan, caplog, first):
+    issuer, worker = lan.node("issuer"), lan.node("worker", paired=False)
+    steps = {"issuer": lambda: issuer.jobs("RENDER").put("scene"), "worker": lambda: work(lan, worker)}
+    steps.pop(first)()
+    lan.sleep(10)
+    assert "zyre pair" not in caplog.text
+    steps.popitem()[1]()
+    lan.sleep(2)
+    lines = [line for line in caplog.messages if "'issuer'" in line and "zyre pair" in line]
+    assert len(lines) == 1
+    heard = overhear(lan, issuer)
+    lan.sleep(60)
+    assert b"jobs" not in heard
+
+
+def test_a_worker_with_a_paired_issuer_names_no_stranger(lan, caplog):
+    issuer, worker, eve = lan.node("issuer"), lan.node("worker"), lan.node("eve", paired=False)
+    eve.jobs("HIS")
+    work(lan, worker)
+    issuer.jobs("RENDER").put("scene").result(timeout=10)
+    lan.sleep(10)
+    assert "zyre pair" not in caplog.text
+
+
+@pytest.mark.slow
+def test_put_ends_beside_an_open_stranger(home, stranger, port):
+    stranger("worker", open=True).jobs("RENDER")
+    code, _, error = run("jobs", "put", "RENDER", "scene", "--interface", "lo", "--port", str(port))
+    assert (code, f"has a worker in RENDER. 'worker' {ADVICE}" in error) == (1, True)

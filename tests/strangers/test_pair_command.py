@@ -108,3 +108,16 @@ def test_without_a_writable_home_the_command_names_the_remedy(tmp_path, monkeypa
     assert (code, "ZYRE_PAIRINGS" in error) == (3, True)
     with zyre.Node(interface="lo", port=port):
         pass
+
+
+def test_the_command_says_that_a_friend_gets_everything(computer, start, port):
+    desk, friend = computer(), computer()
+    desk.pair(friend, ["photos"])
+    with start(friend, "pair", "--name", "bob") as inviting, desk.logged_in():
+        code, lines, _ = run("pair", record(inviting, "invitation")["code"], "--interface", "lo", "--port", port)
+        assert record(inviting, "paired")["was_only"] == ["photos"]
+    text = " ".join(lines)
+    assert code == 0
+    assert "bob was paired only for photos, and is now one of your own computers. It may now use everything" in text
+    assert "zyre pair remove bob" in text
+    assert "zyre pair --only photos" in text

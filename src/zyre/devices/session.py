@@ -225,6 +225,8 @@ class Session:
             else:
                 peer = self._find(head)
                 require_same_protocol(self.guest.peers.get(peer))
+                if head["peer"] != peer:
+                    self.guest._check_name(peer, text_field(head, "service"))
             self.calls.ask(head, peer, content, now)
         except (UsageError, DecodeError) as error:
             self.calls.fail(number, str(error))

@@ -131,7 +131,8 @@ class Inquiry:
     @property
     def contact(self) -> Contact:
         """What this end knows of the other end, even without a report from there."""
-        found = map(self._service.find, (self._peer, *self._addresses))
+        found = [one for one in map(self._service.find, (self._peer, *self._addresses)) if one is not None]
+        peer = self._service.host.roster.get(found[0]) if found else None
         return Contact(
             peer=self._peer,
             label=self._label,
@@ -139,13 +140,14 @@ class Inquiry:
             tcp=self._tcp,
             heard=bool(self.mine.heard) or self._is_heard(),
             unanswered=tuple(sorted(self._unanswered())),
-            connected=any(one is not None for one in found),
+            connected=bool(found),
             quiet=(able := self._able) is not None
             and self._service.host.ask(lambda machine: machine.directory.is_quiet(able)),
             seen_by=self._seen_by,
             secured=self._is_secured,
             same_secret=self._same_secret,
             unpaired=self._is_unpaired and not self._proofs,
+            paired_for=frozenset() if peer is None else peer.paired_for,
         )
 
     @property

@@ -18,6 +18,7 @@ from zyre.doctor.report import BROADCAST, LARGE, MULTICAST, UNICAST, EndReport, 
 from zyre.doctor.sentences import BETWEEN, HERE, THERE, WALLS, cause_of, finding_of
 from zyre.doctor.views import Path
 from zyre.doctor.walls import find_wall, with_obstacles
+from zyre.support.friend_advice import paired_only_for
 
 __all__ = ["Contact", "judge", "judge_alone"]
 
@@ -52,6 +53,8 @@ class Contact:
     same_secret: bool = False
     unpaired: bool = False
     """Whether the other node is there, but one of the two computers has not paired the other."""
+    paired_for: frozenset[str] = frozenset()
+    """If the other node is a friend, the names for which it is paired."""
     path: Path = field(default_factory=Path)
 
 
@@ -407,7 +410,8 @@ def judge_alone(mine: EndReport, contact: Contact) -> tuple[Finding, ...]:
         found.append(finding_of("incoming-blocked", (HERE,), here.label, what=what, other=peer, cause=cause, **names))
     if contact.unpaired and not mine.security:
         state = "connected" if contact.connected else "not connected"
-        found.append(finding_of("not-paired", (HERE, THERE), peer, state=state, **details))
+        code, only = "partly-paired" if contact.paired_for else "not-paired", paired_only_for(contact.paired_for)
+        found.append(finding_of(code, (HERE, THERE), peer, state=state, only=only, **details))
     if found:
         return tuple(found)
     secured = (finding_of("secured-alike", (), peer, **details),) if contact.secured else ()

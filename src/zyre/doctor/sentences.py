@@ -75,7 +75,11 @@ OBSTACLES: Final[Mapping[str, Complaint]] = {
         "Relaying is off on {names}, by ZYRE_RELAY or relay=False.",
         "export ZYRE_RELAY=auto    # on {names}; then restart the nodes",
     ),
-    "stranger": Complaint("note", "The computer of {names} is not paired, so it answers no questions.", _PAIR),
+    "stranger": Complaint(
+        "note",
+        "The computer of {names} is not paired, or only for some names, so it answers no questions.",
+        f"{_PAIR}, but only if both are yours: it grants everything",
+    ),
 }
 
 SENTENCES: Final[Mapping[str, Complaint]] = {
@@ -299,6 +303,11 @@ SENTENCES: Final[Mapping[str, Complaint]] = {
         "{peer} is here but not paired, so it only exchanges messages with this computer, and takes no part in the "
         "examination. The nodes are {state}.",
         _PAIR,
+    ),
+    "partly-paired": Complaint(
+        "warning",
+        "{peer} is {only}, so it takes no part in the examination. The nodes are {state}.",
+        "zyre pair --only NAME    # on both computers, to add a name; without --only, it would grant everything",
     ),
     "unpaired": Complaint("note", "{advice}. Until then, only messages pass.", _PAIR),
     "other-version": Complaint("warning", "{notice}."),

@@ -6,6 +6,7 @@ import logging
 from typing import TYPE_CHECKING, Final
 
 from zyre.services.trust import pairing_advice
+from zyre.support.friend_advice import friend_remedy, paired_only_for
 
 if TYPE_CHECKING:
     from zyre.roster import Peer
@@ -26,8 +27,11 @@ def computer_of(peer: Peer) -> str:
     return peer.address.rpartition(":")[0]
 
 
-def only_for_paired(receiver: str) -> str:
-    """The reason that a sender gets if the receiver with this name does not admit it."""
+def only_for_paired(receiver: str, other: Peer | None) -> str:
+    """The reason that a sender gets if the receiver with this name does not admit it. ``other`` is the one of the two
+    that is this node's peer."""
+    if other is not None and other.paired_for:
+        return f"{receiver} is {paired_only_for(other.paired_for)}; {friend_remedy(other.paired_for)}"
     return f"{receiver} takes files only from paired computers; run `zyre pair` on both, or `zyre receive --open` there"
 
 

@@ -245,7 +245,7 @@ class Outgoing(Tracked):
             if receiver.last_request_at:
                 receiver.offer_at = time.monotonic() + _OFFER_RETRY_DELAY
             elif receiver.wants_pairing:
-                self._end(receiver, "refused", only_for_paired(receiver.name))
+                self._end(receiver, "refused", only_for_paired(receiver.name, self._own_node.peers.get(receiver.peer)))
             else:
                 remedy = "run 'zyre receive' there"
                 if self._own_node.is_in_site(receiver.peer) and not self._own_node.is_ours(receiver.peer):
@@ -330,7 +330,7 @@ class Outgoing(Tracked):
                 raise NodeStopped("files")
             return ENDED, (b"the transfer has ended" if receiver is None else receiver.why.encode())
         if not self._admits(receiver, peer):
-            return ENDED, b"the computers are not paired; run `zyre pair` on both"
+            return ENDED, b"the computers are not paired for these files; `zyre peers` shows what they are paired for"
         receiver.last_request_at, receiver.ignores_offers = time.monotonic(), False
         if message.do == "end":
             self._take_end(receiver, message)

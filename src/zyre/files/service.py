@@ -363,7 +363,7 @@ class Files:
             return ""
         if (sender := self.own_node.peers.get(offer.peer)) is not None:
             self._refusals.report(sender)
-        return only_for_paired(self.own_node.name)
+        return only_for_paired(self.own_node.name, sender)
 
     def _await_inbox(self) -> bool:
         return self._has_inbox.wait(max(0.0, self._began + _INBOX_TIMEOUT - time.monotonic()))

@@ -13,7 +13,7 @@ from zyre.functions.directory import announced_in, providers_in
 from zyre.functions.wire import HEADER, KIND
 from zyre.identity import PeerId
 from zyre.peer_versions import speaks_other_protocol, upgrade_advice
-from zyre.requests.admission import choosable
+from zyre.requests.admission import choosable, may_go_by_name
 from zyre.requests.balancing import Balancer
 from zyre.roster import Peer, Roster, preferred
 from zyre.services.knocking import knocking_of
@@ -99,7 +99,7 @@ class Providers:
             found = [one for one in found if _is_meant(one, wanted.peer)] or self._guests(wanted.peer)
             if not all(one.paired for one in found):
                 meant = self._meant_by(wanted.peer)
-                found = [one for one in found if one.paired or one in meant]
+                found = [one for one in found if one.paired or (one in meant and not self._only_has_name(wanted, one))]
             if len(found) > 1:  # after a restart, the crashed process may still be listed under the same name
                 found = [one for one in found if not self.balancer.seems_gone(one.uuid)] or found
             if len(found) > 1:
@@ -108,6 +108,10 @@ class Providers:
         if wanted.group is not None:
             found = [one for one in found if wanted.group in self._groups_of(one)]
         return found
+
+    def _only_has_name(self, wanted: Wanted, peer: Peer) -> bool:
+        """Whether the call must not go to a peer that it names, because only a pairing would prove who that is."""
+        return is_name(wanted.peer) and not may_go_by_name(self._host, peer, wanted.name, wanted.is_open)
 
     def _meant_by(self, peer: str) -> Sequence[Peer]:
         """The peers that the program means with a name or identity, whether or not they offer the function."""
@@ -172,11 +176,13 @@ class Providers:
             remedy = (
                 f"It offers {wanted.name!r} to everybody; to call it without pairing, use node.remote(..., open=True)"
             )
-            return NotPaired(wanted.name, f"{pairing_advice(offering)}. {remedy}")
+            return NotPaired(wanted.name, f"{pairing_advice(offering, wanted.name)}. {remedy}")
+        if candidates and all(self._only_has_name(wanted, one) for one in candidates):
+            return NotPaired(wanted.name, pairing_advice(candidates, wanted.name))
         refusing = knocking_of(self._runtime).refusing(candidates, KIND, wanted.name, began)
         if not refusing or any(_is_misspelling(wanted.name, name) for name in self._all() if name != wanted.name):
             return None
-        return NotPaired(wanted.name, pairing_advice(refusing))
+        return NotPaired(wanted.name, pairing_advice(refusing, wanted.name))
 
     def _other_protocols(self, wanted: Wanted) -> list[Peer]:
         """The nodes that could be meant as providers, but speak another protocol."""
@@ -235,7 +241,7 @@ class Providers:
             return f"in the network, which has {', '.join(map(repr, sorted(names)[:_MAX_NAMES]))}. {longer}"
         nodes = [one for one in roster if "services" in one.extensions]
         if nodes and not choosable(self._host, nodes, wanted.name, wanted.is_open):
-            return f"at a paired computer; {pairing_advice(nodes)}. {longer}"
+            return f"at a paired computer; {pairing_advice(nodes, wanted.name)}. {longer}"
         if roster:
             return f"at any of the {len(roster)} peers; a program offers it with @node.function. {longer}"
         return f"here, and this node has no peers ('zyre doctor' finds out why). {longer}"

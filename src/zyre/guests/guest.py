@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 from zyre.events import Event
 from zyre.identity import PeerId
 from zyre.payload import Codec, encode_content
+from zyre.requests.admission import require_more_than_name
 from zyre.roster import Roster
 from zyre.support.frozen_dict import FrozenDict
 from zyre.support.plain_text import safe
@@ -62,6 +63,10 @@ class Guest:
     def set_header(self, name: str, value: str) -> None:
         """Set a header, which all peers see. Raises InvalidName, and UsageError if the headers become too long."""
         self._guests.change(self, headers=[check_header(name, value, self._guests.limits.header_value)])
+
+    def _check_name(self, peer: PeerId, service: str) -> None:
+        """Check a request to a peer that the guest has given by its name. Raises UsageError."""
+        require_more_than_name(self._guests._host, peer, service)
 
     def whisper(self, peer: object, *frames: Any, codec: str | Codec | None = None) -> bool:
         """Send a message to one peer, which may be given by its UUID or by the name of a node or guest.

@@ -185,7 +185,7 @@ class GroupJobs:
         self._runner = service.runner
         self._host = service.host
         self._section = section
-        self._is_watched = False
+        self._is_watched = self._has_put = self._has_taken = False
         self._tickets: weakref.WeakValueDictionary[int, Ticket] = weakref.WeakValueDictionary()
         self.waits = section.issuer.waits
         """One token for each running job that waits for the result of a job which this node has put for this group."""
@@ -292,6 +292,9 @@ class GroupJobs:
     def put(self, content: bytes, priority: int, tries: int) -> Ticket:
         """Add a job. Raises StoreError, WouldBlock, NodeStopped."""
         self.check_running("jobs")
+        if not self._has_put:
+            self._has_put = True
+            self._expect_members()
         with self._runner.use() as machine:
             # The node may have stopped, and closed the database, while we waited for the lock.
             self.check_running("jobs")
@@ -344,7 +347,7 @@ class GroupJobs:
         with self._use():
             stuck = self._section.issuer.describe_stuck()
         start = f"start a worker: node.jobs({self.group!r}).work(function)"
-        advice = pairing_advice(unpaired_nodes(self._host, "jobs", self.group))
+        advice = pairing_advice(unpaired_nodes(self._host, "jobs", self.group), self.group)
         strangers = advice and f"; {advice}"
         if members := self._host.roster.in_group(self.group):
             why = f"it is {info.state}" + (f", after a failure: {info.reason}" if info.reason else "")
@@ -412,15 +415,21 @@ class GroupJobs:
     def take(self, is_waiting: bool) -> Task | None:
         """Return the next job for this program, if one is here. ``is_waiting`` is true if the caller has registered
         itself with ``wait(1)``. Raises NodeStopped."""
-        self.check_running("jobs")
+        self._begin_taking()
         with self._runner.use():
             return self._section.worker.take(self._host.unadjusted_time(), is_waiting)
 
     def poll(self) -> Task | None:
         """Return the next job for a program that does not wait, if one is here. Raises NodeStopped."""
-        self.check_running("jobs")
+        self._begin_taking()
         with self._runner.use():
             return self._section.worker.poll(self._host.unadjusted_time())
+
+    def _begin_taking(self) -> None:
+        self.check_running("jobs")
+        if not self._has_taken:
+            self._has_taken = True
+            self._expect_members()
 
     def wait(self, change: int) -> None:
         """Add ``change``, 1 or -1, to the number of threads and tasks that wait for a job."""
@@ -453,6 +462,9 @@ class GroupJobs:
         """Whether the program of another member uses jobs."""
         contacts = self._section.contacts
         return bool(self._section.survey.members or contacts.workers or contacts.issuers)
+
+    def _expect_members(self) -> None:
+        self.service.left_out.expect_members(self.group, lambda: not self.has_members, only_works=not self._has_put)
 
     async def ask_members(
         self, send_request: Callable[[Survey], tuple[int, Answers]], timeout: float, new_parker: NewParker

@@ -9,14 +9,14 @@ from functools import cache, wraps
 from types import EllipsisType
 from typing import TYPE_CHECKING, Any, Final, Literal, TypeAlias, cast, overload
 
-from zyre.core.host import Host, Lifecycle, identify, why_not
-from zyre.errors import InvalidPeer, InvalidType, RequestTimeout, UsageError, require_function
-from zyre.identity import NOBODY, PeerId
+from zyre.core.host import Host, Lifecycle, identify, is_name, why_not
+from zyre.errors import InvalidPeer, InvalidType, NotPaired, PeerGone, RequestTimeout, UsageError, require_function
+from zyre.identity import NOBODY, NamedPeer, PeerId
 from zyre.payload import Codec, encode_content
-from zyre.requests.admission import CLOSED
+from zyre.requests.admission import CLOSED, may_go_by_name
 from zyre.requests.readable import readable
 from zyre.services.runtime import Runtime, ServiceNode, service_of
-from zyre.services.trust import require_flag
+from zyre.services.trust import pairing_advice, require_flag
 from zyre.statistics import Statistics
 from zyre.support.deadline import require_seconds
 from zyre.support.event_loop import TaskStarter, checkpoint
@@ -150,6 +150,7 @@ class _Requesting[Replying](Offering):
         timeout: float | None = None,
         codec: str | Codec | None = None,
         retry: bool = False,
+        open: bool = False,
     ) -> Replying: ...
 
     @overload
@@ -191,14 +192,17 @@ class _Requesting[Replying](Offering):
 
         With ``group`` and ``one=True``, any one paired member of the group is asked. If it has no such service, is busy
         or is gone, the next member is asked, until one answers or the time is over. With ``open=True``, members that
-        are not paired may be asked, too. A peer that you name is asked in any case.
+        are not paired may be asked, too.
+
+        Anybody can take any name. So if you give a peer by its name, and its computer is not paired, the request is
+        sent only with ``open=True``. This does not apply to peers that cannot pair, such as libzyre.
 
         With AsyncNode, write ``await``. If the task is cancelled, the peer is told to stop.
 
         Raises:
             RequestTimeout, PeerGone, NoSuchService, ServiceBusy, ServiceError: if there is no reply. All are subclasses
                 of CallError.
-            NotPaired: if the peer serves only paired computers. It is a NoSuchService.
+            NotPaired: if the computers would have to be paired. It is a NoSuchService.
             NoQuorum: if no member of the group could answer. It is a CallError, too.
             InvalidPeer, InvalidName, InvalidFrame, InvalidPayload: if an argument is not valid.
             NodeNotStarted, NodeStopped: if this node is not running.
@@ -235,8 +239,19 @@ class _Requesting[Replying](Offering):
         check_group(group)
         return self._early(NOBODY)
 
+    def _check_name(self, name: str, target: PeerId, service: str, is_open: bool) -> None:
+        """Check that a request may go to ``target``, which has the wanted name. Raises NotPaired, PeerGone."""
+        found = self._host.roster._by_id.get(target)
+        if (found is not None and found.paired) or not is_name(name):
+            return
+        if found is None:  # it has just left, and could be back as a stranger before the request is sent
+            raise PeerGone(service, NamedPeer(target, name))
+        if not may_go_by_name(self._host, found, service, require_flag(is_open)):
+            remedy = "To send the request without pairing, pass open=True"
+            raise NotPaired(service, f"{pairing_advice([found], service)}. {remedy}")
+
     def _prepare(
-        self, peer: Any, service: Any, frames: tuple[Any, ...], group: str | None, one: bool,
+        self, is_open: bool, peer: Any, service: Any, frames: tuple[Any, ...], group: str | None, one: bool,
         timeout: float | None, codec: str | Codec | None,
     ) -> _CheckedRequest:  # fmt: skip
         _check_arguments(peer, service, group, one)
@@ -247,7 +262,10 @@ class _Requesting[Replying](Offering):
                 peer = self._host.machine.identity
             content = encode_content(frames, codec)
             target = self._host.driver.recognise(peer) or identify(self._host, peer, "request", waits=True)
-            return target, "", check_service(service), readable(self._host, frames, content, target), seconds
+            name = check_service(service)
+            if isinstance(peer, str) and peer != target:
+                self._check_name(peer, target, name, is_open)
+            return target, "", name, readable(self._host, frames, content, target), seconds
         if service is not ...:  # in the form with group=, ``peer`` holds the service and ``service`` the first frame
             peer, frames = (service, frames) if peer is ... else (peer, (service, *frames))
         group, name = check_group(group), check_service(peer)
@@ -267,7 +285,7 @@ class Caller(_Requesting["Reply"]):
     def _request(self, retry: bool, is_open: bool, *arguments: Any) -> Reply:
         if self._is_early:
             self._discover_receivers(arguments[0], arguments[3])
-        target, group, service, content, seconds = self._prepare(*arguments)
+        target, group, service, content, seconds = self._prepare(is_open, *arguments)
         from zyre.requests.outgoing_requests import ask_peer
 
         new_parker = in_thread(self._host)
@@ -351,13 +369,14 @@ class AsyncCaller(_Requesting[Coroutine[Any, Any, "Reply"]]):
         if self._is_early and (early := self._early_for(arguments[0], arguments[3])) is not None:
             await early.wait_in_task(NOBODY if arguments[3] else arguments[0], arguments[3] or "")
         try:
-            checked = self._prepare(*arguments)
+            checked = self._prepare(is_open, *arguments)
         except InvalidPeer:  # a new node may still discover a peer with this name
             checked = None
         if checked is None:
             from zyre.waiting.waits import identify_in_task
 
-            checked = self._prepare(await identify_in_task(self._host, arguments[0], "request"), *arguments[1:])
+            await identify_in_task(self._host, arguments[0], "request")
+            checked = self._prepare(is_open, *arguments)
         target, group, service, content, seconds = checked
         calls = self._node_runtime.calls
         try:

@@ -267,7 +267,8 @@ class Functions(_Offering):
 
         Args:
             name: the name under which the function is offered, if the Python function has another one.
-            peer: the name or uuid of the only node that may run it.
+            peer: the name or uuid of the only node that may run it. If its computer is not paired, a name needs
+                ``open=True``.
             group: a group, if only its members may run it.
             timeout: seconds for each call, including the wait for a provider. For a generator, it limits only the wait
                 for its start.

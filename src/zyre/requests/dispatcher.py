@@ -64,6 +64,7 @@ from zyre.requests.wire import (
     without_middle,
 )
 from zyre.roster import Peer, Roster
+from zyre.support.friend_advice import paired_only_for
 from zyre.support.plain_text import text_of
 from zyre.support.refusal_log import RefusalLog
 from zyre.support.system.definitions import Definition
@@ -234,7 +235,7 @@ class Calls:
 
     def log_refusal(self, caller: Peer) -> None:
         """Log that a caller is not paired, once for each computer. Called with the node's lock held."""
-        self._refusal_log.note(caller.name, caller.address, "a request", remedy_for(caller))
+        self._refusal_log.note(caller.name, caller.address, "a request", remedy_for(caller), caller.paired_for)
 
     def find_caller(self, peer: PeerId) -> Peer | None:
         """A connected node or a guest. Unlike ``host.roster``, this can be used with the node's lock held."""
@@ -395,9 +396,9 @@ class Calls:
             elif isinstance(event, Enter):
                 self._silent.discard(event.peer)
             elif isinstance(event, Exit):
-                self.streams.on_gone(event.peer)
+                self.streams.on_gone(event.peer, event.reason)
                 if event.reason != "unreachable" or not self._silent.add(event.peer):
-                    self._on_gone(event.peer)
+                    self._on_gone(event.peer, reason=event.reason)
             elif isinstance(event, Leave):
                 self._on_gone(event.peer, event.group)
             kept.append(event)
@@ -414,8 +415,10 @@ class Calls:
         elif isinstance(message, Answer) or (
             isinstance(message, Fault) and not self.streams.on_fault(event.peer, message)
         ):
+            sender = self.find_caller(event.peer) if type(message) is Fault else None
+            only = () if sender is None else sender.paired_for
             with self._mutex:
-                inquiry = self._asking.on_message(event.peer, event.name, message, event.content[1:])
+                inquiry = self._asking.on_message(event.peer, event.name, message, event.content[1:], only)
                 self.counts["late" if inquiry is None else "answered"] += 1
                 if inquiry is not None:
                     inquiry.wake()
@@ -469,7 +472,7 @@ class Calls:
         text = "not paired"  # only callers in other languages show it
         if caller is not None:
             self.log_refusal(caller)
-            text += f"; {remedy_for(caller)}"
+            text = f"{paired_only_for(caller.paired_for) if caller.paired_for else text}; {remedy_for(caller)}"
         return Fault(ask.id, Reason.UNKNOWN, NOT_PAIRED, text)
 
     def _admit(self, job: Job) -> Job | Fault:
@@ -522,9 +525,9 @@ class Calls:
                 self._refusals.append((peer, fault))
                 self._call_worker_if_needed()
 
-    def _on_gone(self, peer: PeerId, group: str | None = None) -> None:
+    def _on_gone(self, peer: PeerId, group: str | None = None, reason: str = "") -> None:
         with self._mutex:
-            self._wake(self._asking.on_gone(peer, group))
+            self._wake(self._asking.on_gone(peer, group, reason))
             jobs = [] if group is not None else self._serving.on_gone(peer)
         self._cancel(jobs)
 

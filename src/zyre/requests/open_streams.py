@@ -130,7 +130,10 @@ class Streams:
         else:
             # We have no such stream any more, so tell the caller that it is broken. This is harmless if the stream has
             # ended normally: the caller then gets our END first, and ignores the error.
-            fault = broken(credit.id, "the provider has ended the stream, because it had lost contact with the caller")
+            why, caller = "it had lost contact with the caller", self._calls.find_caller(peer)
+            if caller is not None and not self._calls.host.machine.trust.admits_to_any(caller):
+                why = "a pairing has changed: the caller's computer is no longer paired with it"
+            fault = broken(credit.id, f"the provider has ended the stream, because {why}")
             self._calls.host.call_soon(partial(self._post_or_drop, peer, (encode_fault(fault),)))
 
     def on_reliable(self, event: ReliableWhisper) -> None:
@@ -149,13 +152,13 @@ class Streams:
             for report in reports.values():
                 driver.on_report(report)
 
-    def on_gone(self, peer: PeerId) -> None:
+    def on_gone(self, peer: PeerId, reason: str) -> None:
         """End the streams from and to a peer. Unlike a request, a stream does not wait for a silent peer, because it
         has no timeout that would end the wait."""
         incoming, outgoing = self._all()
         for received in incoming:
             if received.peer == peer:
-                received.end(partial(PeerGone, received.service, received.peer))
+                received.end(partial(PeerGone, received.service, received.peer, reason))
         for sent in outgoing:
             if sent.peer == peer:
                 sent.abort("the provider has lost contact with the caller")

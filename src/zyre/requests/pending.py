@@ -7,7 +7,7 @@ application drops them.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from functools import partial
 from weakref import ref
 
@@ -16,6 +16,7 @@ from zyre.identity import NamedPeer, PeerId
 from zyre.requests.tracing import RequestSpan
 from zyre.requests.values import Reply, StreamReply
 from zyre.requests.wire import NOT_PAIRED, Answer, Fault, Reason
+from zyre.support.friend_advice import friend_remedy, paired_only_for
 
 __all__ = ["Asking", "Inquiry", "error_of"]
 
@@ -125,28 +126,31 @@ class Inquiry:
         self.waiting = {}
         self.replies.append(reply)
 
-    def on_fault(self, peer: PeerId, fault: Fault) -> bool:
+    def on_fault(self, peer: PeerId, fault: Fault, paired_for: Collection[str] = ()) -> bool:
         """Record that a peer has refused the request or failed. Returns False if the peer was not asked, or has already
         replied."""
         if peer not in (self.waiting or ()):
             return False
-        self.fail(peer, error_of(self.named(peer), self.service, fault))
+        self.fail(peer, error_of(self.named(peer), self.service, fault, paired_for))
         return True
 
-    def on_gone(self, peer: PeerId) -> bool:
+    def on_gone(self, peer: PeerId, reason: str = "") -> bool:
         """Record that a peer has disconnected or left the group. Returns False if no reply was expected from it."""
         if self.waiting is None:
             self.departed.add(peer)
             return False
         if peer not in self.waiting:
             return False
-        self.fail(peer, PeerGone(self.service, self.named(peer)))
+        self.fail(peer, PeerGone(self.service, self.named(peer), reason))
         return True
 
 
-def error_of(peer: PeerId, service: str, fault: Fault) -> CallError:
-    """The exception for a FAULT."""
+def error_of(peer: PeerId, service: str, fault: Fault, paired_for: Collection[str] = ()) -> CallError:
+    """The exception for a FAULT. If its sender is a friend, ``paired_for`` has the names for which it is paired."""
     if fault.reason is Reason.UNKNOWN and fault.kind == NOT_PAIRED:
+        if paired_for:
+            why = f"It is {paired_only_for(paired_for)}; {friend_remedy(paired_for, service)}"
+            return NotPaired(service, why, peer)
         return NotPaired(service, "It is here but not paired; run `zyre pair` on both", peer)
     if fault.reason is Reason.UNKNOWN:
         return NoSuchService(service, peer)
@@ -186,14 +190,19 @@ class Asking:
         return self._open.pop(inquiry.id, None) is not None
 
     def on_message(
-        self, peer: PeerId, name: str, message: Answer | Fault, content: tuple[bytes, ...]
+        self,
+        peer: PeerId,
+        name: str,
+        message: Answer | Fault,
+        content: tuple[bytes, ...],
+        paired_for: Collection[str] = (),
     ) -> Inquiry | None:
         """Handle a reply or an error from a peer. Returns the request that it belongs to; None if it came too late."""
         inquiry = self._find(message.id)
         if inquiry is None:
             return None
         if isinstance(message, Fault):
-            return inquiry if inquiry.on_fault(peer, message) else None
+            return inquiry if inquiry.on_fault(peer, message, paired_for) else None
         return inquiry if inquiry.on_answer(peer, name, content) else None
 
     def awaiting_stream(self, peer: PeerId, id: int) -> Inquiry | None:
@@ -205,10 +214,10 @@ class Asking:
         """Whether a request waits for the reply of a peer."""
         return any(inquiry.waiting is not None and peer in inquiry.waiting for inquiry in self._all())
 
-    def on_gone(self, peer: PeerId, group: str | None = None) -> list[Inquiry]:
+    def on_gone(self, peer: PeerId, group: str | None = None, reason: str = "") -> list[Inquiry]:
         """Handle a peer that has disconnected or, with ``group``, has left that group. Returns the affected
         requests."""
-        return [one for one in self._all() if (group is None or one.group == group) and one.on_gone(peer)]
+        return [one for one in self._all() if (group is None or one.group == group) and one.on_gone(peer, reason)]
 
     def give_up(self, peer: PeerId, service: str) -> list[Inquiry]:
         return [one for one in self._all() if one.service == service and one.give_up(peer)]

@@ -30,4 +30,4 @@ def is_admitted(host: Host, peer: Peer, group: str, lease: str | None = None) ->
 def advice_for(host: Host, group: str, lease: str | None = None) -> str:
     """The end of an error: which members must be upgraded or paired. It is empty, or begins with a semicolon."""
     members = host.roster.nodes.in_group(group)
-    return advice_on_members(members, (peer for peer in members if not is_admitted(host, peer, group, lease)))
+    return advice_on_members(members, (peer for peer in members if not is_admitted(host, peer, group, lease)), group)

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from functools import partial
 from typing import Final
+
+from zyre.support.friend_advice import paired_only_for
 
 __all__ = ["RefusalLog", "computer_of"]
 
@@ -28,10 +30,11 @@ class RefusalLog:
         self._call_soon = call_soon
         self._computers: set[tuple[str, str]] = set()
 
-    def note(self, name: str, address: str, what: str, remedy: str) -> None:
+    def note(self, name: str, address: str, what: str, remedy: str, paired_for: Collection[str] = ()) -> None:
         """Record that the peer with this name and address was refused. ``what`` is, for example, "a request"."""
         computer = computer_of(address)
         if (computer, remedy) not in self._computers and len(self._computers) < _MAX_COMPUTERS:
             self._computers.add((computer, remedy))
-            text = "refused %s of %r at %s, which is not paired for it; to allow it, %s"
-            self._call_soon(partial(_log.warning, text, what, name, computer, remedy))
+            standing = paired_only_for(paired_for) if paired_for else "not paired for it"
+            text = "refused %s of %r at %s, which is %s; to allow it, %s"
+            self._call_soon(partial(_log.warning, text, what, name, computer, standing, remedy))

@@ -52,7 +52,7 @@ class Strangers:
                 return True
             known = self._cluster.take(event)
         if self._rule.selects(event, known):
-            self._refusals.note(enter.name, enter.address, "an event", remedy_for(enter))
+            self._refusals.note(enter.name, enter.address, "an event", remedy_for(enter), enter.paired_for)
         return True
 
     def _admits(self, enter: Enter, event: Event) -> bool:

@@ -13,7 +13,7 @@ from zyre.cli.common.errors_and_exit_codes import NoResult
 from zyre.cli.common.options import NodeSettings, node_options, seconds_option
 from zyre.cli.common.output import Output, PeopleOutput, make_output
 from zyre.cli.common.refused_nodes import with_refusal
-from zyre.cli.common.unpaired_nodes import unpaired_advice
+from zyre.cli.common.unpaired_nodes import unpaired_advice, unpaired_reported
 from zyre.cli.common.waiting import skip_events
 from zyre.peer_versions import upgrade_advice
 from zyre.support.system.dates import utc_time
@@ -46,8 +46,9 @@ def _wait_for_reference(node: zyre.Node, seconds: float) -> None:
     """Wait until this node follows the clock of another node. Raises NoResult if no node with a clock is found."""
 
     deadline = time.monotonic() + seconds
-    while time.monotonic() < deadline and not (node.clock.settled and node.clock.reference != node.uuid):
-        skip_events(node, 0.05)
+    with unpaired_reported(node):
+        while time.monotonic() < deadline and not (node.clock.settled and node.clock.reference != node.uuid):
+            skip_events(node, 0.05)
     if not node.clock.peers:
         why = f"no node with a clock was found within {seconds:g} s; a program gets one when it first uses node.clock"
         raise NoResult(with_refusal(node, why + upgrade_advice(node.peers) + unpaired_advice(node)))

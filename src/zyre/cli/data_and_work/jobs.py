@@ -27,7 +27,7 @@ from zyre.cli.common.output import Output, make_output
 from zyre.cli.common.refused_nodes import refusals_reported, with_refusal
 from zyre.cli.common.sending import EVENT_DISCARD_INTERVAL, forget_events
 from zyre.cli.common.terminal import warn
-from zyre.cli.common.unpaired_nodes import unpaired_advice
+from zyre.cli.common.unpaired_nodes import unpaired_advice, unpaired_reported
 from zyre.cli.common.waiting import let_others_answer
 from zyre.cli.data_and_work.job_results import ResultFiles
 from zyre.jobs import JobFailed, JobInfo, Jobs
@@ -328,7 +328,7 @@ class _Waiting:
         start = f"to start one: zyre jobs work {quote(group)} -- PROGRAM"
         refusing = self._queue._group.service.left_out.knock(group)
         if refusing and self._gives_up and _NO_WORKER_WARNING_DELAY - left >= _PAIRING_TIMEOUT:
-            raise NoResult(f"no paired computer has a worker in {group}. {pairing_advice(refusing)}")
+            raise NoResult(f"no paired computer has a worker in {group}. {pairing_advice(refusing, group)}")
         if left <= 0:
             self._missed_at = None
             warn(f"no worker is in {group} yet; {start}{unpaired_advice(self._node, 'jobs', group)}")
@@ -441,12 +441,10 @@ def cancel(
 
 def _find_members(node: zyre.Node, queue: Jobs, timeout: float, store: str | None) -> None:
     """Wait for other members of the group. Raises NoResult if there are none, unless ``store`` is given."""
-    if (
-        not queue.wait_for_members(
-            timeout if store is None else min(timeout, EVENT_DISCARD_INTERVAL), settle=_SETTLE_DELAY
-        )
-        and store is None
-    ):
+    with unpaired_reported(node, "jobs", queue.group):
+        seconds = timeout if store is None else min(timeout, EVENT_DISCARD_INTERVAL)
+        has_members = queue.wait_for_members(seconds, settle=_SETTLE_DELAY)
+    if not has_members and store is None:
         why = f"no program with jobs is in the group {queue.group!r}; waited {timeout:g} s"
         why += unpaired_advice(node, "jobs", queue.group)
         raise NoResult(with_refusal(node, why + upgrade_advice(node.peers_in(queue.group))))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 import time
+from contextlib import nullcontext
 from datetime import datetime
 
 import click
@@ -15,7 +16,7 @@ from zyre.cli.common.options import NodeSettings, ending_options, node_options, 
 from zyre.cli.common.output import Output, counted, make_output
 from zyre.cli.common.refused_nodes import refusals_explained
 from zyre.cli.common.sending import EVENT_DISCARD_INTERVAL, forget_events, messages
-from zyre.cli.common.unpaired_nodes import unpaired_advice
+from zyre.cli.common.unpaired_nodes import unpaired_advice, unpaired_reported
 from zyre.cli.common.waiting import check_reader, deadline_after
 from zyre.eventlog import EventLog, Missed, Reading, Receipt, Record
 from zyre.peer_versions import upgrade_advice
@@ -115,7 +116,8 @@ def _place(text: str) -> str | int | datetime:
 def _find_members(node: zyre.Node, eventlog: EventLog, timeout: float, store: str | None) -> bool:
     """Wait for another node that has this event log, and return whether one was found. Raises NoResult if there is
     neither such a node nor a ``store``."""
-    found = eventlog.wait_until(lambda: bool(eventlog.members), timeout)
+    with unpaired_reported(node, "log", eventlog.group) if store is None else nullcontext():
+        found = eventlog.wait_until(lambda: bool(eventlog.members), timeout)
     if not found and store is None:
         remedy = f". Keep one with: zyre log {quote(eventlog.group)} --follow"
         advice = upgrade_advice(node.peers_in(eventlog.group)) + unpaired_advice(node, "log", eventlog.group)

@@ -8,7 +8,7 @@ import sys
 import threading
 import time
 from collections.abc import Iterable, Iterator
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from typing import Any
 
 import click
@@ -20,7 +20,7 @@ from zyre.cli.common.output import Output, PeopleOutput, make_output
 from zyre.cli.common.refused_nodes import refusals_explained
 from zyre.cli.common.sending import forget_events
 from zyre.cli.common.terminal import write_data
-from zyre.cli.common.unpaired_nodes import unpaired_advice
+from zyre.cli.common.unpaired_nodes import unpaired_advice, unpaired_reported
 from zyre.cli.common.waiting import check_reader, deadline_after
 from zyre.peer_versions import upgrade_advice
 from zyre.services.feed import Feed
@@ -80,7 +80,8 @@ def state(
             output.hint(f"{node.name} watches the state of {group}; press Ctrl-C to stop")
             _watch(node, shared, output, words, count, deadline_after(seconds))
             return
-        members = shared.sync(timeout)
+        with unpaired_reported(node, "state", group) if store is None else nullcontext():
+            members = shared.sync(timeout)
         if not members and store is None:
             remedy = f". Keep one with: zyre state {quote(group)} watch --store FILE"
             advice = upgrade_advice(node.peers_in(group)) + unpaired_advice(node, "state", group)

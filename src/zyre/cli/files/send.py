@@ -24,6 +24,7 @@ from zyre.files.values import RECEIVES_NO_FILES
 from zyre.peer_versions import speaks_other_protocol
 from zyre.services.runtime import runtime_of
 from zyre.services.trust import pairing_advice
+from zyre.support.friend_advice import paired_only_for
 from zyre.support.system.command_lines import quote
 
 __all__ = ["send"]
@@ -105,7 +106,8 @@ def _choose(node: zyre.Node, target: str, timeout: float, *, can_ask: bool) -> z
         if (receiver := wait_for(node, find, _PAIRED_PEER_TIMEOUT)) is not None:
             return receiver
         if (stranger := find_only_peer(node, target)) is not None:
-            question = f"{stranger.name} at {stranger.address} is not paired with this computer. Send anyway?"
+            standing = paired_only_for(stranger.paired_for) if stranger.paired_for else "not paired with this computer"
+            question = f"{stranger.name} at {stranger.address} is {standing}. Send anyway?"
             with suppress(click.Abort):  # standard input has ended
                 if not speaks_other_protocol(stranger) and confirm(question):
                     return stranger

@@ -30,6 +30,7 @@ from zyre.functions.directory import announced_in, offered
 from zyre.functions.providers import Providers, Wanted
 from zyre.groups.gathering import SETTLE
 from zyre.peer_versions import upgrade_advice
+from zyre.requests.admission import may_go_by_name
 from zyre.services.meeting.pairing_hint import is_unpaired
 from zyre.services.runtime import runtime_of
 from zyre.services.trust import pairing_advice
@@ -72,7 +73,7 @@ class _Choice:
 
 @click.command(cls=_CallCommand)
 @click.argument("words", nargs=-1, metavar="[FUNCTION [ARGUMENT]... [NAME=ARGUMENT]...]")
-@click.option("--peer", metavar="NAME|UUID", help="Only this node may run it.")
+@click.option("--peer", metavar="NAME|UUID", help="Only this node may run it. An unpaired NAME needs --open.")
 @click.option("--group", metavar="GROUP", help="Only members of this group may run it.")
 @click.option("--all", "to_all", is_flag=True, help="Call all providers, and print each result.")
 @seconds_option("--timeout", help="How long to wait for a provider, and then for its result.  [default: 5]")
@@ -152,6 +153,7 @@ def _providers_of_service(node: zyre.Node, name: str, choice: _Choice) -> list[z
     chosen = [one for one in node.peers if choice.allows(node, one)]
     # These peers do not tell us their services, so we simply send the request.
     meant = [one for one in chosen if is_unpaired(host, one) and (choice.peer is not None or name in one.paired_for)]
+    meant = [one for one in meant if one.name != choice.peer or may_go_by_name(host, one, name)]
     return services_of(node, chosen).get(name, meant)
 
 
@@ -163,7 +165,7 @@ def _call(node: zyre.Node, name: str, words: Sequence[str], choice: _Choice, as_
     """
     host = runtime_of(node).host
     known = None if choice.peer is None else find_only_peer(node, choice.peer)
-    peer = choice.peer if known is None else known.uuid
+    peer = choice.peer if known is None or known.name == choice.peer else known.uuid
     options: dict[str, Any] = {"peer": peer, "group": choice.group, "timeout": choice.timeout, "all": choice.to_all}
     remote: Callable[..., Any] = node.remote(name, **options)
     deadline = host.now() + (choice.timeout or runtime_of(node).config.timing.request)

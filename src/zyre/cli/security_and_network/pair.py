@@ -32,7 +32,9 @@ from zyre.security.invitation_codes import read_code
 from zyre.security.member_names import check_member_name
 from zyre.services.runtime import runtime_of
 from zyre.support.environment import from_environment
+from zyre.support.friend_advice import paired_only_for
 from zyre.support.plain_text import safe_join
+from zyre.support.system.command_lines import command_line, quote
 from zyre.support.system.server_loop import run_server
 
 __all__ = [
@@ -43,6 +45,7 @@ __all__ = [
     "pair",
     "pass_on",
     "remove",
+    "rights_of",
     "warn_of_variables",
 ]
 
@@ -85,7 +88,7 @@ def pair(
     Run it on both. Each shows a code: type one of the codes into the other computer. Running programs follow at once,
     and a new computer also meets all your others.
 
-    For somebody else's computer, add --only. It can be repeated.
+    The other computer may then use everything. For somebody else's computer, add --only. It can be repeated.
     """
     context = click.get_current_context()
     if context.invoked_subcommand is not None:
@@ -95,6 +98,8 @@ def pair(
         raise click.BadParameter("the name is empty", param_hint="--only")
     choose_interfaces(interface)  # refuses a misspelt name
     party, place, output = new_party(name, only), place_of(host) if host else None, make_output(as_json)
+    if not only:
+        output.hint("This grants everything. For somebody else's computer, press Ctrl-C, and add --only NAME.")
     if context.args or place:
         _, code = read_code(" ".join(context.args) or typed_code())
         seconds = _SEARCH_SECONDS if timeout is None else timeout
@@ -134,14 +139,30 @@ def new_party(name: str | None, only: Iterable[str] = (), *, is_private: bool = 
 
 def _report(paired: Paired, output: Output) -> None:
     only = sorted(paired.only)
-    lines = [f"Paired with {paired.name}" + (f", only for {', '.join(only)}." if only else ".")]
+    lines = [f"Paired with {paired.name}" + (f", only for {', '.join(only)}." if only else "."), *rights_of(paired)]
     if paired.added:
-        lines.append(f"So are its other computers: {', '.join(paired.added)}.")
+        lines.append(f"Its other computers have the same rights: {', '.join(paired.added)}.")
     if paired.removed:
         lines.append(f"Removed there, and so here: {', '.join(paired.removed)}.")
-    output.result(
-        "paired", safe_join(lines), name=paired.name, only=only, added=list(paired.added), removed=list(paired.removed)
-    )
+    changes = {"added": list(paired.added), "removed": list(paired.removed), "was_only": sorted(paired.was_only)}
+    output.result("paired", safe_join(lines), name=paired.name, only=only, **changes)
+
+
+def rights_of(paired: Paired) -> list[str]:
+    """The lines that say what a pairing has granted."""
+    if paired.only:
+        which = "this name" if len(paired.only) == 1 else "these names"
+        return [f"It may use and change the folders, data and functions with {which}, and nothing else."]
+    lines = ["It may now use everything that zyre offers here, and pair further computers."]
+    if paired.was_only:
+        lines.insert(0, f"{paired.name} was {paired_only_for(paired.was_only)}, and is now one of your own computers.")
+        lines.append(f"If it is not yours, run: zyre pair remove {quote(paired.name)}")
+        lines.append(f"Then pair again: {command_line(['zyre', 'pair', *_only_options(paired.was_only)])}")
+    return lines
+
+
+def _only_options(names: Iterable[str]) -> list[str]:
+    return [word for name in sorted(names) for word in ("--only", name)]
 
 
 def pass_on(pairings: Pairings, paired: Paired, interface: str | None, port: int) -> None:

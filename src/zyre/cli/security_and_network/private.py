@@ -90,7 +90,7 @@ def invite(name: str | None, timeout: float, interface: str | None, port: int, a
     party = pair.new_party(name, is_private=True)
     was_private = party.pairings.is_private
     paired = run_server(Dialogue(party, output, port, timeout, interface, command="zyre private join").show())
-    output.result("joined", f"{paired.name} has joined.", name=paired.name)
+    output.result("joined", safe_join([f"{paired.name} has joined.", *pair.rights_of(paired)]), name=paired.name)
     if not was_private:
         _report_private(computer, output)
     pair.pass_on(party.pairings, paired, interface, port)
@@ -132,6 +132,8 @@ def join(words: tuple[str, ...], name: str | None, host: str | None, timeout: fl
         raise zyre.NetworkError(f"{error}. A code works once, while 'zyre private invite' waits for it.") from None
     _report_private(computer, output)
     if paired is not None:
+        for line in (f"Paired with {paired.name}.", *pair.rights_of(paired)):
+            output.hint(line)
         pair.pass_on(party.pairings, paired, None, port)
 
 

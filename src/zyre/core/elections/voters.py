@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 
 from zyre.core.admission.trust import Item, Trust
 from zyre.core.elections.lease_state import LEADER
+from zyre.support.friend_advice import friend_remedy, paired_only_for
 
 if TYPE_CHECKING:
     from zyre.core.messaging.send_queue import Delivery
@@ -45,5 +46,8 @@ def warn_of_strangers(
         if not record.paired and not is_voter(trust, record, group, name):
             lease = "the election" if name == LEADER else f"the lock {name!r}"
             remedy = "run `zyre pair` on both" if record.extensions else "pass open=True to admit it"
-            text = f"{lease} of the group {group!r} leaves out {record.name!r}, which is here but not paired; {remedy}"
+            why = f"here but not paired; {remedy}"
+            if record.paired_for:
+                why = f"{paired_only_for(record.paired_for)}; {friend_remedy(record.paired_for, group)}"
+            text = f"{lease} of the group {group!r} leaves out {record.name!r}, which is {why}"
             delivery.warn(record, "not a voter", text)

@@ -48,6 +48,8 @@ class Paired(NamedTuple):
     """The names of the further computers that the other one has brought along."""
     removed: tuple[str, ...]
     """The names of our computers that the other one knew as removed."""
+    was_only: frozenset[str] = frozenset()
+    """If the other computer was a friend and is now an own one, the names that it could use before."""
 
 
 class Party:
@@ -182,12 +184,14 @@ class Ceremony:
         assert stored is not None
         before, now = self._before.own.keys, stored.own.keys
         names, former_names = stored.names(), self._before.names()
+        friend = None if self._only else self._before.friends.get(key)
         return Paired(
             names[key],
             key,
             stored.friends[key].only if self._only else frozenset(),
             added=tuple(sorted(names[one] for one in now - before - {key})),
             removed=tuple(sorted(former_names[one] for one in before - now)),
+            was_only=frozenset() if friend is None else friend.only,
         )
 
 

@@ -105,6 +105,6 @@ class PairingHint:
     def _warn(self, name: str, subject: str) -> None:
         if self._is_given or self._settings.is_omitted:
             return
-        if advice := pairing_advice(unpaired_nodes(self._host, self._kind, name)):
+        if advice := pairing_advice(unpaired_nodes(self._host, self._kind, name), name):
             self._is_given = True
             _log.warning("no other program shares %s; %s", subject, advice)

@@ -13,6 +13,7 @@ from zyre.errors import UsageError
 from zyre.functions.directory import providers_in
 from zyre.identity import PeerId
 from zyre.node.base import BaseNode
+from zyre.requests.admission import require_more_than_name
 from zyre.roster import Peer, Roster
 from zyre.services.runtime import runtime_of
 from zyre.web.access.invitation import Invitation
@@ -45,6 +46,9 @@ class Callees:
         found = [peer for peer in named if peer.uuid in visible or self.is_trusted(peer, function)]
         return [peer.uuid for peer in found if peer.paired] or [peer.uuid for peer in found]
 
+    def check_name(self, peer: PeerId, function: str) -> None:
+        """Check a request to a peer that the page has given by its name. Raises UsageError."""
+
     def permitted(self, invitation: Invitation, function: str, peers: list[PeerId]) -> list[PeerId]:
         """Return those of the peers at which a link may call a function. Raises UsageError if the link lacks the
         function."""
@@ -70,6 +74,9 @@ class NodeCallees(Callees):
         """Return the peers that offer a function."""
         offering = providers_in(peers, self._runtime.host).get(function, ())
         return [peer for peer in offering if self._is_admitted(peer, function)]
+
+    def check_name(self, peer: PeerId, function: str) -> None:
+        require_more_than_name(self._runtime.host, peer, function)
 
     def is_trusted(self, peer: Peer, function: str) -> bool:
         """Whether a peer outside the link's groups may be asked for a function. Devices and pages may not."""

@@ -302,6 +302,8 @@ class Session:
         else:
             peer = self._only(found, wanted)
             require_same_protocol(self._look_up(peer))
+            if wanted != peer:
+                self._callees.check_name(peer, function)
         self._calls.ask(record, peer, content, now)
 
     def _on_answer(self, record: Record, content: tuple[bytes, ...], now: float) -> None:
