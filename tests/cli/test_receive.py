@@ -123,7 +123,7 @@ def test_members_that_only_listen_do_not_make_a_transfer_fail(port, tmp_path):
     with meeting("hall", "radio", port=port, groups=["LAB"]) as (hall, radio):
         with Command("send", tmp_path / "film", "LAB", *place, first=UNTIL_BOTH) as sender:
             code, error = sender.end()
-            assert code == 1, "nobody receives files"
+            assert (code, "the group 'LAB' has no receiver" in error) == (1, True)
         hall.files.receive(tmp_path / "in", accept="always")
         with Command("send", tmp_path / "film", "LAB", *place, first=UNTIL_BOTH) as sender:
             code, error = sender.end()

@@ -46,6 +46,19 @@ def test_a_wildcard_also_records_groups_that_begin_like_those_of_zyre(path, plac
         recorder.wait_for("recorded 1 message")
 
 
+def test_a_recorder_is_no_member_of_a_shared_folder(path, place, port, tmp_path):
+    (tmp_path / "photos").mkdir()
+    with (
+        zyre.Node("cam", port=port, interface="lo") as cam,
+        cam.files.share(tmp_path / "photos", "photos") as folder,
+        Command("record", path, "--for", PATIENCE, *place),
+    ):
+        until(lambda: cam.peers)
+        cam.join("zyre.demo")  # the recorder sees this group after that of the folder
+        expect(cam, zyre.Join, group="zyre.demo")
+        assert folder.status.peers == ()
+
+
 @pytest.mark.full
 def test_a_killed_recorder_leaves_a_readable_file(path, place, port):
     with (

@@ -15,7 +15,7 @@ from zyre.recording.records import header, iso_time
 from zyre.services.interests import follow
 from zyre.services.runtime import runtime_of
 from zyre.support.event_json import Record, content_record, event_record, presence_record
-from zyre.support.patterns import is_own_group, matches
+from zyre.support.patterns import FOLDER_PREFIX, is_own_group, matches
 
 if TYPE_CHECKING:
     from zyre.node.base import BaseNode
@@ -81,9 +81,11 @@ class Capture:
     def _join_own_groups(self, groups: Iterable[str]) -> None:
         """Join those of ``groups`` that begin with ``zyre.`` and match our patterns. The wildcards of a subscription
         skip these internal groups, but a recording should include them.
+
+        The group of a shared folder has no shouts to record, and its members would take us for a copy of the folder.
         """
         for group in filter(is_own_group, groups):
-            if matches(group, self._patterns):
+            if matches(group, self._patterns) and not group.startswith(FOLDER_PREFIX):
                 with suppress(InvalidConfig):  # the node has too many groups; ``follow`` already warns of that
                     runtime = runtime_of(self._node)
                     runtime.host.join_seen(runtime.joinable(group), "recording")

@@ -25,6 +25,7 @@ from zyre.services.runtime import runtime_of
 from zyre.services.sending import send_to
 from zyre.services.trust import open_item
 from zyre.share.wire import SERVICE, ShareRequest, encode_request
+from zyre.support.patterns import FOLDER_PREFIX
 from zyre.wire.services import MARK, SHARE
 
 if TYPE_CHECKING:
@@ -34,7 +35,7 @@ if TYPE_CHECKING:
 __all__ = ["GROUP", "Members"]
 
 #: First part of the name of the group that all nodes with the same shared folder join.
-GROUP: Final = "zyre.share/"
+GROUP: Final = FOLDER_PREFIX
 #: The kind of item that a folder is; see ``zyre.services.trust``.
 _KIND: Final = "folder"
 

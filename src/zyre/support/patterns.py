@@ -8,10 +8,14 @@ from fnmatch import fnmatchcase, translate
 from typing import Final
 from unicodedata import normalize
 
-__all__ = ["group_selector", "has_wildcard", "is_own_group", "matches", "selects_group", "with_our_wildcards"]
+__all__ = [
+    "FOLDER_PREFIX", "group_selector", "has_wildcard", "is_own_group", "matches", "selects_group", "with_our_wildcards",
+]  # fmt: skip
 
 #: The groups that zyre uses for itself begin with this, such as ``zyre.clock``.
 _OWN_PREFIX: Final = "zyre."
+#: The group of a shared folder is this prefix, followed by the folder's name.
+FOLDER_PREFIX: Final = "zyre.share/"
 #: A wildcard of MQTT or NATS, which is a whole part of a name.
 _FOREIGN_WILDCARD: Final = r"(?<![^/.])[+#>](?![^/.])"
 

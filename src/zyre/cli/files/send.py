@@ -46,7 +46,7 @@ def send(
 
     The receivers run 'zyre receive', or a program with node.files.receive(). If a connection breaks or a program is
     restarted, the transfer continues. Exit code 1 if a receiver did not get the files. Members of GROUP that receive no
-    files, such as 'zyre listen', do not count if another member has got them.
+    files, such as 'zyre listen' or 'zyre record', do not count, but at least one member must be a receiver.
 
     Only paired computers get files. If PEER is not paired, the command asks at a terminal, and otherwise fails.
     """
@@ -72,10 +72,11 @@ def send(
     reasons = transfer.reasons | dict.fromkeys(missed, "other nodes know it, but it does not answer this one")
     failed = {name: status for name, status in results.items() if status != "done"}
     arrived = [name for name in results if name not in failed]
-    # A group may have members that don't receive files, such as 'zyre listen GROUP'. If another member has got the
-    # files, these only cause a warning.
-    if arrived:
-        without = [name for name in failed if RECEIVES_NO_FILES in reasons.get(name, "")]
+    # A group may have members that don't receive files, such as 'zyre listen GROUP'. These are no receivers, and
+    # only cause a warning.
+    without = [name for name in failed if is_group and RECEIVES_NO_FILES in reasons.get(name, "")]
+    has_receivers = len(without) < len(results)
+    if has_receivers:
         failed = {name: status for name, status in failed.items() if name not in without}
         for name in without:
             warn(f"{name} receives no files")
@@ -85,8 +86,10 @@ def send(
         return
     if as_json:
         output.result("sent", "", bytes=last.bytes, results=results, reasons=reasons)
+    if not has_receivers:
+        raise NoResult(f"nothing was sent: the group {target!r} has no receiver; {'; '.join(reasons.values())}")
     why = "; ".join(f"{name}: {_reason(status, reasons.get(name, ''))}" for name, status in failed.items())
-    raise NoResult(f"not sent to {len(failed)} of {len(results)} receivers: {why}")
+    raise NoResult(f"not sent to {len(failed)} of {len(results) - len(without)} receivers: {why}")
 
 
 def _reason(status: str, why: str) -> str:
