@@ -44,6 +44,7 @@ def make(kind):
         "peers": 3,
         "admitted": False,
         "paired_for": frozenset({"G"}),
+        "protocol": 1,
     }
     return kind(**{field.name: values[field.name] for field in dataclasses.fields(kind)})
 
