@@ -65,6 +65,8 @@ BREAKS = [
     Break("fields of site", "(welcome).partners", "The ties of sites are gone"),
     Break("fields of home_page", "(welcome).partners", "The ties of sites are gone"),
     Break("fields of home_page", "(welcome).page.trustsPrograms", "The ties of sites are gone"),
+    Break("js of docs/guides/web/serve-from-python.md", "--function drive", "calls only the functions that you name"),
+    Break("js of docs/reference/web.md", "--function add", "calls only the functions that you name"),
     Break("link with shared memory", "does not equal 'direct'", 'no longer equals `"direct"`'),
     Break("extensions", "only reliable", "any other partial list raises `InvalidConfig`"),
     Break("python3 of docs/reference/devices.md", "has no key", "A device without a key only exchanges messages"),
