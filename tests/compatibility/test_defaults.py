@@ -13,11 +13,14 @@ import pytest
 
 import zyre
 from tests.cli.command import Command
+from tests.cli.command import run as run_command
 from tests.compatibility.interface import command_line, describe_command
 from tests.compatibility.test_samples import run
 from tests.pages.host import Guest, Host
 from tests.support.nodes import SOON, expect, until
 from tests.support.patience import PATIENCE
+from zyre.cli.common.errors_and_exit_codes import NoResult
+from zyre.services.runtime import runtime_of
 from zyre.sockets import Socket
 from zyre.web.pages.questions import answers_name, new_question
 
@@ -92,6 +95,34 @@ def test_the_environment_says_what_a_program_does_not(monkeypatch, port):
             monkeypatch.setenv("ZYRE_JOIN", two.endpoint.removeprefix("tcp://"))
             with zyre.Node("three", port=0) as three:
                 expect(two, zyre.Enter, peer=three.uuid)
+
+
+@checks("--open: ZYRE_OPEN")
+def test_a_command_is_open_only_if_the_environment_says_so(monkeypatch):
+    are_open, plain_stop = [], zyre.Node.stop
+
+    def stop(node, *arguments, **options):
+        are_open.append(runtime_of(node).host.machine.trust.is_open)
+        return plain_stop(node, *arguments, **options)
+
+    monkeypatch.setattr(zyre.Node, "stop", stop)
+    run("listen", "--for", 0.01)
+    monkeypatch.setenv("ZYRE_OPEN", "1")
+    run("listen", "--for", 0.01)
+    assert (are_open[0], are_open[-1]) == (False, True)
+
+
+@checks("--timeout: 600; with a code, 60")
+@pytest.mark.parametrize(("words", "expected"), [((), 600), (("7-walnut-copper",), 60)])
+def test_pairing_waits_longer_for_a_person_than_for_an_invitation(words, expected, monkeypatch):
+    given = []
+
+    def dialogue(party, output, port, seconds, *rest):
+        given.append(seconds)
+        raise NoResult("nobody is there")
+
+    monkeypatch.setattr("zyre.cli.security_and_network.pair.Dialogue", dialogue)
+    assert (run_command("pair", *words)[0], given) == (1, [expected])
 
 
 @checks("--name: name of the directory", "--node: its host name", "--name: name of the file")

@@ -69,7 +69,7 @@ class _GroupWithCode(click.Group):
 @click.group(cls=_GroupWithCode, invoke_without_command=True, subcommand_metavar="[CODE | COMMAND]")
 @click.option("--only", metavar="NAME", multiple=True, help="Admit a friend to this folder, state or function alone.")
 @name_option
-@click.option("--host", metavar="HOST:PORT", help="Address that the other computer shows.  [default: by broadcast]")
+@click.option("--host", metavar="HOST:PORT", help="Address shown on the other computer.  [default: found by broadcast]")
 @click.option(
     "--timeout",
     type=click.FloatRange(0, 86400),
