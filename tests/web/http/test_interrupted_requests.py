@@ -47,7 +47,7 @@ def test_only_a_success_is_answered_during_the_end(status, caplog):
 @pytest.mark.parametrize("end", [signal.SIGINT, signal.SIGTERM])
 def test_uploads_calls_and_downloads_are_cut_without_a_traceback(end, web, guest, stack, tmp_path):  # noqa: F811
     (folder := tmp_path / "shelf").mkdir()
-    (folder / "index.html").write_text("<h1>Shelf</h1>")
+    (folder / "index.html").write_text('<h1>Shelf</h1><a href="large.bin">')
     (folder / "large.bin").write_bytes(bytes(size := 30 << 20))
     host = web("--only", "photos,vote", "--add", folder)
     photos, vote = guest(host.url, "photos"), guest(host.url, "vote")
