@@ -20,7 +20,7 @@ import re
 from datetime import datetime
 from typing import Any, Final
 
-from zyre.support.disk.checked_text import checksum_of
+from zyre.support.disk.checked_format import checksum_of
 from zyre.support.event_json import Record, json_line
 from zyre.support.system.dates import utc_time
 

@@ -35,7 +35,7 @@ from zyre.files.partial import write_at
 from zyre.share.versions import Present, Record
 from zyre.share.wire import decode_record, encode_record
 from zyre.support.disk.busy_files import replace_file
-from zyre.support.disk.checked_text import checksum_of
+from zyre.support.disk.checked_format import checksum_of
 from zyre.support.disk.damage import keep_copy, report_damage
 from zyre.support.disk.modes import mode_of, narrow
 from zyre.support.disk.syncing import sync

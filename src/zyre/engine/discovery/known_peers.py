@@ -33,7 +33,7 @@ from zyre.engine import clock
 from zyre.engine.background_thread import EngineAlarm
 from zyre.errors import InvalidEndpoint, InvalidPeer, NodeStopped
 from zyre.identity import PeerId
-from zyre.support.disk.checked_text import checksum_of
+from zyre.support.disk.checked_format import checksum_of
 from zyre.support.disk.damage import salvage
 from zyre.support.disk.syncing import write_file
 

@@ -1,7 +1,6 @@
 """The folder with a user's key and pairings. All processes of the user share it, also those under ``sudo``.
 
-Its files have the format of ``support.disk.checked_text``. That module is not used for intact files, because every node
-reads this folder at its start, and would have to import ``pathlib``.
+Every node reads this folder at its start, but few write to it. So the modules for writing are imported on first use.
 """
 
 from __future__ import annotations
@@ -9,12 +8,12 @@ from __future__ import annotations
 import errno
 import os
 import time
-import zlib
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from typing import Final
 
-from zyre.support.disk.busy_files import replace_file
+from zyre.process.late_imports import delaying_forks
+from zyre.support.disk.checked_format import format_checked, parse_checked
 from zyre.support.disk.filelock import lock, unlock
 from zyre.support.disk.textfiles import user_path
 from zyre.support.environment import from_environment
@@ -42,16 +41,8 @@ def folder_of_user() -> PairingFolder | None:
     return None if home is None else PairingFolder(os.path.join(home, _NAME))
 
 
-def _checked(name: str, text: bytes) -> bytes:
-    return b"zyre pairing %s 1\n%s\n%08x\n" % (name.encode(), text, zlib.crc32(text))
-
-
-def _sync(descriptor: int) -> None:
-    try:
-        os.fsync(descriptor)
-    except OSError as error:
-        if error.errno in (errno.EIO, errno.ENOSPC):  # other errors come from drives that cannot sync
-            raise
+def _title_of(name: str) -> str:
+    return f"zyre pairing {name} 1"
 
 
 class PairingFolder:
@@ -78,38 +69,21 @@ class PairingFolder:
         """The text of a file, or None if it is missing. Raises OSError, and ValueError if the file is damaged."""
         try:
             with open(self.path_of(name), "rb") as file:
-                data = file.read()
+                return parse_checked(file.read(), _title_of(name))
         except FileNotFoundError:
             return None
-        text = data.partition(b"\n")[2].partition(b"\n")[0]
-        if data != _checked(name, text):
-            raise ValueError("its checksum is wrong" if data else "it is empty")
-        return text.decode()
 
     def write(self, name: str, text: str, *, is_trial: bool = False) -> None:
         """Replace a file atomically. With ``is_trial``, only find out whether that would work."""
-        path = self.path_of(name)
-        draft = f"{path}.new"
-        try:
-            with suppress(FileNotFoundError):
-                os.unlink(draft)
-            with open(self._create(draft), "wb") as file:
-                file.write(_checked(name, text.encode()))
-                file.flush()
-                _sync(file.fileno())
-            if not is_trial:
-                replace_file(draft, path)
-        except OSError as error:
-            raise OSError(error.errno, error.strerror or str(error), path) from None
-        finally:
-            with suppress(OSError):
-                os.unlink(draft)
-        with suppress(OSError):  # Windows and some network drives cannot sync folders
-            descriptor = os.open(self.path, os.O_RDONLY)
-            try:
-                os.fsync(descriptor)
-            finally:
-                os.close(descriptor)
+        with delaying_forks():
+            from pathlib import Path
+
+            from zyre.support.disk.syncing import write_file
+
+        path = Path(self.path_of(f"{name}.trial" if is_trial else name))
+        write_file(path, format_checked(_title_of(name), text), draft=path.with_suffix(".new"), for_folder_owner=True)
+        if is_trial:
+            path.unlink()
 
     def give_up(self, name: str, why: object, *, loss: str, remedy: str) -> None:
         """Set a damaged file aside, and report it."""
@@ -128,7 +102,7 @@ class PairingFolder:
                 os.chmod(self.path, 0o700)  # a umask can take the owner's rights, too
             give_to_owner_of(os.path.dirname(self.path), self.path)
         try:
-            descriptor = self._create(self.path_of(_LOCK))
+            descriptor = self._create_lock()
         except FileExistsError:
             descriptor = os.open(self.path_of(_LOCK), os.O_WRONLY)
         try:
@@ -149,9 +123,10 @@ class PairingFolder:
                 return None
         raise OSError(errno.EBUSY, "another program keeps it locked", self.path)
 
-    def _create(self, path: str) -> int:
-        descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL | getattr(os, "O_BINARY", 0), 0o600)
-        with suppress(OSError, AttributeError):  # a drive or a system without modes
-            os.fchmod(descriptor, 0o600)
+    def _create_lock(self) -> int:
+        with delaying_forks():
+            from zyre.support.disk.syncing import create_private
+
+        descriptor = create_private(self.path_of(_LOCK))
         give_to_owner_of(self.path, descriptor)
         return descriptor

@@ -16,7 +16,7 @@ import re
 from collections.abc import Iterable, Sequence
 from typing import Final
 
-from zyre.support.disk.checked_text import checksum_of
+from zyre.support.disk.checked_format import checksum_of
 
 __all__ = [
     "SECRET_FOLLOWS",

@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Any, Final, NamedTuple
 
 from zyre.support.disk.busy_files import remove_file
-from zyre.support.disk.checked_text import checksum_of
+from zyre.support.disk.checked_format import checksum_of
 from zyre.support.disk.damage import report_damage
 from zyre.support.folders.marks import CONTROL
 from zyre.support.folders.names import OWN

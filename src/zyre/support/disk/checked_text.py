@@ -1,6 +1,6 @@
 """Small text files with CRC-32 checksums, which only their owner can read. There are two formats.
 
-A file with one text has three lines: a title, the text, and the checksum of the text.
+For a file with one text, see ``checked_format``.
 
 A file with records has a title line and a line with the number of records. Each record then takes an empty line and a
 line of the form ``CHECKSUM [KEY, VALUE]``.
@@ -10,15 +10,15 @@ from __future__ import annotations
 
 import json
 import re
-import zlib
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, Final
 
+from zyre.support.disk.checked_format import checksum_of, format_checked, parse_checked
 from zyre.support.disk.damage import give_up, salvage
 from zyre.support.disk.syncing import make_private, write_file
 
-__all__ = ["checksum_of", "read_checked", "read_or_give_up", "read_records", "write_checked", "write_records"]
+__all__ = ["read_checked", "read_or_give_up", "read_records", "write_checked", "write_records"]
 
 _RECORD: Final = re.compile(rb"([0-9a-f]{8}) (\[[ -~]*\])")
 
@@ -27,7 +27,7 @@ def write_checked(path: Path, title: str, text: str) -> None:
     """Write ``text`` with its checksum atomically: after a crash, the file has either the old text or the new one. The
     caller must be the only writer of the file. Raises OSError.
     """
-    write_file(path, f"{title}\n{text}\n{checksum_of(text)}\n", draft=path.with_suffix(".new"))
+    write_file(path, format_checked(title, text), draft=path.with_suffix(".new"))
 
 
 def read_checked(path: Path, title: str, *, unchecked_title: str | None = None) -> str:
@@ -38,20 +38,7 @@ def read_checked(path: Path, title: str, *, unchecked_title: str | None = None) 
     """
     data = path.read_bytes()
     make_private(path)
-    if not data:
-        raise ValueError("it is empty")
-    try:  # earlier versions wrote CRLF on Windows
-        found, _, rest = data.decode("utf-8").replace("\r\n", "\n").partition("\n")
-    except UnicodeDecodeError:
-        raise ValueError("it is not text") from None
-    if found not in (title, unchecked_title):
-        raise ValueError(f"it does not begin with {title!r}")
-    text, _, checksum = rest.partition("\n")
-    if not checksum and found != unchecked_title:
-        raise ValueError("its end is missing")
-    if checksum and checksum != f"{checksum_of(text)}\n":
-        raise ValueError("its checksum is wrong")
-    return text
+    return parse_checked(data, title, unchecked_title)
 
 
 def read_or_give_up(path: Path, title: str, *, loss: str, remedy: str) -> str | None:
@@ -94,9 +81,3 @@ def read_records(path: Path, title: str, *, loss: str, remedy: str) -> dict[str,
 def _format_records(title: str, records: Mapping[str, Any]) -> str:
     lines = (json.dumps(record) for record in records.items())
     return f"{title}\n{len(records)} records\n" + "".join(f"\n{checksum_of(line)} {line}\n" for line in lines)
-
-
-def checksum_of(text: str | bytes) -> str:
-    """Return the CRC-32 as eight hexadecimal digits."""
-    data = text.encode("utf-8", "surrogateescape") if isinstance(text, str) else text
-    return f"{zlib.crc32(data):08x}"

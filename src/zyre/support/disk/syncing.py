@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Final
 
 from zyre.support.disk.busy_files import hard_link, remove_file, rename_to_new, replace_file
+from zyre.support.system.users import give_to_owner_of
 
 __all__ = [
     "UNSUPPORTED",
@@ -70,12 +71,19 @@ def make_private(path: str | os.PathLike[str]) -> None:
 
 
 def write_file(
-    path: Path, content: str | bytes, *, private: bool = True, replace: bool = True, draft: Path | None = None
+    path: Path,
+    content: str | bytes,
+    *,
+    private: bool = True,
+    replace: bool = True,
+    draft: Path | None = None,
+    for_folder_owner: bool = False,
 ) -> None:
     """Write a file atomically: after a crash, it has either the old content or the new one. Raises OSError.
 
     If ``private`` is true, only the owner can access the file; otherwise an existing file keeps its permissions. If
-    ``replace`` is false and the file exists, FileExistsError is raised.
+    ``replace`` is false and the file exists, FileExistsError is raised. With ``for_folder_owner``, a file that root
+    writes belongs to the owner of its folder.
 
     The content is first written to a temporary file with a random name. If the caller is the only writer, it can pass a
     fixed name as ``draft``, so that repeated crashes leave at most one temporary file behind.
@@ -86,6 +94,8 @@ def write_file(
         remove_file(draft)
         with open(create_private(draft) if private else os.open(draft, _CREATE, 0o666), "wb") as file:
             _inherit(file.fileno(), path, with_mode=not private)
+            if for_folder_owner:
+                give_to_owner_of(path.parent, file.fileno())
             file.write(content.encode() if isinstance(content, str) else content)
             file.flush()
             sync(file.fileno())
