@@ -29,8 +29,8 @@ def talk(one, other, *, paired):
         wait_until(lambda receiver=receiver: str(paired) in receiver.whispers, "the message")
 
 
-def diagnose(node, peer, **variables):
-    records = map(json.loads, node.computer.zyre("doctor", "--json", peer, **variables).splitlines())
+def diagnose(node, *peer, **variables):
+    records = map(json.loads, node.computer.zyre("doctor", "--json", *peer, **variables).splitlines())
     return {one["code"]: one for one in records if one["type"] == "finding"}
 
 
@@ -62,3 +62,14 @@ def test_a_computer_in_two_networks_joins_them_once_all_are_paired(network):
     assert c.sees == {"B"}
     pair_nodes(b, c)
     talk(a, c, paired=True)
+
+
+@pytest.mark.parametrize("arguments", [(), ("B",)], ids=["all", "by name"])
+def test_beside_a_private_computer_the_doctor_does_not_claim_that_nobody_is_there(network, arguments):
+    a, b, c = start(network, "lan")
+    for node in (b, c):
+        pairings_in(node.computer.home / "pairings").set_private(True)
+    a.wait("not node.peers")
+    for node, refusal in ((a, "secured-peer"), (c, "open-peer")):
+        findings = diagnose(node, *arguments)
+        assert (refusal in findings, "alone" in findings) == (True, False), findings
