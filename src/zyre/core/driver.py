@@ -456,6 +456,12 @@ class Driver:
         self.machine.roll_calls.ask(group, only_admitted)
         self._settle()
 
+    def ping(self, peers: Sequence[PeerId]) -> None:
+        """Ask peers for a reply, which shows that this node's connections to them work."""
+        self._record("change", "ping", (tuple(peers),))
+        self.machine.ping(peers)
+        self._settle()
+
     def ask_for_reports(self, peers: Sequence[PeerId]) -> dict[PeerId, tuple[int, int]]:
         """Ask peers at once which messages have arrived; see ``DeliveryReports.ask_now``."""
         self._record("change", "ask_for_reports", (tuple(peers),))

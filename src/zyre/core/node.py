@@ -8,7 +8,7 @@ lists.
 from __future__ import annotations
 
 import struct
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from typing import Final
 
 from zyre.config import IN_ORDER, Timing
@@ -103,7 +103,7 @@ class NodeMachine:
         "direct_links", "directory", "dispatch", "durable", "effects", "events", "extensions", "guests", "handshake",
         "identity", "introductions", "leases", "name", "outgoing", "overlay", "reliable", "settled", "state_sync",
         "gaps", "transfers", "circuits", "_exits", "lost_peers", "newest_receiver", "newest_sender", "port",
-        "roll_calls", "_ways", "slow_peers", "trust", "views",
+        "roll_calls", "_ways", "slow_peers", "trust", "views", "pairing",
     )  # fmt: skip
 
     def __init__(self, profile: NodeProfile, signer: Signer | None = None) -> None:
@@ -187,7 +187,7 @@ class NodeMachine:
         key_rotation = KeyRotation(shared, membership, self._announcer, links)
         self._ways = Switching(shared, membership.dialling, key_rotation, self.direct_links, self._recover)
         revocations = Revocations(shared, await_entries=membership.await_entries)
-        pairing = Pairing(shared, membership, self._access_control)
+        self.pairing = pairing = Pairing(shared, membership, self._access_control)
         self.handshake = Handshake(
             shared,
             members.opening,
@@ -607,6 +607,11 @@ class NodeMachine:
         if any(record.queue and record.on_hold and record.circuit is not None for record in self.directory):
             return True
         return any(record.queue and not record.on_hold and not record.awaits_count for record in self.directory)
+
+    def ping(self, peers: Iterable[PeerId]) -> None:
+        """Ask peers for a reply."""
+        for record in filter(None, map(self.directory.by_id.get, peers)):
+            self._delivery.send(record, zre.PING)
 
     def receivers(self) -> list[str]:
         """The names of the peers that have not yet received everything that this node has sent them, such as large or

@@ -4,12 +4,15 @@ A node that uses all network interfaces listens at the wildcard address, and so 
 If the user has selected interfaces, the node listens at their addresses, also after these have changed.
 
 A node takes the first port of its range that wasn't used during the last minute. The kernel remembers such ports
-through their connections in TIME_WAIT (RFC 9293, 3.6.1). This has two effects:
+through their connections in TIME_WAIT (RFC 9293, 3.6.1). The same goes for the encrypted port that belongs to it.
+This has three effects:
 
 - A node that was stopped for longer usually gets its old port again, which may be listed in the configuration of
   other nodes or in firewall rules.
 - A node that restarts right after a crash gets the next port. Peers are still trying to connect to the old one, and
   zyre.js and zeromq-pyre would mistake a new node on that port for the crashed one.
+- Short programs that follow each other get different ports. A peer removes a node as soon as another one appears at
+  its port, and would drop the messages that it has not read yet.
 
 With a fixed port, zyre.js and zeromq-pyre may not reach a node that restarts right after a crash, until their old
 connection expires. And whenever a port is reused, a best-effort message that was in flight when its receiver exited can
@@ -74,7 +77,9 @@ def wanted_endpoints(config: NodeConfig, host: str, beacon_port: int) -> list[st
     if config.peer_port:
         return [f"tcp://{host}:{config.peer_port}"]
     ports = peer_ports(beacon_port)
-    unused = next((port for port in ports if not was_used_lately(host, port)), "*")
+    # Paired peers close their connections to the plain port themselves, so only the encrypted port shows their use.
+    pairs = zip(ports, reversed(ports), strict=True)
+    unused = next((pair[0] for pair in pairs if not any(was_used_lately(host, port) for port in pair)), "*")
     return [f"tcp://{host}:{port}" for port in dict.fromkeys((unused, *ports, "*"))]
 
 

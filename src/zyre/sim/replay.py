@@ -379,6 +379,7 @@ _CHANGES: Final[dict[str, Callable[..., object]]] = {
     "recall": Driver.connect_earlier_peers,
     "gossiped": Driver.on_gossip,
     "call_roll": Driver.call_roll,
+    "ping": Driver.ping,
     "miss_shouts": Driver.miss_shouts,
     "ask_for_reports": Driver.ask_for_reports,
     "count_unhurried": lambda driver, peers: driver.machine.delivery_reports.count_unhurried(peers),

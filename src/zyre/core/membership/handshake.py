@@ -144,6 +144,7 @@ class Handshake(Part):
             return
         self._counters.beacons_received += 1
         if isinstance(verdict, GoodbyeBeacon):
+            self._pairing.stop_awaiting(verdict.peer)
             self._membership.on_goodbye_beacon(verdict.peer, now)
             return
         assert isinstance(verdict, FoundPeer), "nothing else passes the gate"

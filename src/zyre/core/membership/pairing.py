@@ -14,6 +14,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import replace
+from enum import Enum
 from typing import Final
 
 from zyre.core.admission.access import AccessControl
@@ -21,6 +22,7 @@ from zyre.core.admission.hello import IDENTITY_SIZE, ReceivedHello
 from zyre.core.circuits.effects import Reply
 from zyre.core.effects import PairingsChanged, Redirected, Warn
 from zyre.core.membership.membership import Membership
+from zyre.core.own_addresses import is_loopback, without_scope
 from zyre.core.part import Part, ReportHandler, Shared
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.states import ABSENT, READY
@@ -38,6 +40,10 @@ __all__ = ["Pairing", "with_key"]
 _RESERVED_SECONDS: Final = 15.0
 #: A redirect counts as a repetition if it comes within this multiple of ``Timing.handshake`` after the first one.
 _RETRY_WINDOW: Final = 3.0
+
+
+class _Timer(Enum):
+    FORGET_AWAITED = "forget awaited"
 
 
 def with_key(hello: ReceivedHello, key: str) -> ReceivedHello:
@@ -58,6 +64,10 @@ class Pairing(Part):
         self._reserved: dict[PeerId, tuple[str, float]] = {}
         """For the paired peers that have left lately: their key, and until when their UUID is reserved for it."""
         self._redirected: dict[bytes, None] = {}
+        self._awaited: dict[PeerId, tuple[float, bool]] = {}
+        """The result of ``awaited``. For each node: until when it is expected, and whether it is on another
+        computer."""
+        self._has_timer = False
         self._unanswered: dict[str, float] = {}
         """The encrypted ports to which this node was redirected, and from which no HELLO has come since, each with the
         time of the first redirect. The time is NEVER after a warning."""
@@ -67,6 +77,9 @@ class Pairing(Part):
     def report_handlers(self) -> Mapping[type, ReportHandler]:
         return {Redirected: self._on_redirected, PairingsChanged: self._on_changed}
 
+    def timer_handlers(self) -> Mapping[type, ReportHandler]:
+        return {_Timer: self._forget_awaited}
+
     def check(self, hello: ReceivedHello, frame: bytes, source: str, now: float) -> ReceivedHello | None:
         """Check the key with which a HELLO was encrypted; ``frame`` is its identity frame. Returns the HELLO with that
         key in its endpoint, or None if it is refused or redirected."""
@@ -74,7 +87,10 @@ class Pairing(Part):
         previous = self._directory.by_id.get(hello.peer)
         if not proven and self._belongs_on_paired_port(fields.claimed_key, previous):
             self._redirect(frame)
+            if previous is None or previous.state is not READY:
+                self._await(hello.peer, fields.endpoint, now)
             return None
+        self.stop_awaiting(hello.peer)
         if fields.is_bare or (self._trust.is_private and proven not in self._trust.grants):
             if fields.claimed_key:
                 self._delivery.effects.append(Reply(frame, REFUSAL))
@@ -114,6 +130,30 @@ class Pairing(Part):
     def was_redirected(self, identity: bytes) -> bool:
         """Whether the latest HELLO with this identity frame was answered with a redirect."""
         return identity in self._redirected
+
+    def awaited(self, *, only_far: bool = False) -> set[PeerId]:
+        """The nodes that this node has redirected, and whose encrypted HELLO is still due. They are running, but may
+        have no record yet. ``only_far`` leaves out those on this computer."""
+        return {peer for peer, (_, is_far) in self._awaited.items() if is_far or not only_far}
+
+    def stop_awaiting(self, peer: PeerId) -> None:
+        self._awaited.pop(peer, None)
+
+    def _await(self, peer: PeerId, endpoint: Endpoint, now: float) -> None:
+        locality, host = self._own_hello.locality, without_scope(endpoint.host)
+        assert locality is not None
+        is_far = endpoint.is_circuit or (
+            endpoint.is_tcp and not is_loopback(host) and host not in locality.own_addresses
+        )
+        self._remember(self._awaited, peer, (now + self._handshake, is_far))
+        if not self._has_timer:
+            self._forget_awaited(_Timer.FORGET_AWAITED, now)
+
+    def _forget_awaited(self, timer: _Timer, now: float) -> None:
+        self._awaited = {peer: entry for peer, entry in self._awaited.items() if now < entry[0]}
+        self._has_timer = bool(self._awaited)
+        if self._has_timer:
+            self._timers.add(min(until for until, _ in self._awaited.values()), timer)
 
     def _remember[K, V](self, table: dict[K, V], key: K, value: V) -> None:
         table.pop(key, None)

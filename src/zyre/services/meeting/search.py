@@ -148,7 +148,7 @@ class FirstPeers:
       by name;
     - after 0.5 s if all peers have just started too, or after 0.2 s if the program runs several nodes;
     - after 0.8 s if no receiver replies, or if all peers use other ZRE implementations;
-    - after about 4 s at most, if peers know a receiver that is busy or paused, or are slow to answer the roll call.
+    - after about 4 s at most, if a receiver is busy or paused, or if peers are slow to answer the roll call.
     """
 
     def __init__(self, host: Host) -> None:
@@ -156,6 +156,7 @@ class FirstPeers:
         """Whether the wait is over. Once it is, the node never waits for its first peers again."""
         self._host, self._search = host, Search(host)
         self._asked: set[tuple[str, ...]] = set()
+        self._pinged: set[tuple[PeerId, int]] = set()
         self._checked_at: float | None = None
         self._resumed_at: float | None = None
         self._settled_at = -math.inf
@@ -184,11 +185,12 @@ class FirstPeers:
             is_dialling = is_connecting(driver.machine) or driver.machine.circuits.expects_peers
             witnesses = driver.machine.roll_calls.witnesses()
             is_informed = _is_informed(driver.machine, group if undiscovered else "", is_dialling)
+            may_be_unreachable = self._has_unproven_receiver(driver, group, name)
         missed = [member for member in missed or () if not name or member.name == name]
         # We know of a peer that has not connected yet and may be a receiver, so extend the wait.
         if age < STALL_TIMEOUT and (missed or (undiscovered is None and is_dialling)):
             self._settled_at = now + min(_SETTLE_DELAY, age)
-        if now < self._settled_at or (age < STALL_TIMEOUT and not is_informed):
+        if now < self._settled_at or (age < STALL_TIMEOUT and (may_be_unreachable or not is_informed)):
             return True
         if age < DISCOVERY_PERIOD:
             if undiscovered is None or undiscovered or is_dialling or not self._has_found(group, name):
@@ -215,6 +217,22 @@ class FirstPeers:
         self._checked_at = now
         return self._resumed_at is not None and now < self._resumed_at + _DISCOVERY_TIME_AMONG_NEW
 
+    def _has_unproven_receiver(self, driver: Driver, group: str, name: str) -> bool:
+        """Whether the encrypted connection to a receiver may still be opening. Such receivers are pinged once.
+
+        libzmq opens a plain connection by itself, but an encrypted one only when the peer's program has allowed it. If
+        that program is busy, a short program would send its messages and end before the connection is open.
+        """
+        quiet = [one for one in driver.machine.directory.ready() if _is_unproven(one)]
+        if group and quiet:
+            receivers = driver.receivers(group)
+            quiet = [one for one in quiet if one.peer in receivers]
+        quiet = [one for one in quiet if not name or one.name == name]
+        if new := {(one.peer, one.link) for one in quiet} - self._pinged:
+            self._pinged |= new
+            driver.ping(sorted(peer for peer, _ in new))
+        return bool(quiet)
+
     def _has_found(self, group: str, name: str) -> bool:
         peers = self._host.roster
         return bool(self._host.receivers(group) if group else peers.named(name) if name else peers)
@@ -234,6 +252,11 @@ class FirstPeers:
         if not self._host.admits_all:
             return []
         return list({member.uuid: member for answer in answers for member in answer}.values())
+
+
+def _is_unproven(record: PeerRecord) -> bool:
+    """Whether the connection to a peer is encrypted, and the peer has sent nothing but its HELLO."""
+    return bool(record.endpoint.key) and record.received == 1 and record.overlay is None
 
 
 def _is_informed(machine: NodeMachine, group: str, is_dialling: bool) -> bool:
@@ -267,11 +290,11 @@ def far_peers(machine: NodeMachine) -> set[PeerId]:
 
 def far_dialled_peers(machine: NodeMachine) -> set[PeerId]:
     """The peers on other computers to which the node is connecting."""
-    return {record.peer for record in _dialled(machine) if record.is_remote}
+    return {record.peer for record in _dialled(machine) if record.is_remote} | machine.pairing.awaited(only_far=True)
 
 
 def is_connecting(machine: NodeMachine) -> bool:
-    return bool(_dialled(machine))
+    return bool(_dialled(machine) or machine.pairing.awaited())
 
 
 def _dialled(machine: NodeMachine) -> list[PeerRecord]:
