@@ -75,7 +75,7 @@ def test_an_unknown_user_without_a_home_folder_can_work_or_learns_what_to_set(na
         return
     with start(container, name, volume, unused_port()) as command:
         code = command.end()[0]
-    assert code in (2, 3)
+    assert code in ((1,) if name == "doctor" else (2, 3))  # for the doctor, it is a finding
     assert REMEDY in command.log
     assert "Traceback" not in command.log
 
