@@ -145,7 +145,7 @@ def for_users(text: str) -> str:
     """A signature in which the helper types of zyre are replaced by the classes that a program has."""
     text = re.sub(r"~zyre[\w.]*\.(Base|Service|File)Node\b", "~zyre.Node | ~zyre.AsyncNode", text)
     text = re.sub(r" \| (~types\.)?EllipsisType", "", text)
-    return text.replace("~zyre.node.calling.Replying", "~zyre.Reply")
+    return re.sub(r"(~[\w.]*)?\bReplying\b", "~zyre.Reply", text)
 
 
 def _describe_class(entry: Name) -> str:
