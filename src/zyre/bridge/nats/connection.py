@@ -140,6 +140,7 @@ class Connection:
     # -- in the thread of the connection ---------------------------------------------------------------------------
 
     async def _keep_connected(self) -> None:
+        asyncio.get_running_loop().set_exception_handler(_on_loop_error)
         delay = _FIRST_RETRY_DELAY
         while not self._end.is_set():
             client = _TolerantClient()
@@ -257,6 +258,15 @@ class Connection:
         if isinstance(cause, (OSError, TimeoutError)):
             return refusal_of(cause, self._server.host, self._server.port, "NATS server")
         return f"the NATS server at {place} refuses the connection: {cause}"
+
+
+def _on_loop_error(loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
+    """The library closes a connection in a task that nobody awaits. If the connection is broken, that task fails, and
+    asyncio would log a traceback. The bridge reports the lost connection itself."""
+    if isinstance(error := context.get("exception"), OSError):
+        _log.debug("a task of the NATS client has failed: %r", error)
+    else:
+        loop.default_exception_handler(context)
 
 
 async def _cancel(tasks: Collection[asyncio.Task[Any]]) -> None:
