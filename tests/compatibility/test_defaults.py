@@ -13,13 +13,13 @@ import pytest
 
 import zyre
 from tests.cli.command import Command
-from tests.cli.command import run as run_command
 from tests.compatibility.interface import command_line, describe_command
 from tests.compatibility.test_samples import run
 from tests.pages.host import Guest, Host
 from tests.support.nodes import SOON, expect, until
 from tests.support.patience import PATIENCE
 from zyre.cli.common.errors_and_exit_codes import NoResult
+from zyre.cli.security_and_network import pair
 from zyre.services.runtime import runtime_of
 from zyre.sockets import Socket
 from zyre.web.pages.questions import answers_name, new_question
@@ -121,8 +121,10 @@ def test_pairing_waits_longer_for_a_person_than_for_an_invitation(words, expecte
         given.append(seconds)
         raise NoResult("nobody is there")
 
-    monkeypatch.setattr("zyre.cli.security_and_network.pair.Dialogue", dialogue)
-    assert (run_command("pair", *words)[0], given) == (1, [expected])
+    monkeypatch.setattr(pair, "Dialogue", dialogue)
+    with pytest.raises(NoResult):
+        pair.pair.main(list(words), standalone_mode=False)
+    assert given == [expected]
 
 
 @checks("--name: name of the directory", "--node: its host name", "--name: name of the file")
