@@ -66,10 +66,10 @@ def test_a_computer_in_two_networks_joins_them_once_all_are_paired(network):
 
 @pytest.mark.parametrize("arguments", [(), ("B",)], ids=["all", "by name"])
 def test_beside_a_private_computer_the_doctor_does_not_claim_that_nobody_is_there(network, arguments):
-    a, b, c = start(network, "lan")
+    a, b, c = start(network, "lan", ZYRE_PRIVATE="")
     for node in (b, c):
         pairings_in(node.computer.home / "pairings").set_private(True)
     a.wait("not node.peers")
     for node, refusal in ((a, "secured-peer"), (c, "open-peer")):
-        findings = diagnose(node, *arguments)
+        findings = diagnose(node, *arguments, ZYRE_PRIVATE="")
         assert (refusal in findings, "alone" in findings) == (True, False), findings
