@@ -25,7 +25,7 @@ from tests.pages.host import Guest
 from tests.peers.harness import unused_port
 from tests.support.nodes import until
 from tests.support.patience import PATIENCE
-from tests.web.http_client import LOCAL
+from tests.web.http_client import LOCAL, unlock
 from zyre.bridge.mqtt import MqttBridge
 from zyre.bridge.nats import NatsBridge
 from zyre.cli import READY_PAGES
@@ -179,7 +179,9 @@ def localsend(scene):
 
 def fetch(url, *texts, as_json=False):
     """Return a page as soon as it shows the texts."""
-    with httpx.Client(**LOCAL) as client:
+    with httpx.Client(base_url=url.partition("#")[0], **LOCAL) as client:
+        if "#" in url:
+            unlock(client, url)
         until(lambda: all(shown(text, as_json) in client.get(url).text for text in texts), f"{url} shows the texts")
         assert_harmless(page := client.get(url).text)
     return page
