@@ -39,6 +39,7 @@ _MAX_IDS_PER_STATEMENT: Final = 500
 #: "secure_delete" overwrites deleted rows, so that a repair can't bring them back. On macOS, fsync() leaves data in the
 #: disk's cache; the two "fullfsync" options make SQLite use F_FULLFSYNC instead.
 _PRAGMAS: Final = (
+    "temp_store=MEMORY",  # a container may have no folder for temporary files
     "locking_mode=EXCLUSIVE",
     f"page_size={PAGE}",
     "secure_delete=ON",
