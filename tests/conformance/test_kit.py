@@ -47,7 +47,8 @@ def tried(endpoint, *names, seconds=USUAL, **options):
 )
 @pytest.mark.veth
 def test_a_node_of_ours_is_right_in_everything(port, extensions, probes):
-    with zyre.Node("ours", port=port, interface="va", extensions=extensions) as node:
+    is_open = extensions == ()  # the kit is a stranger, so only an open node forwards its ELECT
+    with zyre.Node("ours", port=port, interface="va", extensions=extensions, open=is_open) as node:
         options = {"uuid": node.uuid.octets, "beacon_port": port, "deadly": True, "patience": patience(1.0)}
         kit, results = Kit(node.endpoint, probes=probes, **options), {}
         for result in kit.run():
