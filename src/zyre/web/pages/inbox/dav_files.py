@@ -128,6 +128,13 @@ class _Entry(_DAVResource):  # type: ignore[misc]
         other = self.provider.place_of(path, self.environ)
         return bool(other.parent == self.place.parent and other.exists() and other.samefile(self.place))
 
+    def check_copy_move(self, dest_path: str, *, is_move: bool) -> bool:
+        """Whether a move only changes the spelling. wsgidav would refuse one that changes the form of an accent,
+        because ``place_of`` gives the same path for both forms."""
+        if is_move and self.provider.place_of(dest_path, self.environ) == self.place:
+            return True
+        return bool(super().check_copy_move(dest_path, is_move=is_move))
+
     def handle_copy(self, dest_path: str, *, depth_infinity: bool) -> bool:
         return self._is_also(dest_path)
 
