@@ -167,7 +167,10 @@ class _Request(_Passage):
         return message
 
     async def send(self, message: Message) -> None:
-        self._check()
+        # The client may already have the whole response, and be sending its next request. So the empty message at the
+        # end must not close the connection.
+        if message["type"] != "http.response.body" or message.get("body"):
+            self._check()
         if message["type"] != "http.response.start":
             await self._send(message)
         elif self._entry.grant or self._entry.is_public or message["status"] >= 300:
