@@ -186,7 +186,7 @@ def _judge_unanswered(service: RemoteDiagnosis, inquiry: Inquiry, cluster: Clust
     if findings[0].code in _GUESSES:
         signs = [*_hidden_nodes(service, cluster), *_solitude(cluster, contact.addresses)]
         findings = worst_first([*(replace(one, severity="error") for one in signs if one.code in _NATS), *findings])
-        if not contact.addresses and own.codes.isdisjoint(_REFUSALS):
+        if not contact.addresses and not any(one.code in _REFUSALS for one in own):
             findings += tuple(one for one in signs if one.code not in _NATS)
     decisive = _NO_CERTIFICATE if service.has_network(contact.addresses) else (*_NO_NETWORK, *_NO_CERTIFICATE)
     codes = {finding.code for finding in findings}
