@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, Any
 from zyre.events import Event
 from zyre.identity import PeerId
 from zyre.payload import Codec, encode_content
-from zyre.requests.admission import require_more_than_name
 from zyre.roster import Roster
 from zyre.support.frozen_dict import FrozenDict
 from zyre.support.plain_text import safe
@@ -66,7 +65,7 @@ class Guest:
 
     def _check_name(self, peer: PeerId, service: str) -> None:
         """Check a request to a peer that the guest has given by its name. Raises UsageError."""
-        require_more_than_name(self._guests._host, peer, service)
+        self._guests._check_name(peer, service)
 
     def whisper(self, peer: object, *frames: Any, codec: str | Codec | None = None) -> bool:
         """Send a message to one peer, which may be given by its UUID or by the name of a node or guest.

@@ -34,6 +34,7 @@ from zyre.guests.feed import EventFeed
 from zyre.guests.guest import Guest
 from zyre.guests.peer_calls import is_reply, is_request
 from zyre.identity import GuestId, PeerId
+from zyre.requests.admission import require_more_than_name
 from zyre.roster import Peer, Roster
 from zyre.services.runtime import ServiceNode, runtime_of
 from zyre.support.frozen_dict import FrozenDict
@@ -233,6 +234,9 @@ class Guests:
             )
             target = self.peers_of(guest).identify(peer)
         return self._call(guest, lambda driver: driver.whisper_from(guest.uuid, target, content), False)
+
+    def _check_name(self, peer: PeerId, service: str) -> None:
+        require_more_than_name(self._host, peer, service)
 
     def shout(self, guest: Guest, group: str, content: tuple[bytes, ...]) -> int:
         return self._call(guest, lambda driver: driver.shout_from(guest.uuid, group, content), 0)
