@@ -81,8 +81,12 @@ class Task:
                 f"the simulated program {self.name!r} has been running for {_STUCK_TIMEOUT:g} s without waiting for "
                 "its node: a program in a simulation must not wait for anything else (time.sleep, input, a lock)"
             )
+        self._join_if_finished()
+
+    def _join_if_finished(self) -> None:
+        """Without this, whether an ended program's thread is still alive would differ between runs."""
         if self.finished:
-            self._thread.join(_STUCK_TIMEOUT)  # or whether the thread is alive would differ between runs
+            self._thread.join(_STUCK_TIMEOUT)
 
     def give_back(self) -> None:
         """Return control to the scheduler until ``resume`` is called. Only the task's own thread may call this method.
