@@ -4,11 +4,11 @@ import httpx
 import pytest
 
 from tests.pages.host import Guest, Host
-from tests.support.nodes import until
 from tests.web.conftest import browser  # noqa: F401
 from tests.web.http_client import LOCAL, unlock
 from tests.web.page_client import welcome
 from zyre.web import serve
+from zyre.web.access import invitation
 
 PAGE = """<!doctype html><link rel="stylesheet" href="style.css"><link rel="manifest" href="/app.webmanifest">
 <script type="importmap">{"imports": {"three/": "./lib/"}}</script><script type="module" src="js/main.js"></script>
@@ -73,12 +73,13 @@ def test_an_app_loads_at_each_of_its_routes(own, tmp_path):
         assert [client.get(name).status_code for name in ("game/assets/a.js.map", "draft/", "draft/3")] == [403] * 3
 
 
-def test_a_page_that_joins_gets_a_cookie_which_ends_with_its_link(own, folder):
+def test_a_page_that_joins_gets_a_cookie_which_ends_with_its_link(own, folder, monkeypatch):
     with serve(own("host"), folder, port=0) as site, client_of(site) as client:
-        token = welcome(site, key=site.invite(seconds=2).url.partition("#")[2])["folder"]
+        token = welcome(site, key=site.invite(seconds=3600).url.partition("#")[2])["folder"]
         cookie = {"Cookie": f"zyre-link-1=other; zyre-link-{site.port}={token}"}
         assert client.get("grades.csv", headers=cookie).text == "private"
-        until(lambda: client.get("grades.csv", headers=cookie).status_code == 403)
+        monkeypatch.setattr(invitation, "_BEGAN", invitation._BEGAN + 7200)  # two hours pass
+        assert client.get("grades.csv", headers=cookie).status_code == 403
 
 
 def test_a_link_for_one_use_unlocks_one_browser(own, folder):
