@@ -49,6 +49,19 @@ def test_present_members_are_asked_at_once_after_a_boot(tmp_path, monkeypatch):
         until(lambda: content(second.path) == {"film": b"film"})
 
 
+@pytest.mark.parametrize(
+    "step", ["files.service.DataServer", "share.own_node.Members.join", "share.watching.Watcher.start"]
+)
+def test_an_interrupted_start_leaves_the_folder_free_and_lets_the_node_stop(hall, tmp_path, monkeypatch, step):
+    node, path = hall.node("a"), fill(tmp_path / "a")
+    with monkeypatch.context() as patched, pytest.raises(KeyboardInterrupt):
+        patched.setattr(f"zyre.{step}", Mock(side_effect=KeyboardInterrupt))
+        node.files.share(path, "photos")
+    assert not node.groups
+    node.files.share(path, "photos").close()
+    node.stop()
+
+
 def test_new_members_are_asked_for_their_changes(tmp_path, monkeypatch):
     with SteppedHall(tmp_path, monkeypatch) as hall:
         hall.share("a", {"film": b"film"})

@@ -46,7 +46,8 @@ _READY: Final = b"ready"
 
 
 class OwnNode:
-    """The interface between file transfers and their node. ``on_stop`` is called when the node stops."""
+    """The interface between file transfers and their node. ``on_stop`` is called when the node stops after
+    ``serve``."""
 
     def __init__(self, node: ServiceNode, on_stop: Callable[[], object]) -> None:
         self._node = node
@@ -56,7 +57,6 @@ class OwnNode:
         self._data_connections: weakref.WeakValueDictionary[int, DataConnections] = weakref.WeakValueDictionary()
         counters = runtime_of(node).host.machine.counters
         self.thread_priority = ThreadPriority(lambda: counters.sent + counters.received)
-        runtime_of(node).host.subscribe(self, lambda machine: None)
 
     def follow_relays(self, connections: DataConnections) -> None:
         """Register the data connections of a transfer, so that they are reopened when the path to a peer changes."""
@@ -270,6 +270,7 @@ class OwnNode:
 
     def serve(self, function: Callable[[Request], Any]) -> None:
         """Let ``function`` answer the requests of all peers. It must check whether each is admitted."""
+        runtime_of(self._node).host.subscribe(self, lambda machine: None)
         runtime_of(self._node).calls.offer(SERVICE, function, checks_callers=True)
 
     def spawn(self, job: Callable[[], object]) -> None:

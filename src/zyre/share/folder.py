@@ -119,6 +119,7 @@ class SharedFolder(Closing):
         if name in self._shares.folders:
             raise InvalidConfig(f"this node shares {self._shares.folders[name].path} as {name!r}: use another name")
         self._members = Members(node, name, self._on_join, self._on_stranger, self._on_end)
+        self._files = node.files
         self._claim = FolderLock(self.path)
         try:
             self._keeper = self._make_keeper(node.name, direction, keep_deleted)
@@ -128,7 +129,6 @@ class SharedFolder(Closing):
         self._scan_wanted, self._work = threading.Event(), threading.Event()
         self._between_plans = threading.Event()
         self._between_plans.set()
-        self._files = node.files
         control, make_room = self.path / CONTROL, self._keeper.disk.trash.make_room
         self._fetcher = Fetcher(
             self._members, self._files.own_node, control, self._work.set, self._keeper.old, make_room
@@ -152,17 +152,21 @@ class SharedFolder(Closing):
         self._is_released = False
         self._watcher = Watcher(self.path, self._scan_wanted.set)
         self._player: PlayServer | None = None
-        self._shares.folders[name] = self
-        self._files.folders[self._members.group] = ServedFolder(self._members.includes, self._serve_part)
-        self._members.join(is_open=open)
-        self._shares.other_versions.watch(self._members.group, f"the folder {name!r}")
-        self._start_threads()
-
-    def _start_threads(self) -> None:
-        self._watcher.start()
         self._threads = [
             threading.Thread(target=target, name="zyre-share", daemon=True) for target in (self._scan, self._exchange)
         ]
+        try:
+            self._shares.folders[name] = self
+            self._files.folders[self._members.group] = ServedFolder(self._members.includes, self._serve_part)
+            self._members.join(is_open=open)
+            self._shares.other_versions.watch(self._members.group, f"the folder {name!r}")
+            self._start_threads()
+        except BaseException:  # also Ctrl-C: the caller gets no object that it could close
+            self.close()
+            raise
+
+    def _start_threads(self) -> None:
+        self._watcher.start()
         for thread in self._threads:
             thread.start()
 
@@ -271,7 +275,8 @@ class SharedFolder(Closing):
             self._members.close()
         self._watcher.close()
         for thread in self._threads:
-            thread.join(10.0)
+            if thread.is_alive():
+                thread.join(10.0)
         self._release()
 
     def _release(self) -> None:
