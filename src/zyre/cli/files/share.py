@@ -60,7 +60,6 @@ _SIGNS: Final = {"added": "+", "changed": "~", "deleted": "-", "conflict": "!"}
     "--play", metavar="FILE", help="Print an address at which a video player can watch FILE while it arrives."
 )
 @click.option("--dry-run", is_flag=True, help="Only show what would be sent, and what is left out and why.")
-@click.option("--ask-again", is_flag=True, hidden=True, expose_value=False)  # scripts for 1.1 pass it
 @for_option
 @node_options
 def share(
