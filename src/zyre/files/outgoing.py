@@ -16,7 +16,7 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from zyre.errors import CallError, NodeStopped, NoSuchService, NotPaired, RequestTimeout
-from zyre.files.admission import computer_of, only_for_paired
+from zyre.files.admission import only_for_paired
 from zyre.files.checksums import checksum, digest, without_zeros
 from zyre.files.own_node import OwnNode
 from zyre.files.pieces import PIECE, Digests, Pieces
@@ -28,6 +28,7 @@ from zyre.identity import PeerId
 from zyre.roster import Peer
 from zyre.services.trust import pairing_advice
 from zyre.support.folders.changes import Changed
+from zyre.support.refusal_log import computer_of
 from zyre.support.signals import ShieldedLock
 
 __all__ = ["Outgoing"]
@@ -103,7 +104,7 @@ class Outgoing(Tracked):
                 peer.name,
                 size,
                 seen=time.monotonic(),
-                open_to=None if own_node.admits_to_files(peer, group) else computer_of(peer),
+                open_to=None if own_node.admits_to_files(peer, group) else computer_of(peer.address),
             )
             for peer in peers
         ]
@@ -155,7 +156,7 @@ class Outgoing(Tracked):
         known = self._own_node.peers.get(peer)
         if known is None:
             return False
-        return self._own_node.admits_to_files(known, self._group) or receiver.open_to == computer_of(known)
+        return self._own_node.admits_to_files(known, self._group) or receiver.open_to == computer_of(known.address)
 
     def _by_name(self) -> Iterator[tuple[str, _Receiver]]:
         names = [receiver.name for receiver in self._receivers]

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple, Protocol, TypeAlias
 
 from zyre.config import require_positive
 from zyre.errors import CallError, InvalidConfig, NodeStopped, UsageError
-from zyre.files.admission import Refusals, only_for_paired
+from zyre.files.admission import only_for_paired
 from zyre.files.choosing import choose_receivers
 from zyre.files.data_connection import DataServer
 from zyre.files.incoming import Incoming
@@ -31,9 +31,10 @@ from zyre.files.values import RECEIVES_NO_FILES, Begun, Offer
 from zyre.files.wire import ENDED, Message, decode
 from zyre.identity import PeerId
 from zyre.services.runtime import ServiceNode
-from zyre.services.trust import require_flag
+from zyre.services.trust import pairing_advice, require_flag
 from zyre.support.disk.drives import DriveFolder
 from zyre.support.disk.textfiles import user_path
+from zyre.support.refusal_log import RefusalLog
 from zyre.support.signals import ShieldedLock
 
 if TYPE_CHECKING:
@@ -115,7 +116,7 @@ class Files:
         self.folders: dict[str, ServedFolder] = {}
         """The shared folders, by the names of their groups."""
         self._undecided = UndecidedOffers(self.own_node)
-        self._refusals = Refusals("files were refused")
+        self._refusals = RefusalLog()
         self._compressor = Compressor()
         self._data_server = DataServer(self.own_node, self._answer)
         self._answers = {
@@ -362,7 +363,7 @@ class Files:
         if self._inbox is not None and self._inbox.is_open:
             return ""
         if (sender := self.own_node.peers.get(offer.peer)) is not None:
-            self._refusals.report(sender)
+            self._refusals.warn_once(sender.address, f"files were refused: {pairing_advice([sender])}")
         return only_for_paired(self.own_node.name, sender)
 
     def _await_inbox(self) -> bool:

@@ -12,7 +12,6 @@ from typing import TYPE_CHECKING, Any, Final
 from zyre.core.peers.recent_peers import RecentPeers
 from zyre.errors import ZyreError
 from zyre.events import Enter, Join
-from zyre.files.admission import Refusals
 from zyre.files.link.adaptive_timeout import AdaptiveTimeout
 from zyre.files.link.compression import Decompressor
 from zyre.files.service import FileNode
@@ -23,9 +22,10 @@ from zyre.services.group_limit import GroupLimit
 from zyre.services.meeting.pairing_hint import omits_pairing_hints, unpaired_nodes
 from zyre.services.runtime import runtime_of
 from zyre.services.sending import send_to
-from zyre.services.trust import open_item
+from zyre.services.trust import open_item, pairing_advice
 from zyre.share.wire import SERVICE, ShareRequest, encode_request
 from zyre.support.patterns import FOLDER_PREFIX
+from zyre.support.refusal_log import RefusalLog
 from zyre.wire.services import MARK, SHARE
 
 if TYPE_CHECKING:
@@ -62,7 +62,7 @@ class Members:
         self.name = name
         self.group = GROUP + name
         self._on_join, self._on_stranger, self._on_end = on_join, on_stranger, on_end
-        self._refusals = Refusals(f"the folder {name!r} is not shared")
+        self._refusals = RefusalLog()
         self._circles = circles_of(node)
         self._limit = GroupLimit(node, "node.files.share")
         self._limit.require_now(self.group)
@@ -126,7 +126,8 @@ class Members:
         members = {peer.uuid for peer in self.peers}
         for peer in unpaired_nodes(runtime_of(self._node).host, _KIND, self.name):
             if peer.uuid not in members and (not members or self.group in peer.groups):
-                self._refusals.report(peer)
+                text = f"the folder {self.name!r} is not shared: {pairing_advice([peer])}"
+                self._refusals.warn_once(peer.address, text)
 
     def request(self, peer: PeerId, request: ShareRequest, timeout: float, reach: bytes = b"") -> tuple[bytes, ...]:
         """Send a request and return the frames of the reply. On a slow link, a request for data gets more time than

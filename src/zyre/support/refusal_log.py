@@ -32,9 +32,13 @@ class RefusalLog:
 
     def note(self, name: str, address: str, what: str, remedy: str, paired_for: Collection[str] = ()) -> None:
         """Record that the peer with this name and address was refused. ``what`` is, for example, "a request"."""
+        standing = paired_only_for(paired_for) if paired_for else "not paired for it"
+        text = f"refused {what} of {name!r} at {computer_of(address)}, which is {standing}; to allow it, {remedy}"
+        self.warn_once(address, text, remedy)
+
+    def warn_once(self, address: str, text: str, remedy: str = "") -> None:
+        """Like ``note``, with a text of the caller."""
         computer = computer_of(address)
         if (computer, remedy) not in self._computers and len(self._computers) < _MAX_COMPUTERS:
             self._computers.add((computer, remedy))
-            standing = paired_only_for(paired_for) if paired_for else "not paired for it"
-            text = "refused %s of %r at %s, which is %s; to allow it, %s"
-            self._call_soon(partial(_log.warning, text, what, name, computer, standing, remedy))
+            self._call_soon(partial(_log.warning, "%s", text))
