@@ -5,10 +5,16 @@ import os
 import subprocess
 
 import pytest
+from click.testing import CliRunner
 
 import zyre
 from tests.cli.command import Command, run
-from tests.support.nodes import until
+from tests.support.computers import meet
+from tests.support.nodes import expect, until
+from tests.support.pairing import pair
+from zyre.cli import cli
+from zyre.engine.pairing.ceremony import Ceremony
+from zyre.engine.security.enrolment import EnrolmentFailed
 
 pytestmark = pytest.mark.slow
 
@@ -54,6 +60,40 @@ def test_the_command_alone_on_both_pairs_running_programs_and_remove_parts_them(
     with start(desk, "pair", "remove", "laptop") as command:
         assert command.end() == (0, "")
     until(lambda: there.uuid in here.peers and not is_paired(here, there))
+
+
+def test_half_a_pairing_lets_only_messages_pass_until_the_second_one(computer):
+    desk, laptop = computer(), computer()
+    with pytest.raises(EnrolmentFailed):
+        pair(desk.pairings, laptop.pairings, lost=4)
+    nodes = desk.node("here"), laptop.node("there")
+    for node in nodes:
+        node.function(name=node.name)(lambda: 1)
+    meet(*nodes)
+    for node, other in (nodes, nodes[::-1]):
+        node.whisper(other.uuid, "hello")
+        assert expect(other, zyre.Whisper).text == "hello"
+        with pytest.raises(zyre.CallError, match="zyre pair"):
+            node.call(other.name)
+    desk.pair(laptop)
+    until(lambda: is_paired(*nodes) and is_paired(*nodes[::-1]))
+    assert [node.call(other.name) for node, other in (nodes, nodes[::-1])] == [1, 1]
+
+
+def test_ctrl_c_at_the_last_moment_is_reported(computer, start, monkeypatch, port):
+    receive = Ceremony._receive
+
+    async def interrupt_before_the_last_message(ceremony):
+        if "done" in (message := await receive(ceremony)):
+            raise KeyboardInterrupt
+        return message
+
+    monkeypatch.setattr(Ceremony, "_receive", interrupt_before_the_last_message)
+    with start(computer(), "pair", "--name", "desk") as inviting, computer().logged_in():
+        code, host = map(record(inviting, "invitation").get, ("code", "host"))
+        result = CliRunner().invoke(cli, ["pair", code, "--host", host, "--interface", "lo", "--port", str(port)])
+        assert inviting.end() == (0, "")
+    assert (result.exit_code, "desk may have stored the pairing" in " ".join(result.stderr.split())) == (130, True)
 
 
 @pytest.mark.full

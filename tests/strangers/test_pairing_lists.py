@@ -209,6 +209,18 @@ def test_an_interruption_changes_nothing(at, lost, only):
     assert sorted(os.listdir(desk.folder.path) + os.listdir(laptop.folder.path)) == ["key", "key", "lock", "lock"]
 
 
+@pytest.mark.parametrize("only", [(), ("photos",)])
+@pytest.mark.parametrize("step", [1, -1], ids=["in the same roles", "in swapped roles"])
+def test_a_lost_last_message_is_reported_and_a_second_pairing_mends_it(at, only, step):
+    desk, laptop = at("desk", "laptop")
+    with pytest.raises(EnrolmentFailed, match=r"desk may have stored.*pair again.*'zyre pair remove' there"):
+        pair(desk, laptop, only, lost=4)
+    assert (names(desk), names(laptop)) == (["desk", "laptop"], [])
+    pair(*[desk, laptop][::step], only)
+    assert desk.grants[laptop.keys.public] == laptop.grants[desk.keys.public] == Grant(not only, frozenset(only))
+    assert names(desk) == names(laptop) == ["desk", "laptop"]
+
+
 def fill_disk(pairings, monkeypatch):
     def fail(*arguments, **options):
         raise OSError(errno.ENOSPC, "No space left on device", "list")

@@ -35,7 +35,6 @@ from zyre.support.environment import from_environment
 from zyre.support.friend_advice import paired_only_for
 from zyre.support.plain_text import safe_join
 from zyre.support.system.command_lines import command_line, quote
-from zyre.support.system.server_loop import run_server
 
 __all__ = [
     "interface_option",
@@ -103,10 +102,12 @@ def pair(
     if context.args or place:
         _, code = read_code(" ".join(context.args) or typed_code())
         seconds = _SEARCH_SECONDS if timeout is None else timeout
-        paired = run_server(Dialogue(party, output, port, seconds, interface, place).take(code, seconds))
+        dialogue = Dialogue(party, output, port, seconds, interface, place)
+        paired = dialogue.run(dialogue.take(code, seconds))
     else:
         seconds = _VALID_SECONDS if timeout is None else timeout
-        paired = run_server(Dialogue(party, output, port, seconds, interface).show(takes_typed=True))
+        dialogue = Dialogue(party, output, port, seconds, interface)
+        paired = dialogue.run(dialogue.show(takes_typed=True))
     _report(paired, output)
     warn_of_variables()
     pass_on(party.pairings, paired, interface, port)

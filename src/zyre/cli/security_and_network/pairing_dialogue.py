@@ -6,7 +6,7 @@ import asyncio
 import os
 import sys
 import threading
-from collections.abc import AsyncIterator, Collection
+from collections.abc import AsyncIterator, Collection, Coroutine
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any, Final
@@ -22,6 +22,7 @@ from zyre.engine.security.enrolling import calling_on, find_invitation, numbers_
 from zyre.engine.security.enrolment import Channel, EnrolmentFailed
 from zyre.engine.security.open_invitation import ANNOUNCE_INTERVAL
 from zyre.security.invitation_codes import read_code
+from zyre.support.system.server_loop import run_server
 
 __all__ = ["Dialogue"]
 
@@ -44,6 +45,15 @@ class Dialogue:
     place: tuple[str, int] | None = None
     command: str = "zyre pair"
     """What the user runs on the other computer."""
+
+    def run[T](self, exchange: Coroutine[Any, Any, T]) -> T:
+        """Run a coroutine that pairs. If Ctrl-C comes too late to prevent the pairing, say so."""
+        try:
+            return run_server(exchange)
+        except KeyboardInterrupt, SystemExit:
+            if self.party.effect:
+                warn(fit(f"zyre: interrupted at the last moment. {self.party.effect}", sys.stderr))
+            raise
 
     async def take(self, code: str, timeout: float, ignored: Collection[tuple[str, int]] = ()) -> Paired:
         """Pair with the computer that shows this code."""

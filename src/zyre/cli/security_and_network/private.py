@@ -28,7 +28,6 @@ from zyre.security.certificate import Certificate
 from zyre.security.credential import NAME
 from zyre.security.invitation_codes import read_code
 from zyre.support.plain_text import safe_join
-from zyre.support.system.server_loop import run_server
 
 __all__ = ["private"]
 
@@ -89,7 +88,8 @@ def invite(name: str | None, timeout: float, interface: str | None, port: int, a
         return
     party = pair.new_party(name, is_private=True)
     was_private = party.pairings.is_private
-    paired = run_server(Dialogue(party, output, port, timeout, interface, command="zyre private join").show())
+    dialogue = Dialogue(party, output, port, timeout, interface, command="zyre private join")
+    paired = dialogue.run(dialogue.show())
     output.result("joined", safe_join([f"{paired.name} has joined.", *pair.rights_of(paired)]), name=paired.name)
     if not was_private:
         _report_private(computer, output)
@@ -113,6 +113,7 @@ def join(words: tuple[str, ...], name: str | None, host: str | None, timeout: fl
         raise click.UsageError("this computer is private already: to join other ones, run 'zyre private off' first")
     party, place = pair.new_party(name, is_private=True), place_of(host) if host else None
     number, code = read_code(" ".join(words) or typed_code())
+    dialogue = Dialogue(party, output, port, timeout)
 
     async def accept() -> Paired | None:
         # Only the answer shows whether the other computer pairs, or has a membership.
@@ -120,12 +121,12 @@ def join(words: tuple[str, ...], name: str | None, host: str | None, timeout: fl
         address, tcp = place or await find_invitation(number, port, timeout)
         async with calling_on(code, address, tcp, party.greeting() | request_of(keys)) as (channel, answer):
             if "authority" not in answer:
-                return await Dialogue(party, output, port, timeout).answer(channel, answer)
+                return await dialogue.answer(channel, answer)
             await _become_member(computer, channel, keys, answer)
             return None
 
     try:
-        paired = run_server(accept())
+        paired = dialogue.run(accept())
     except zyre.AddressInUse:
         raise
     except zyre.NetworkError as error:

@@ -10,7 +10,11 @@ One computer shows the code (*inviting*), and the other one takes it (*calling*)
                     <- its voucher, after it has checked that it can store the result
     stores, and sends "done" ->            stores
 
-So an interruption changes nothing, unless it costs exactly the last message. Friends get no list and no voucher.
+Friends get no list and no voucher.
+
+An interruption changes nothing until the calling computer has sent its voucher. After that, only the inviting computer
+may have stored the pairing, and no further message could rule that out. Both users have agreed by then, and the calling
+computer grants nothing that it has not stored. Its command says what may have happened, and a second pairing mends it.
 """
 
 from __future__ import annotations
@@ -24,7 +28,7 @@ from zyre.engine.pairing.pairings import Pairings, is_genuine
 from zyre.engine.security.enrolment import Channel, EnrolmentFailed
 from zyre.engine.security.open_invitation import OpenInvitation
 from zyre.engine.security.signing import signing_key_of
-from zyre.errors import DecodeError, UsageError
+from zyre.errors import DecodeError, StoreError, UsageError
 from zyre.security.keys import is_key
 from zyre.security.member_names import is_member_name
 from zyre.security.own_computers import MAX_LIST_BYTES, Computer, Name, OwnComputers, Voucher
@@ -66,6 +70,8 @@ class Party:
         self.signer = signing_key_of(pairings.keys)
         pairings.writable_folder()
         self.pairings, self.only, self.is_private = pairings, frozenset(only), is_private
+        self.effect = ""
+        """What the user must be told if the command is interrupted now. Empty while nothing has changed."""
         self.me = Computer(pairings.keys.public, self.signer.public)
         known = None if pairings.stored is None else pairings.stored.own.names.get(self.me.key)
         if known is not None and name in (None, known.text):
@@ -122,7 +128,7 @@ class Ceremony:
         try:
             await self._channel.send({"done": True})
         except EnrolmentFailed:
-            raise EnrolmentFailed(f"{self._name} has gone at the last moment: pair again") from None
+            raise EnrolmentFailed(f"{paired.name} has gone at the last moment. {self._party.effect}") from None
         return paired
 
     async def as_calling(self) -> Paired:
@@ -132,9 +138,22 @@ class Ceremony:
         self._take_voucher(message)
         voucher = self._voucher()
         self._party.pairings.change(self._edit, is_trial=True)
-        await self._channel.send(voucher)
-        await self._receive()
-        return self._store()
+        effect = self._party.effect = (
+            f"{self._name} may have stored the pairing. To complete it, pair again. To undo it, use "
+            "'zyre pair remove' there"
+        )
+        try:
+            await self._channel.send(voucher)
+            await self._receive()
+        except UsageError:
+            self._party.effect = ""  # the other computer has said that it has stored nothing
+            raise
+        except EnrolmentFailed, DecodeError:
+            raise EnrolmentFailed(f"the exchange has ended at the last moment. {effect}") from None
+        try:
+            return self._store()
+        except OSError as error:
+            raise StoreError(f"the pairing cannot be stored here ({error.strerror or error}). {effect}") from error
 
     async def _receive(self) -> dict[str, Any]:
         message = await self._channel.receive()
@@ -184,6 +203,10 @@ class Ceremony:
         assert stored is not None
         before, now = self._before.own.keys, stored.own.keys
         names, former_names = stored.names(), self._before.names()
+        self._party.effect = (
+            f"This computer has stored the pairing. If {names[key]} has not, pair again. To undo it, run "
+            f"'zyre pair remove {quote(names[key])}'"
+        )
         friend = None if self._only else self._before.friends.get(key)
         return Paired(
             names[key],
