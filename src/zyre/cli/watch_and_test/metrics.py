@@ -27,8 +27,8 @@ __all__ = ["metrics"]
     "--host",
     default="127.0.0.1",
     metavar="IP",
-    help="Address at which to listen. With 0.0.0.0, a Prometheus on another computer can read the metrics.  "
-    "[default: only this computer]",
+    help="Address at which to listen. With 0.0.0.0, every computer in the network can read the metrics, "
+    "with the names of states and folders.  [default: only this computer]",
 )
 @node_options
 def metrics(settings: NodeSettings, http: int, host: str, as_json: bool) -> None:
