@@ -64,10 +64,10 @@ def test_a_device_hears_libzyre_and_answers_it(running, host, board, port):
 @pytest.mark.parametrize("end", ["SIGKILL", "SIGINT"])
 def test_the_bulb_goes_on_at_a_second_host(running, library, end):
     laptop = running(zyre.Node("laptop", interface="lo"))
-    first = running(start_host("--name", "first"))
+    first = running(start_host("--open", "--name", "first"))
     bulb = running(start_board(library, EXAMPLES / "bulb.py"))
     laptop.wait_for("bulb", timeout=PATIENCE)
-    running(start_host("--name", "second"))
+    running(start_host("--open", "--name", "second"))
     second = expect(laptop, zyre.Join, name="second", group="HOME").peer
     assert laptop.request("bulb", "toggle", timeout=PATIENCE).json() is True
     first.process.send_signal(getattr(signal, end))
