@@ -22,13 +22,12 @@ BY_HOST_NAME = ("0dfd30be", "480f5721")
 
 #: The modules that ask for a name or number of the computer, and why a new one does no harm there.
 USERS_OF_THE_HOST = {
-    "cli.common.options": "the default name of a node is only shown",
     "cli.security_and_network.authority": "the name of a member is chosen once, and then stored in its certificate",
-    "compute.find_scheduler": "the name of a node is only shown",
     "filemq.publisher": "the header VOLUME identifies the folder, too",
     "localsend.device": "apps know a device by its stored certificate",
     "metrics.server": "a label for the present run",
     "doctor.computer": "compared only among running nodes",
+    "support.default_names": "the default name of a node is only shown",
     "support.system.identifiers": "defines lasting_host_id",
     "web.http.hosts_and_origins": "the present name opens the site",
     "web.pages.inbox.backup.folder": "names only a file that is being written",

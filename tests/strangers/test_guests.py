@@ -178,6 +178,16 @@ def test_a_device_without_a_key_only_exchanges_messages(own, stranger, running, 
     assert hall.state("HOME")["light"] == "secret"
 
 
+def test_a_device_without_a_key_gets_no_host_name_and_can_reply(own, running, connect):
+    hall = own("devices@annas-desk")
+    bulb = connect(running(zyre.devices.serve(hall)))
+    bulb.next()
+    hall.whisper(hall.wait_for("bulb"), "on")
+    assert bulb.next()["name"] == "devices"
+    bulb.send("whisper", b"done", n=1, peer="devices")
+    assert expect(hall, zyre.Whisper, name="bulb").text == "done"
+
+
 def test_an_open_host_gives_a_device_its_rights(own, running, connect):
     hall, laptop = own("hall", open=True), own("laptop")
     connect(running(zyre.devices.serve(hall)))
@@ -205,15 +215,16 @@ def test_a_running_host_takes_a_new_key_and_still_admits_devices_without_one(own
 def test_a_bridge_carries_a_stranger_as_a_stranger(home, computer, running, tmp_path, monkeypatch):
     monkeypatch.setattr(sys.modules["zyre.bridge.trunk"], "_DISCOVERY_DELAY", 0)
     office, there = computer(), {"port": unused_port()}
-    home.node("laptop", groups=["lab"], headers={"X-FUNCTIONS": "add", "room": "1"})
+    home.node("laptop@home", groups=["lab"], headers={"X-FUNCTIONS": "add", "dask-scheduler": "x", "room": "1"})
     eve = computer().node("eve", groups=["lab"])
     server, visitor = office.node("server", groups=["lab"], **there), computer().node("visitor", **there)
     one = running(zyre.bridge.trunk(office.node("gate", **there), groups=["lab"], port=0, keys=tmp_path / "a"))
     options = {"groups": ["lab"], "port": one.port, "keys": tmp_path / "b", "code": one.code}
     running(zyre.bridge.trunk(home.node("bridge"), "127.0.0.1", **options))
-    until(lambda: all(name in node.peers for name in ("laptop", "eve") for node in (server, visitor)))
-    assert (rights(server, "laptop"), rights(server, "eve")) == ((True, set()), (False, set()))
-    assert {"room", "X-FUNCTIONS"} & visitor.peers.named("laptop")[0].headers.keys() == {"room"}
+    until(lambda: "laptop@home" in server.peers and "laptop" in visitor.peers)
+    until(lambda: "eve" in server.peers and "eve" in visitor.peers)
+    assert (rights(server, "laptop@home"), rights(server, "eve")) == ((True, set()), (False, set()))
+    assert {"room", "X-FUNCTIONS", "dask-scheduler"} & visitor.peers.named("laptop")[0].headers.keys() == {"room"}
     until(lambda: "server" in eve.peers)
     eve.shout("lab", "hello")
     assert expect(server, zyre.Shout, name="eve").text == "hello"

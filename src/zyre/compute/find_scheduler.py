@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import socket
 from collections.abc import AsyncIterator
 from dataclasses import dataclass
 from typing import Any, Final
@@ -16,6 +15,7 @@ from zyre.node.async_node import AsyncNode
 from zyre.peer_versions import upgrade_advice
 from zyre.services.runtime import runtime_of
 from zyre.services.trust import pairing_advice
+from zyre.support.default_names import default_node_name
 from zyre.support.system.command_lines import quote
 
 __all__ = ["KEY_SERVICE", "Access", "Finder"]
@@ -50,11 +50,12 @@ class Access:
             "interface": self.interface,
             "groups": [GROUP],
         }
-        name = f"client@{socket.gethostname()}"
+        name = default_node_name("client")
         node = AsyncNode(name, **arguments)
         if runtime_of(node).host.machine.trust.is_open:
             node = AsyncNode(name, scope="host", **arguments)
         runtime_of(node).host.allow_namesakes()
+        runtime_of(node).host.restrict_name()
         return node
 
     def derived_authority(self) -> Authority | None:

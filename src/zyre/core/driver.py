@@ -359,6 +359,12 @@ class Driver:
         self.machine.state_sync.restrict_header(name, kind, item, now)
         self._settle()
 
+    def restrict_name(self) -> None:
+        """See ``Host.restrict_name``."""
+        self._record("change", "restrict_name", ())
+        self.machine.state_sync.restrict_name()
+        self._settle()
+
     def _notify_own_headers(self, changed: Mapping[str, str], removed: frozenset[str]) -> None:
         self.subscriptions.notify([Updated(self.machine.identity, self.machine.name, FrozenDict(changed), removed)])
 

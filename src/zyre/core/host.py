@@ -616,6 +616,11 @@ class Host(ABC):
         with self.calling("set_header") as driver:
             driver.restrict_header(name, kind, item)
 
+    def restrict_name(self) -> None:
+        """Show strangers this node's name only up to its "@", which a host name follows. Call this before the start."""
+        with self.calling("restrict_name") as driver:
+            driver.restrict_name()
+
     def leave(self, group: str) -> None:
         with self.calling("leave") as driver:
             driver.leave(group)

@@ -6,6 +6,7 @@ import asyncio
 from collections import deque
 from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager, suppress
+from dataclasses import replace
 from typing import Final
 
 from zyre.conversion.arrays.plain import plain_frames
@@ -25,6 +26,7 @@ from zyre.identity import PeerId
 from zyre.peer_versions import upgrade_advice
 from zyre.roster import Peer, Roster, preferred
 from zyre.state.guest_writes import GuestBatch
+from zyre.support.default_names import without_host
 from zyre.support.event_json import Record
 
 __all__ = ["Session"]
@@ -249,13 +251,18 @@ class Session:
         found = preferred(
             peer
             for peer in self.guest.peers
-            if wanted in (peer.uuid, peer.name) and (groups is None or groups & peer.groups or peer.uuid in senders)
+            if wanted in (peer.uuid, peer.name, self._shown(peer.name))
+            and (groups is None or groups & peer.groups or peer.uuid in senders)
         )
         if len(found) > 1:
             raise UsageError(f"{len(found)} peers are called {wanted!r}")
         if not found:
             raise UsageError(f"no peer called {wanted!r} is {'here' if groups is None else 'in the permitted groups'}")
         return found[0].uuid
+
+    def _shown(self, name: str) -> str:
+        """The name of a peer, as the device may know it."""
+        return name if self.rights.is_vouched else without_host(name)
 
     async def _write(self, head: Record, content: tuple[bytes, ...], number: int) -> None:
         slot = Slot(self.rights.check(text_field(head, "group")), text_field(head, "key"))
@@ -284,6 +291,8 @@ class Session:
 
     def on_event(self, event: Event) -> None:
         """Process an event of the guest."""
+        if isinstance(event, Whisper | Shout) and (name := self._shown(event.name)) != event.name:
+            event = replace(event, name=name)
         if isinstance(event, Exit):
             self.calls.on_exit(event.peer)
             if event.peer == self._former_host:

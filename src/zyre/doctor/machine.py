@@ -55,6 +55,7 @@ from zyre.doctor.views import GUARDED, View
 from zyre.errors import DecodeError, InvalidPeer
 from zyre.identity import PeerId
 from zyre.services.machine import Frames, ServiceMachine
+from zyre.support.default_names import without_host
 from zyre.wire.services import DIAGNOSIS
 
 __all__ = ["MAX_ROUTE_HOPS", "DiagnosisMachine", "Prover", "Task"]
@@ -160,7 +161,7 @@ class DiagnosisMachine(ServiceMachine):
         self._view = view
         self.abstention = ""
         """Why this node currently neither relays nor uses relays; see ``EndReport.abstention``. Empty if it does."""
-        self._tags = (ANYONE, name_tag(name), name_tag(str(identity)))
+        self._tags = (ANYONE, name_tag(name), name_tag(without_host(name)), name_tag(str(identity)))
         self._secured, self._prove = secured, prove
         self._proofs, self._is_open = proofs, is_open
         self._peers: set[PeerId] = set()

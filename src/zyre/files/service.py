@@ -32,6 +32,7 @@ from zyre.files.wire import ENDED, Message, decode
 from zyre.identity import PeerId
 from zyre.services.runtime import ServiceNode
 from zyre.services.trust import pairing_advice, require_flag
+from zyre.support.default_names import without_host
 from zyre.support.disk.drives import DriveFolder
 from zyre.support.disk.textfiles import user_path
 from zyre.support.refusal_log import RefusalLog
@@ -358,27 +359,24 @@ class Files:
         group = offer.group if self.own_node.has_joined(offer.group) else ""
         if self.own_node.admits_to_files(offer.peer, group):
             return ""
+        name = without_host(self.own_node.name)
         if not self._await_inbox():
-            return self._without_inbox()
+            return _without_inbox(name)
         if self._inbox is not None and self._inbox.is_open:
             return ""
         if (sender := self.own_node.peers.get(offer.peer)) is not None:
             self._refusals.warn_once(sender.address, f"files were refused: {pairing_advice([sender])}")
-        return only_for_paired(self.own_node.name, sender)
+        return only_for_paired(name, sender)
 
     def _await_inbox(self) -> bool:
         return self._has_inbox.wait(max(0.0, self._began + _INBOX_TIMEOUT - time.monotonic()))
-
-    def _without_inbox(self) -> str:
-        what_to_do = "run 'zyre receive' there, or let its program call node.files.receive(folder)"
-        return f"{self.own_node.name} {RECEIVES_NO_FILES}: {what_to_do}"
 
     def _decide(self, offer: Offer) -> None:
         """Accept or refuse an offer by the rule that the program gave to ``receive``. If the rule is a function, it may
         take minutes, for example to ask a user."""
         if not self._await_inbox():
             if offer.transfer in self._offers:
-                self.refuse(offer, self._without_inbox())
+                self.refuse(offer, _without_inbox(self.own_node.name))
             return
         inbox = self._inbox
         if why := self._why_not_admitted(offer):  # the offer may have waited in an open inbox, which was replaced
@@ -414,3 +412,8 @@ class FileNode(ServiceNode, Protocol):
 
     @property
     def files(self) -> Files: ...
+
+
+def _without_inbox(receiver: str) -> str:
+    what_to_do = "run 'zyre receive' there, or let its program call node.files.receive(folder)"
+    return f"{receiver} {RECEIVES_NO_FILES}: {what_to_do}"

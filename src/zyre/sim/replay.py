@@ -371,6 +371,7 @@ _CHANGES: Final[dict[str, Callable[..., object]]] = {
     "join": Driver.join,
     "remove_user": Driver.remove_user,
     "restrict_header": Driver.restrict_header,
+    "restrict_name": Driver.restrict_name,
     "remove_header": Driver.remove_header,
     "claim": Driver.claim,
     "unclaim": Driver.unclaim,

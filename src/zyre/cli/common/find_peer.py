@@ -9,8 +9,10 @@ from zyre.cli.common.errors_and_exit_codes import NoResult
 from zyre.core.host import wait_for_discovery
 from zyre.roster import preferred
 from zyre.services.runtime import runtime_of
+from zyre.services.trust import pairing_advice
+from zyre.support.default_names import without_host
 
-__all__ = ["find_only_peer", "find_peer"]
+__all__ = ["find_only_peer", "find_peer", "hidden_name_advice"]
 
 #: Shortest abbreviation of a uuid, in digits. With fewer digits, a name such as "ada" or "cafe" could be taken for a
 #: uuid.
@@ -39,3 +41,11 @@ def find_peer(here: zyre.Roster, wanted: str) -> zyre.Peer | None:
         choices = ", ".join(sorted(peer.uuid for peer in found))
         raise NoResult(f"{len(found)} nodes match {wanted!r}; give the uuid of one: {choices}")
     return found[0] if found else None
+
+
+def hidden_name_advice(node: zyre.Node, wanted: str) -> str:
+    """The end of an error if no peer is called ``wanted``. A node such as "receive@desk" may be here all the same,
+    because it shows strangers only "receive". The text begins with a semicolon, or is empty."""
+    strangers = (peer for peer in node.peers.named(without_host(wanted)) if not (peer.paired or peer.paired_for))
+    advice = pairing_advice(strangers) if "@" in wanted else ""
+    return advice and f"; {advice}"

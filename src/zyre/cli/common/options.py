@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import functools
 import os
-import socket
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from pathlib import Path
@@ -19,6 +18,7 @@ from zyre.cli.common.output import make_output
 from zyre.cli.common.terminal import warn
 from zyre.config import DISCOVERY_PORT
 from zyre.services.runtime import runtime_of
+from zyre.support.default_names import default_node_name
 from zyre.support.disk.textfiles import user_path
 from zyre.support.environment import TRIGGER_HEADER, from_environment
 from zyre.support.sizes import read_size
@@ -196,13 +196,13 @@ class NodeSettings:
         uuid: bytes | None = None,
         secret: str | None = None,
     ) -> zyre.Node:
-        """Create a node, but do not start it. Its name, which peers can see, is COMMAND@HOST by default."""
+        """Create a node, but do not start it. Its name is COMMAND@HOST by default, and COMMAND for strangers."""
         if self.is_open and (self.certificate or self.membership):
             raise click.UsageError("--open runs a node without keys: leave out --certificate and --membership")
         # Nodes of other commands add this header themselves, with a flag that says that they may keep running.
         trigger = command in _SHORT_COMMANDS and from_environment("ZYRE_TRIGGER")
         node = zyre.Node(
-            self.name or f"{command}@{socket.gethostname()}",
+            self.name or default_node_name(command),
             uuid=uuid,
             port=self.port,
             cluster=self.cluster,
@@ -222,6 +222,7 @@ class NodeSettings:
         # mistake.
         if not self.name:
             runtime_of(node).host.allow_namesakes()
+            runtime_of(node).host.restrict_name()
         for endpoint in self.endpoints:
             node.connect(endpoint)
         if node.public_key and not (self.certificate or self.access or self.membership):
@@ -279,7 +280,11 @@ def split_pairs(form: str) -> Callable[[click.Context, click.Parameter, tuple[st
 
 
 _NODE_OPTIONS = (
-    click.option("--name", metavar="NAME", help="Public name of this node.  [default: COMMAND@HOST]"),
+    click.option(
+        "--name",
+        metavar="NAME",
+        help="Public name of this node. Without it, strangers see only COMMAND.  [default: COMMAND@HOST]",
+    ),
     click.option(
         "--interface",
         metavar="NAME|IP",

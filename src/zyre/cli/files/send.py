@@ -11,7 +11,7 @@ import click
 
 import zyre
 from zyre.cli.common.errors_and_exit_codes import NoResult
-from zyre.cli.common.find_peer import find_only_peer, find_peer
+from zyre.cli.common.find_peer import find_only_peer, find_peer, hidden_name_advice
 from zyre.cli.common.options import NodeSettings, node_options, timeout_option
 from zyre.cli.common.output import make_output
 from zyre.cli.common.progress import follow
@@ -122,7 +122,7 @@ def _choose(node: zyre.Node, target: str, timeout: float, *, can_ask: bool) -> z
         raise NoResult(f"nothing was sent: {advice}")
     here = ", ".join(sorted({peer.name for peer in node.peers})) or "no other nodes"
     why = f"no node and no group {target!r} was found within {timeout:g} s; available: {here}"
-    raise NoResult(with_refusal(node, why))
+    raise NoResult(with_refusal(node, why + hidden_name_advice(node, target)))
 
 
 def _find(node: zyre.Node, target: str) -> zyre.Peer | str | None:

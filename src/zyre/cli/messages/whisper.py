@@ -8,7 +8,7 @@ import click
 
 from zyre.cli.common.confirmations import links_of, wait_for_confirmations
 from zyre.cli.common.errors_and_exit_codes import NoResult
-from zyre.cli.common.find_peer import find_only_peer
+from zyre.cli.common.find_peer import find_only_peer, hidden_name_advice
 from zyre.cli.common.options import NodeSettings, node_options, timeout_option
 from zyre.cli.common.output import make_output
 from zyre.cli.common.refused_nodes import refusals_explained
@@ -36,7 +36,7 @@ def whisper(settings: NodeSettings, peer: str, texts: tuple[str, ...], timeout: 
         if target is None:
             here = ", ".join(sorted(other.name for other in node.peers))
             others = f"available: {here}" if here else "no other node is connected"
-            raise NoResult(f"no node {peer!r} was found within {timeout:g} s; {others}")
+            raise NoResult(f"no node {peer!r} was found within {timeout:g} s; {others}{hidden_name_advice(node, peer)}")
         links = links_of(node)
         sent, complete = send_all(node, texts, partial(node.whisper, target))
         missed = wait_for_confirmations(node, [target], links, min(sent, 1), timeout if complete else 0).missed

@@ -12,6 +12,7 @@ from zyre.core.own_addresses import Locality, is_loopback, without_scope
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.profile import NodeProfile
 from zyre.endpoint import Endpoint
+from zyre.support.default_names import without_host
 from zyre.wire import zre
 from zyre.wire.discovery.envelope import CLUSTER_HEADER
 from zyre.wire.extensions import (
@@ -50,6 +51,7 @@ class OwnHello:
         "_hellos",
         "_incarnation",
         "_name",
+        "_name_for_strangers",
         "_package_version",
         "_common_endpoint",
         "_routes",
@@ -72,7 +74,7 @@ class OwnHello:
         """Incremented at each change of this node's groups or headers."""
         self._subscriptions = ""
         """The program's conflated subscriptions: the messages of which it wants only the newest."""
-        self._name = profile.name
+        self._name = self._name_for_strangers = profile.name
         self._package_version = profile.version
         self._cluster = profile.cluster.name
         self._certificate = profile.certificate
@@ -115,6 +117,10 @@ class OwnHello:
     def withhold(self, extension: str) -> None:
         """Do not offer an extension from now on."""
         self._extensions -= {extension}
+        self._hellos.clear()
+
+    def restrict_name(self) -> None:
+        self._name_for_strangers = without_host(self._name)
         self._hellos.clear()
 
     def set_introduction(self, introduction: str) -> None:
@@ -217,7 +223,7 @@ class OwnHello:
         return zre.encode_hello(
             zre.Hello(
                 endpoint=endpoint,
-                name=self._name,
+                name=self._name if self.views.may_know_hosts(view) else self._name_for_strangers,
                 groups=tuple(view.groups),
                 status=view.status,
                 headers=headers,

@@ -89,6 +89,10 @@ class Views:
                 view.show(group, not self.hides(view, group))
         return view
 
+    def may_know_hosts(self, peer: Grantee) -> bool:
+        """Whether a peer may see the host in a name such as "share@desk". A friend has learned it when it paired."""
+        return self._trust.admits(peer) or bool(peer.paired_for)
+
     # -- groups ----------------------------------------------------------------------------------------------------
 
     def use(self, group: str, user: str, item: Item | None) -> None:

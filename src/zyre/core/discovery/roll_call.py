@@ -15,6 +15,7 @@ from zyre.core.part import Handler, Part, Shared
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.states import READY
 from zyre.identity import PeerId
+from zyre.support.default_names import without_host
 from zyre.wire.discovery.introductions import MAX_ROLL_MEMBERS, ROLL, ROLL_CALL, Member, Roll, RollCall
 from zyre.wire.extensions import decode_extension, encode_extension
 
@@ -94,8 +95,9 @@ class RollCalls(Part):
             for one in peers
             if not group or self._groups.reaches(one, group) or (not is_exact and (one.paired or one.paired_for))
         )
+        shown = str if self._directory.trust.admits(record) else without_host
         members = [
-            Member(one.peer.octets, one.name[:_MAX_TEXT_CHARS], host[:_MAX_TEXT_CHARS])
+            Member(one.peer.octets, shown(one.name)[:_MAX_TEXT_CHARS], host[:_MAX_TEXT_CHARS])
             for one in others
             if (host := self._host_of(one, record))
         ]

@@ -11,6 +11,7 @@ from functools import lru_cache
 from typing import Final
 
 from zyre.core.peers.followers import PATTERNS_HEADER
+from zyre.support.default_names import without_host
 from zyre.wire.guests import (
     BROKER,
     JSON_HEADER,
@@ -24,7 +25,10 @@ __all__ = ["lists_as_private", "public_headers", "public_state"]
 
 #: The headers of services begin with these texts. A bridge gets such headers from the nodes of another site, and cannot
 #: ask those nodes who may see them.
-_SERVICE_HEADERS: Final = ("X-DEVICE-HOST", "X-FUNCTIONS", "X-METRICS", "X-TRIGGER", "X-WEB-")
+_SERVICE_HEADERS: Final = (
+    "X-DEVICE-HOST", "X-FUNCTIONS", "X-METRICS", "X-TRIGGER", "X-WEB-", "dask-dashboard", "dask-scheduler",
+    "dask-versions",
+)  # fmt: skip
 _SERVICE_GROUPS: Final = "zyre."
 #: The headers that a sender needs to deliver its messages to a page.
 _FOR_DELIVERY: Final = (JSON_HEADER, NO_NODE_HEADER, PATTERNS_HEADER, ROUTE_HEADER)
@@ -57,7 +61,8 @@ def public_state(state: GuestState, hides: Callable[[str], bool]) -> GuestState 
     groups = tuple(group for group in state.groups if not (group.startswith(_SERVICE_GROUPS) or hides(group)))
     is_far_page = PRIVATE_GROUPS_HEADER in headers and headers.get(NO_NODE_HEADER, BROKER) != BROKER
     if headers.get(JSON_HEADER) != "" and not is_far_page:
-        return state._replace(groups=groups, headers=public_headers(headers))
+        name = without_host(state.name) if ROUTE_HEADER in headers else state.name
+        return state._replace(name=name, groups=groups, headers=public_headers(headers))
     if not groups and PATTERNS_HEADER not in headers:
         return None
     needed = {name: headers[name] for name in _FOR_DELIVERY if name in headers}

@@ -121,6 +121,9 @@ class StateSync(Part):
         self._views.restrict_header(name, kind, item)
         self._repeat_header(name, now)
 
+    def restrict_name(self) -> None:
+        self._own_hello.restrict_name()
+
     def _repeat_header(self, name: str, now: float) -> None:
         if (value := self._own_hello.public_headers.get(name)) is not None:
             self._own_hello.changed()
