@@ -7,7 +7,7 @@ import shutil
 import time
 import urllib.request
 from contextlib import suppress
-from unittest.mock import Mock
+from unittest.mock import Mock, patch
 
 import pytest
 
@@ -52,10 +52,9 @@ def test_present_members_are_asked_at_once_after_a_boot(tmp_path, monkeypatch):
 @pytest.mark.parametrize(
     "step", ["files.service.DataServer", "share.own_node.Members.join", "share.watching.Watcher.start"]
 )
-def test_an_interrupted_start_leaves_the_folder_free_and_lets_the_node_stop(hall, tmp_path, monkeypatch, step):
+def test_an_interrupted_start_leaves_the_folder_free_and_lets_the_node_stop(hall, tmp_path, step):
     node, path = hall.node("a"), fill(tmp_path / "a")
-    with monkeypatch.context() as patched, pytest.raises(KeyboardInterrupt):
-        patched.setattr(f"zyre.{step}", Mock(side_effect=KeyboardInterrupt))
+    with patch(f"zyre.{step}", side_effect=KeyboardInterrupt), pytest.raises(KeyboardInterrupt):
         node.files.share(path, "photos")
     assert not node.groups
     node.files.share(path, "photos").close()
