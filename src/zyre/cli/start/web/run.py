@@ -22,7 +22,6 @@ from zyre.cli.start.web.obstacles import ObstacleReport
 from zyre.cli.start.web.options import SiteSettings
 from zyre.cli.start.web.screen import Code, Screen, side_by_side
 from zyre.services.circles import circles_of
-from zyre.services.meeting.pairing_hint import omit_pairing_hints
 from zyre.services.runtime import runtime_of
 from zyre.support.disk.temporary import temporary_place
 from zyre.support.patterns import with_our_wildcards
@@ -188,7 +187,6 @@ def _new_node(settings: SiteSettings, groups: tuple[str, ...], store: str | None
     """Create the node of a user's site, and warn about each ``--group`` that looks like a pattern."""
     patterns = [group for group in groups if "*" in with_our_wildcards(group)]
     node = settings.node("web", [group for group in groups if group not in patterns], store)
-    omit_pairing_hints(node)  # a site needs no second computer
     for group in patterns:
         runtime_of(node).host.join(group)  # node.join would log its own warning, with advice for Python programs
         if group != EVERY_GROUP:
@@ -300,7 +298,6 @@ def run_pages(
         history = stack.enter_context(_links(settings, kept, (key, host_key), is_lasting or name == "photos"))
         wifi = stack.enter_context(settings.network(*interfaces))
         node = settings.node(name, (), str(data / "node.db") if own else None)
-        omit_pairing_hints(node)  # a site needs no second computer
         stack.enter_context(node)
         is_encrypted = settings.encrypt or settings.tls is not None
         rules = SiteRules(circles_of(node), screen.notice)
