@@ -166,7 +166,7 @@ class Invitation:
             float("inf") if record["left"] is None else steady_time() + float(record["left"]),
             int(record["guests"]),
             frozenset(map(str, record["documents"])),
-            functions=frozenset(map(str, record.get("functions", ()))),
+            functions=frozenset(map(str, record["functions"])),
             only_own=bool(record["only_own"]),
             main=str(record["main"]),
             open_groups=frozenset(map(str, record["open_groups"])),
