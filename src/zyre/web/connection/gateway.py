@@ -228,7 +228,6 @@ class Gateway:
         return {
             "gateways": list(urls.values()),
             "passes": {url: places[place] for place, url in urls.items()},
-            "foreign": [],  # apps that were bundled with an earlier zyre.js read this list
             "codeOrigin": site.places[0] if site.places else "",
         }
 
