@@ -75,6 +75,50 @@ def test_a_link_does_not_open_a_folder_of_another_name(person, page):
     assert not opens(at(family, party.url))
 
 
+def listed(guest):
+    return {file["name"] for file in guest.file().json()}
+
+
+def test_a_link_opens_only_the_copies_of_its_films_in_another_folder(person, guest, tmp_path):
+    both = {"Cartoon.mp4": "both", "Series/1.mp4": "both"}
+    front = person("front", "films", "Children", files={f"Children/{name}": text for name, text in both.items()})
+    others = {"Thriller.mp4": "adults", "Series/1.mp4": "another film with this name"}
+    boot = person("boot", "films", "All", files={f"All/{name}": text for name, text in (both | others).items()})
+    until(lambda: opens(at(boot, front.url)) and guest(front.url).welcome["gateways"])
+    mia = guest(at(boot, front.url))
+    assert listed(mia) == {item[0] for item in stored(mia, "files")} == {"Cartoon.mp4"}
+    assert mia.file("Cartoon.mp4").status_code != 404
+    assert mia.call("fingerprint", name="Cartoon.mp4")
+    for name in (*others, "Missing.mp4"):
+        assert (mia.file(name).status_code, mia.post("fingerprint", name=name).status_code) == (404, 409)
+    assert len(stored(guest(boot.url), "files")) == 3
+
+    (tmp_path / "front/Children/Thriller.mp4").write_text("adults")
+    until(lambda: "Thriller.mp4" in listed(mia))
+    front.process.kill()
+    third = person("third", "films", "All", "--http", 0, files={"All/Cartoon.mp4": "both", "All/Horror.mp4": ""})
+    until(lambda: opens(at(third, front.url)))
+    assert listed(guest(at(third, front.url))) == {"Cartoon.mp4"}
+
+
+def test_walls_with_other_folders_share_nothing_but_the_rest_of_the_home_page(person, guest):
+    party, family = (person(name, "--only", "chat,photos", "--photos", name) for name in ("party", "family"))
+    until(lambda: opens(at(family, party.url), "chat") and guest(party.url, "chat").welcome["gateways"])
+    assert not opens(at(family, party.url), "photos")
+    mia, tom = guest(family.url, "photos", "Mia"), guest(party.url, "photos", "Tom")
+    assert tom.welcome["gateways"] == []
+    assert not mia.write({"baby.jpg": 1}, "hearts")
+    granny = guest(person("granny", "--only", "chat,photos", "--photos", "family").url, "photos")
+    until(lambda: "baby.jpg" in json.dumps(stored(granny)))
+    assert "baby.jpg" not in json.dumps(stored(tom))
+    assert {item[0] for item in stored(tom, "people PHOTOS")} == {tom.uuid}
+
+
+def test_walls_with_the_same_key_are_one_site_whatever_their_folders_are_called(person, guest):
+    front, boot = (person(name, "photos", name, "--key", "w7hq3mzk") for name in ("front", "boot"))
+    until(lambda: opens(at(boot, front.host_url)) and guest(front.url).welcome["gateways"])
+
+
 def test_a_copy_of_the_notes_does_not_double_them(person, guest, tmp_path):
     def start(name, text=None):
         return person(name, "notes", "notes.md", files=text and {"notes.md": text})

@@ -4,7 +4,7 @@ fields:
 
     site, places   its name, and its addresses; none if it has stopped
     asks           whether the sender knows of no site of the receiver. The message then lacks the following fields
-    offers         the links, if the receiver has the same site; see ``received_links``
+    offers         the links, if the receiver has the same site; see ``received_links`` and ``collection``
     ended          the tokens of replaced links; see ``link_history``
 """
 
@@ -55,6 +55,12 @@ class Directory(ServiceMachine):
             del self._sites[site.name]
             for peer in self._peers:
                 self.send(peer, json.dumps({"site": site.name, "places": []}).encode())
+
+    def apply_rules(self) -> None:
+        """Update the rights of received links, and tell the other nodes, after a site's ``SiteRules`` have changed."""
+        for site in self._sites.values():
+            site.settle()
+            self._announce_to_neighbours(site)
 
     def _announce_to_neighbours(self, site: ServedSite) -> None:
         for peer in site.neighbours:

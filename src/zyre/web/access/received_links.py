@@ -14,6 +14,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any, Final, NamedTuple
 
 from zyre.identity import PeerId
+from zyre.web.access.collection import Collection, mark_of
 from zyre.web.access.invitation import EVERY_GROUP, HIDDEN, PASS, Invitation
 from zyre.web.access.link_history import seal_of
 from zyre.web.access.site_rules import SiteRules
@@ -40,6 +41,8 @@ class Neighbour:
     may_add_names: bool = False
     """The result of ``SiteRules.may_add_names`` for this node. It is stored, because we keep the node's links after it
     has left, when its certificate can no longer be looked up."""
+    collections: Mapping[str, Collection] = field(default_factory=dict)
+    """The folders of its site that has the same name as ours; see ``SiteRules``."""
 
 
 @dataclass(slots=True, eq=False)
@@ -60,6 +63,8 @@ class Offer:
     """Whether the site was stopped by its host, and has not crashed."""
     is_left: bool = False
     """Whether the sender no longer serves the site."""
+    collections: Mapping[str, Collection] = field(default_factory=dict)
+    """The folders for which the links were made; see ``SiteRules``."""
 
     def replaces(self, old: Offer) -> bool:
         """Whether this offer comes from a later run of the same site as ``old``.
@@ -85,6 +90,7 @@ def read_offer(sender: Neighbour, record: Mapping[str, Any]) -> Offer:
         is_passing=bool(record.get("passing")),
         is_relayed=bool(record.get("relayed")),
         is_closed=bool(record.get("closed")),
+        collections={group: Collection.from_record(one) for group, one in dict(record.get("collections", {})).items()},
     )
 
 
@@ -93,6 +99,12 @@ class Right(NamedTuple):
 
     invitation: Invitation
     offer: Offer | None = None
+    copies: Mapping[str, frozenset[str]] = {}
+    """For each page of whose folder the link opens only a part, the marks of these files, by the page's group."""
+
+    def shows(self, group: str, name: str, size: int) -> bool:
+        """Whether the link opens a file in the folder of the page with this group."""
+        return group not in self.copies or mark_of(name, size) in self.copies[group]
 
     def equals(self, other: Right) -> bool:
         """Whether a connection that was opened with this right may continue with ``other``.
@@ -104,7 +116,7 @@ class Right(NamedTuple):
         if mine is not theirs:
             groups = mine.groups if mine.main and self.offer is None else theirs.groups
             theirs = replace(theirs, expires=mine.expires, groups=groups)
-        return mine is theirs or mine == theirs
+        return (mine is theirs or mine == theirs) and self.copies.keys() == other.copies.keys()
 
 
 class ReceivedLinks:
@@ -169,6 +181,12 @@ class ReceivedLinks:
         return offer.links
 
     def _right(self, offer: Offer, link: Invitation) -> Right:
-        if private := self._rules.private:
-            link = replace(link, groups=link.groups - private - {EVERY_GROUP}, documents=frozenset())
-        return Right(link, offer)
+        if closed := self._rules.closed_to(offer.collections):
+            link = replace(link, groups=link.groups - closed - {EVERY_GROUP}, documents=frozenset())
+        own = self._rules.collections
+        copies = {
+            group: theirs.marks
+            for group, theirs in offer.collections.items()
+            if group in own and not own[group].is_same(theirs)
+        }
+        return Right(link, offer, copies)

@@ -63,14 +63,18 @@ class ServedSite:
         """
         link, offer = right.invitation, right.offer
         found: dict[str, str] = {}
-        for one in () if link.once or group in self.rules.private else tuple(self.neighbours.values()):
-            if self._has_same_data(link, one):
+        for one in () if link.once else tuple(self.neighbours.values()):
+            if group not in self.rules.closed_to(one.collections) and self._has_same_data(link, one):
                 for place in self.others.get(one.peer, ()):
                     found.setdefault(place, self._pass(link, offer, one) if offer is None or offer.is_left else "")
         return dict(list(found.items())[:MAX_LIST_ITEMS])
 
     def _has_same_data(self, link: Invitation, neighbour: Neighbour) -> bool:
-        return all(self.rules.circles.admits(name, neighbour.peer) for name in link.groups - self.rules.private)
+        rules = self.rules
+        shared = link.groups - rules.closed_to(neighbour.collections)
+        if link.groups and not shared:
+            return False
+        return all(rules.circles.admits(name, neighbour.peer) for name in shared - rules.collections.keys())
 
     def _pass(self, link: Invitation, offer: Offer | None, receiver: Neighbour) -> str:
         source = "" if offer is None else offer.seal
@@ -89,18 +93,20 @@ class ServedSite:
         """Return the offers to send to a neighbour: our own, and those of nodes that have left, because their pages may
         have moved here."""
 
-        def records(links: Iterable[Invitation], offer: Offer | None) -> list[dict[str, Any]]:
-            return [
+        def content(links: Iterable[Invitation], offer: Offer | None) -> dict[str, Any]:
+            records = [
                 self._record(link, link.key if offer else link_id(link.key))
                 | {"pass": self._pass(link, offer, receiver)}
                 for link in links
             ]
+            collections = (offer or self.rules).collections
+            return {"links": records, "collections": {group: one.record() for group, one in collections.items()}}
 
         own = {"seal": seal_of(self.history.token), "places": self.places, "passing": self.history.is_passing}
-        offers = [own | {"links": records(self._announced(), None)}]
+        offers = [own | content(self._announced(), None)]
         for offer in [one for one in self.received.offers if one.is_left][1 - MAX_LIST_ITEMS :]:
             about = {"seal": offer.seal, "places": offer.places, "relayed": True, "closed": offer.is_closed}
-            offers.append(about | {"links": records(offer.links.values(), offer)})
+            offers.append(about | content(offer.links.values(), offer))
         return offers
 
     # -- changes -------------------------------------------------------------------------------------------------------
@@ -109,6 +115,7 @@ class ServedSite:
         """Store the addresses and the links of a node with the same site."""
         self.others[neighbour.peer] = places
         neighbour.may_add_names = self.rules.may_add_names(neighbour.peer)
+        neighbour.collections = offers[0].collections  # the other offers are relayed
         self.received.put(neighbour, offers)
         present = {place for places in self.others.values() for place in places}
         self.origins = dict.fromkeys(

@@ -4,15 +4,19 @@ the gateways' protocol is told of no other peers."""
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
+from typing import Final
 
 from zyre.identity import PeerId
 from zyre.node.base import BaseNode
 from zyre.services.circles import Circles
 from zyre.services.runtime import runtime_of
+from zyre.web.access.collection import Collection
 
 __all__ = ["SiteRules", "has_every_group"]
+
+_NONE: Final = Collection()
 
 _log = logging.getLogger("zyre")
 
@@ -34,6 +38,13 @@ class SiteRules:
     programs serve need this, because ``invite`` creates a link at only one of the nodes."""
     private: set[str] = field(default_factory=set)
     """Groups of pages that only the links of this computer open."""
+    collections: dict[str, Collection] = field(default_factory=dict)
+    """The folders of photos and films, by the group of their page."""
+
+    def closed_to(self, collections: Mapping[str, Collection]) -> set[str]:
+        """Return the groups that the links of a site with these folders do not open."""
+        apart = {group for group, own in self.collections.items() if not own.overlaps(collections.get(group, _NONE))}
+        return self.private | apart
 
 
 def has_every_group(node: BaseNode, peer: PeerId) -> bool:

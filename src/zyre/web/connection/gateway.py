@@ -84,7 +84,7 @@ class Gateway:
         self.limits = limits
         self.access = Access(invitations)
         self.sessions = Sessions()
-        self.stores = Stores(node, limits, files, store)
+        self.stores = Stores(node, self.access, limits, files, store)
         self._latest = latest
         self.pages: dict[str, NamedPage] = {}
         """The pages with programs, by their prefix."""

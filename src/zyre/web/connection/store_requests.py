@@ -134,7 +134,7 @@ class PageStores:
             if len(self._followers) >= self._limits.groups:
                 raise UsageError(f"A page has at most {self._limits.groups} states and logs.")
             is_brief = record.get("brief") is True
-            store = self._stores.open(name, self._invitation, visit.prefix, is_brief, is_counted)
+            store = self._stores.open(name, self._invitation, visit.prefix, visit.grant, is_brief, is_counted)
         except UsageError as error:
             self._answers.append({"type": "refusal", "store": name, "error": str(error)})
             return

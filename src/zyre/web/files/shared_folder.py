@@ -45,6 +45,7 @@ from zyre.support.folders.other_names import refuse_short_names
 from zyre.support.folders.walk import files_in
 from zyre.web.access.gate import entry_of
 from zyre.web.access.link_validity import Access, Grant, NotAdmitted
+from zyre.web.access.received_links import Right
 from zyre.web.files.duplicates import equal_file
 from zyre.web.files.media.file_answer import FileAnswer
 from zyre.web.files.media.place_removal.any_file import SIDECAR, SIDECARS, Withheld, WithoutPlace, remove_place
@@ -87,6 +88,8 @@ class SharedFolder:
         self._fresh_until = 0.0
         self.hidden: Collection[Path] = ()
         """Files that no guest may get, also if they lie in the folder."""
+        self.group = ""
+        """The group of the page that shares this folder, if the page has a program."""
         self.reserved: Collection[str] = ()
         """Names, in lower case, that no upload may have."""
         self.unlisted, self.withheld = LeftOut(f"not shown from {self.folder}"), LeftOut(f"not sent from {self.folder}")
@@ -121,9 +124,22 @@ class SharedFolder:
         )
         return {field: f"files/{purpose}{access.token(grant, purpose)}/" for field, purpose in purposes.items()}
 
-    def _enter(self, request: Request) -> None:
+    def _enter(self, request: Request) -> Right:
         """Authorize a download by its token. Raises NotAdmitted."""
-        entry_of(request.scope).with_token(request.path_params["token"], self._download_purpose)
+        return entry_of(request.scope).with_token(request.path_params["token"], self._download_purpose)
+
+    def files_for(self, right: Right) -> list[dict[str, Any]]:
+        """Return the files that a link opens. Raises OSError."""
+        return [file for file in self.files() if right.shows(self.group, file["name"], file["size"])]
+
+    def withholds(self, name: str, right: Right) -> bool:
+        """Whether a link opens only a part of the folder, which lacks this name. Reads the disk."""
+        if self.group not in right.copies:
+            return False
+        try:
+            return (path := self.find(name)) is None or not right.shows(self.group, name, path.stat().st_size)
+        except OSError:
+            return True
 
     def files(self) -> list[dict[str, Any]]:
         """Return the files; see ``Listing``. Raises OSError."""
@@ -153,9 +169,9 @@ class SharedFolder:
     # -- to the page -----------------------------------------------------------------------------------------------
 
     async def _list(self, request: Request) -> Response:
-        self._enter(request)
+        right = self._enter(request)
         try:
-            files = await asyncio.to_thread(self.files)
+            files = await asyncio.to_thread(self.files_for, right)
             return JSONResponse(files, headers={"Cache-Control": "no-store"})
         except OSError as error:  # for example, its drive was taken out
             return refused(
@@ -163,9 +179,9 @@ class SharedFolder:
             )
 
     async def _send(self, request: Request) -> Response:
-        self._enter(request)
-        path = self.find(request.path_params["name"])
-        if path is None or not os.path.isfile(path):
+        right, name = self._enter(request), request.path_params["name"]
+        path = self.find(name)
+        if path is None or not os.path.isfile(path) or self.withholds(name, right):
             return refused(404, "no-such-file", "There is no such file.\n")
         try:
             return await asyncio.to_thread(self._answer, path)

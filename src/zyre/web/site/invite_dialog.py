@@ -85,7 +85,8 @@ class InviteDialog:
         if (offer := right.offer) is None:
             return self._first_key
         passes = (word for word, id in offer.passes.items() if id in offer.links and not offer.links[id].is_private)
-        return next(passes, self._first_key)
+        # Our own link may open more than those of the other computer, for example another folder.
+        return next(passes, "")
 
     def _wifi_for(self, right: Right | None, wifi: Wifi | None) -> dict[str, str] | None:
         """Return the Wi-Fi for a page. Guests get its password only if the host has meant it for them."""

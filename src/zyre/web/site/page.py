@@ -111,9 +111,6 @@ class Page:
         self.stores_state = True
         """Whether the state is there again after a restart. Change it before the first use of ``state``."""
         self.rules = surroundings.rules or SiteRules()
-        self.collection = ""
-        """Tells this page from others of its kind, such as the name of its folder. Sites in which it differs do not
-        accept each other's links."""
         self.status: Callable[[], str] = str
         """Returns a few words for the home page and the terminal, such as "9 votes". Called every second."""
         self.obstacle: Callable[[], Obstacle | None] = lambda: None

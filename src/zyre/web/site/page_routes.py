@@ -65,7 +65,7 @@ class _Mounted:
         self._calls = ProgramCalls(page, app.gateway)
         if page.files is not None:
             app.gateway.stores.files[prefix] = page.files
-            page.files.on_name, page.files.hidden = self._on_file, page.hidden
+            page.files.on_name, page.files.hidden, page.files.group = self._on_file, page.hidden, page.group
         if not page.stores_state:
             app.gateway.stores.unstored.add(page.group)
         if page.rights == "maps":
@@ -151,7 +151,5 @@ def serve_pages(
         app.routes.append(Route(prefix, RedirectResponse(f"{url_part(page.name)}/")))  # people type it without the "/"
         app.routes.append(Mount(prefix, routes=[*app.common_routes(prefix), *routes]))
     app.routes.extend(_Mounted(first, "", app, bool(listening.household)).routes)
-    collections = sorted(f"{page.name}={page.collection}" for page in pages if page.collection)
-    name = " ".join([first.name, first.group, *collections])
-    site = start_site(app, guests, name, listening, first.rules, history)
+    site = start_site(app, guests, f"{first.name} {first.group}", listening, first.rules, history)
     return site, site.link(host_key)

@@ -81,6 +81,8 @@ class ProgramCalls:
             arguments = _checked(function, await _arguments(request), set(request.query_params))
         except (ValueError, TypeError, RecursionError, OverflowError, ClientDisconnect) as error:
             return refused(400, "wrong-call", f"The call {name!r} is wrong: {error}.", name=name, cause=error)
+        if page.files is not None and page.files.withholds(str(arguments.get("name", "")), right):
+            return refused(409, "file-gone", "This file is not there any more.")
         try:
             if inspect.iscoroutinefunction(function):
                 result = await function(guest, **arguments)

@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from functools import partial
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 
 from zyre.errors import UsageError
 from zyre.eventlog.reader_positions import file_name
 from zyre.node.base import BaseNode
 from zyre.valid_names import check_group
 from zyre.web.access.invitation import Invitation
+from zyre.web.access.link_validity import Access, Grant, NotAdmitted
 from zyre.web.edition import Edition
 from zyre.web.files.shared_folder import SharedFolder
 from zyre.web.limits import WebLimits
@@ -37,8 +39,10 @@ def state_file(folder: Path, group: str) -> Path:
 class Stores:
     """The stores of a site. ``files`` is its shared folder, and ``folder`` is where it keeps shared states."""
 
-    def __init__(self, node: BaseNode, limits: WebLimits, files: SharedFolder | None, folder: Path | None) -> None:
-        self._node, self._limits, self._folder = node, limits, folder
+    def __init__(
+        self, node: BaseNode, access: Access, limits: WebLimits, files: SharedFolder | None, folder: Path | None
+    ) -> None:
+        self._node, self._access, self._limits, self._folder = node, access, limits, folder
         self.edition = Edition(folder)
         self.edition.start()
         self.files = {} if files is None else {"": files}
@@ -54,6 +58,7 @@ class Stores:
         name: str,
         invitation: Invitation,
         prefix: str = "",
+        grant: Grant | None = None,
         is_brief: bool = False,
         is_counted: bool = False,
     ) -> Store:
@@ -66,14 +71,28 @@ class Stores:
         if name != "files" and not invitation.permits(group):
             raise UsageError(f"This link does not include the group {group}. Serve the page with --group {group}.")
         is_reduced = is_brief if kind == "people" else is_counted
-        place = (f"{name}{prefix}" if name == "files" else name, is_reduced)
+        limited = grant if name == "files" and grant is not None and self._opens_a_part(grant) else None
+        place = (f"{name}{prefix} {limited}" if name == "files" else name, is_reduced)
         store = self._stores.get(place)
         if store is None or store.task.done():
             self._stores = {name: store for name, store in self._stores.items() if self._is_kept(store)}
             if len(self._stores) >= _MAX_STORES:
                 raise UsageError(f"This site has {_MAX_STORES} states and logs, which is the limit.")
-            store = self._stores[place] = self._make(name, kind, group, prefix, is_reduced)
+            store = self._stores[place] = self._make(name, kind, group, prefix, limited, is_reduced)
         return store
+
+    def _opens_a_part(self, grant: Grant) -> bool:
+        """Whether a link opens only some of the files of its page, and so needs a list of its own."""
+        try:
+            return grant.group in self._access.right(grant).copies
+        except NotAdmitted:
+            return True
+
+    def _files_for(self, folder: SharedFolder, grant: Grant) -> list[dict[str, Any]]:
+        try:
+            return folder.files_for(self._access.right(grant))
+        except NotAdmitted:
+            return []
 
     def _is_kept(self, store: Store) -> bool:
         if isinstance(store, PeopleStore | FilesStore) and not store.followers:
@@ -81,11 +100,13 @@ class Stores:
             return False
         return not store.task.done()
 
-    def _make(self, name: str, kind: str, group: str, prefix: str, is_reduced: bool) -> Store:
+    def _make(self, name: str, kind: str, group: str, prefix: str, limited: Grant | None, is_reduced: bool) -> Store:
         if name == "files":
             if prefix not in self.files:
                 raise UsageError("This site shares no files. Serve the page with --files FOLDER.")
             folder = self.files[prefix]
+            if limited is not None:
+                return FilesStore(name, partial(self._files_for, folder, limited))
             store = FilesStore(name, folder.files)
             folder.on_upload = store.wake
             return store

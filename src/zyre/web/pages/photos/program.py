@@ -24,6 +24,7 @@ from zyre.web.files.media.place_removal.any_file import SIDECAR
 from zyre.web.files.shared_folder import SharedFolder, Sharing
 from zyre.web.pages.films.conversion import format_of, serve_streams
 from zyre.web.pages.folder_obstacle import folder_obstacle
+from zyre.web.pages.other_folders import keep_from_other_folders
 from zyre.web.pages.photos.arrivals import Arrivals
 from zyre.web.pages.photos.bylines import Bylines
 from zyre.web.pages.photos.chronology import Chronology
@@ -57,8 +58,7 @@ def start(
     files = page.share(folder or make_home_folder("Photos"), sharing)
     files.look()
     # The link to a party's wall must not open the owner's other walls, unless the options say that they are one.
-    if not hearts and group == "PHOTOS" and (collection := files.folder.resolve().name) != "Photos":
-        page.collection = collection
+    keep_from_other_folders(page, "Photos" if hearts or group != "PHOTOS" else files.folder.resolve().name)
     since = max((file["changed"] for file in files.latest), default=0.0)
     bylines = Bylines(page.state, files.folder)
     page.on_end(bylines.write)
