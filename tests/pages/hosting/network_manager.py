@@ -37,6 +37,7 @@ def empty():
 def update(profile, settings, *_):
     settings[SECURITY].setdefault("psk", profile.settings[SECURITY]["psk"])
     profile.settings = settings
+    profile.EmitSignal(model.CSETTINGS_IFACE, "Updated", "", [])  # nmcli's editor waits for this
     return empty()
 
 

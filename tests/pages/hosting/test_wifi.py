@@ -121,6 +121,22 @@ def test_a_hotspot_has_plain_wpa2_also_with_a_new_password(network_manager, kind
         pass
 
 
+@pytest.mark.slow
+def test_the_password_of_a_hotspot_is_in_no_argument_and_no_file(network_manager, monkeypatch, tmp_path):
+    network_manager("home")
+    commands, plain_run, password = [], subprocess.run, 'caf\u00e9 "a\\b"; #1 !!'
+    monkeypatch.setattr(subprocess, "run", lambda words, **more: commands.append(words) or plain_run(words, **more))
+    for name in ("HOME", "XDG_CACHE_HOME"):
+        monkeypatch.setenv(name, str(tmp_path))
+    with hotspot("Car", password) as wifi:
+        assert wifi.password == password
+    assert [words for words in commands if password in " ".join(words)] == []
+    assert list(tmp_path.iterdir()) == []
+    for wrong in ("two\nlines of text", " spaces at the ends ", "x" * 64):
+        with pytest.raises(NetworkError, match="password"), hotspot("Car", wrong):
+            pass
+
+
 def test_the_hotspot_of_a_door_takes_its_radio(monkeypatch):
     radios = ["wlan0:wifi:disconnected", "wlan1:wifi:connected"]
     monkeypatch.setattr("zyre.web.site.wifi._nmcli", lambda *words: radios if "status" in words else ["yes"])

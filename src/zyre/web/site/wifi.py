@@ -2,9 +2,6 @@
 
 By default, the hotspot's name is ``zyre-`` followed by the computer's name. If no hotspot can be started, ``zyre web``
 exits with status 3.
-
-A password that the user has chosen is passed to ``nmcli`` as an argument, so other users of the computer can briefly
-see it in the process list.
 """
 
 from __future__ import annotations
@@ -54,15 +51,17 @@ class Wifi(NamedTuple):
         return f"WIFI:{key}{'H:true;' * self.is_hidden};"
 
 
-def _nmcli(*arguments: str, timeout: float = _QUERY_TIMEOUT) -> list[str]:
-    """Return the lines that nmcli prints. Raises NetworkError with its message."""
+def _nmcli(*arguments: str, timeout: float = _QUERY_TIMEOUT, typed: str = "") -> list[str]:
+    """Return the lines that nmcli prints. ``typed`` is its input. Raises NetworkError with its message."""
+    # States and values would otherwise be translated, and nmcli's editor would store its input in a history file.
+    variables = {"LC_ALL": "C.UTF-8", "LANGUAGE": "", "HOME": os.devnull, "XDG_CACHE_HOME": os.devnull}
     try:
         done = subprocess.run(
             ["nmcli", "--escape", "no", *arguments],
-            stdin=subprocess.DEVNULL,
+            input=typed.encode(),
             capture_output=True,
             timeout=timeout,
-            env=os.environ | {"LC_ALL": "C.UTF-8", "LANGUAGE": ""},  # states and values are translated otherwise
+            env=os.environ | variables,
             check=False,
         )
     except OSError, subprocess.TimeoutExpired:
@@ -118,47 +117,69 @@ def _radio(wanted: str) -> str:
     raise NetworkError("its Wi-Fi cannot be an access point")
 
 
-def _use_plain_wpa2(name: str) -> str:
-    """Change the profile of a hotspot. Returns its uuid, or an empty text if there is nothing to change."""
-    settings = {f"802-11-wireless-security.{key}": value for key, value in _PLAIN_WPA2.items()}
+def _profile_of(name: str) -> str:
+    """Return the uuid of the profile for a hotspot with this name. Raises NetworkError."""
     for line in _nmcli("--terse", "--fields", "UUID,NAME", "connection", "show"):
         uuid, _, profile = line.partition(":")
-        if profile != _PROFILE:
-            continue
-        values = _nmcli("--get-values", ",".join(["802-11-wireless.ssid", *settings]), "connection", "show", uuid)
-        if values[:1] == [name] and values[1:] != list(settings.values()):
-            _nmcli("connection", "modify", uuid, *(word for pair in settings.items() for word in pair))
+        if profile == _PROFILE and _nmcli("--get-values", "802-11-wireless.ssid", "connection", "show", uuid) == [name]:
             return uuid
-    return ""
+    raise NetworkError("NetworkManager has made no profile")
+
+
+def _use_plain_wpa2(profile: str) -> bool:
+    """Change the security settings of a profile. Returns whether they were different. Raises NetworkError."""
+    settings = {f"802-11-wireless-security.{key}": value for key, value in _PLAIN_WPA2.items()}
+    if _nmcli("--get-values", ",".join(settings), "connection", "show", profile) == list(settings.values()):
+        return False
+    _nmcli("connection", "modify", profile, *(word for pair in settings.items() for word in pair))
+    return True
+
+
+def _use_password(profile: str, password: str) -> bool:
+    """Change the password of a profile. Returns whether it was different. Raises NetworkError."""
+
+    def is_set() -> bool:
+        return (wifi := _read(profile)) is not None and wifi.password == password
+
+    if is_set():
+        return False
+    # All users can read arguments in the process list, so we type the password into nmcli's editor.
+    typed = f"set 802-11-wireless-security.psk {password}\nsave\nquit\n"
+    _nmcli("connection", "edit", profile, typed=typed, timeout=_START_TIMEOUT)
+    if not is_set():  # the editor exits with 0 even after an error
+        raise NetworkError("NetworkManager has not stored the password")
+    return True
+
+
+def _check_password(password: str) -> None:
+    """Raise NetworkError for a password that WPA does not allow, or that nmcli's editor would change."""
+    if not (8 <= len(password.encode("utf-8", "replace")) < 64 or re.fullmatch("[0-9a-fA-F]{64}", password)):
+        raise NetworkError("the password of a hotspot needs 8 to 63 characters; choose another --wifi-password")
+    if not password.isprintable() or password != password.strip():
+        raise NetworkError("the password of a hotspot may have no control characters, and no spaces at its ends")
 
 
 def _start(device: str, name: str, password: str) -> None:
     """Start a hotspot. nmcli's hotspot command creates the profile and a password, but accepts no security settings, so
     we change those afterwards and start the profile again. Raises NetworkError."""
-    given, failure, changed = ("password", password) if password else (), None, ""
+    failure, profile, is_changed = None, "", False
     try:
-        _nmcli(
-            "device",
-            "wifi",
-            "hotspot",
-            "ifname",
-            device,
-            "con-name",
-            _PROFILE,
-            "ssid",
-            name,
-            *given,
-            timeout=_START_TIMEOUT,
-        )
+        words = ("ifname", device, "con-name", _PROFILE, "ssid", name)
+        _nmcli("device", "wifi", "hotspot", *words, timeout=_START_TIMEOUT)
     except NetworkError as error:
-        # For example a short password; do not go on to start an old profile with a different one.
-        if "Invalid" in str(error):
-            raise
         failure = error
-    with suppress(NetworkError):  # a user without the right to change profiles keeps the defaults
-        changed = _use_plain_wpa2(name)
-    if changed:
-        _nmcli("connection", "up", changed, "ifname", device, timeout=_START_TIMEOUT)
+    try:
+        profile = _profile_of(name)
+        with suppress(NetworkError):  # a user without the right to change profiles keeps the defaults
+            is_changed = _use_plain_wpa2(profile)
+        if password:
+            is_changed |= _use_password(profile, password)
+    except NetworkError as error:
+        with suppress(NetworkError):  # the hotspot must not stay on with another password
+            _nmcli("connection", "down", profile or _PROFILE, timeout=_START_TIMEOUT)
+        raise failure or error from None
+    if is_changed:
+        _nmcli("connection", "up", profile, "ifname", device, timeout=_START_TIMEOUT)
     elif failure is not None:
         raise failure
 
@@ -169,6 +190,8 @@ def hotspot(name: str = "", password: str = "", radio: str = "") -> Iterator[Wif
     that of the last time. Raises NetworkError with the cause and the remedy."""
     if shutil.which("nmcli") is None:
         raise NetworkError(f"a hotspot needs NetworkManager, which this computer does not have. {_OTHERWISE}")
+    if password:
+        _check_password(password)
     name = name or f"zyre-{socket.gethostname().partition('.')[0]}".encode()[:32].decode("utf-8", "ignore")
     try:
         device = _radio(radio)
