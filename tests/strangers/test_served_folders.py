@@ -68,9 +68,12 @@ def test_an_app_loads_at_each_of_its_routes(own, tmp_path):
     files = {"index.html": APP, "assets/a.js": '["assets/b.css"]', "assets/b.css": "", "assets/a.js.map": ""}
     write(tmp_path, files | {"draft/index.html": APP})
     with serve(own("host"), tmp_path, port=0) as site, client_of(site) as client:
-        public = ["", "scores/3", "game/", "game/assets/a.js", "game/assets/b.css"]
+        public = ["", "game/", "game/assets/a.js", "game/assets/b.css"]
         assert [client.get(name).status_code for name in public] == [200] * len(public)
         assert [client.get(name).status_code for name in ("game/assets/a.js.map", "draft/", "draft/3")] == [403] * 3
+        assert 'src="../zyre-unlock.js' in client.get("scores/3", headers=HTML).text
+        unlock(client, site)
+        assert "assets/a.js" in client.get("scores/3").text
 
 
 def test_a_page_that_joins_gets_a_cookie_which_ends_with_its_link(own, folder, monkeypatch):
@@ -130,8 +133,10 @@ def test_a_phone_needs_only_the_link(own, tmp_path, browser):  # noqa: F811
 @pytest.mark.parametrize("first_page", [{}, {"index.html": "<title>Club</title>"}, {"index.html": APP}])
 def test_a_missing_file_gets_the_same_answer_as_a_locked_one(own, tmp_path, first_page, caplog):
     write(tmp_path, first_page | dict.fromkeys(["plan.txt", "sub/plan.txt", "plan.html"], "private"))
+    write(tmp_path, {"plan/a.txt": "", "plans/index.html": APP, "sub/plan": ""})
+    folders = ("{}", "{}/", "{}/a.txt", "{}s/", "{}s/3", "sub/{}", "{}/zyre.ws?check=size")
     with serve(own("host"), tmp_path, port=0) as site, client_of(site) as client:
-        for name in ("{}.txt", "sub/{}.txt", "{}.txt/", "{}.html", "{}.html?zyre-module=0.code.js"):
+        for name in ("{}.txt", "sub/{}.txt", "{}.txt/", "{}.html", "{}.html?zyre-module=0.code.js", *folders):
             for headers in ({"Referer": site.url}, HTML, HTML | {"X-Forwarded-For": "127.0.0.2"}):
                 for method in ("GET", "HEAD", "PUT"):
                     locked, missing = (client.request(method, name.format(x), headers=headers) for x in ("plan", "no"))
@@ -150,9 +155,14 @@ def test_a_missing_file_that_the_page_names_is_reported_as_missing(own, folder):
         assert client.get("js/main.js").status_code == 404
 
 
-def test_the_numbered_chunks_beside_a_bundle_of_webpack_are_public(own, tmp_path):
-    bundle = {"index.html": '<script defer src="main.js"></script>', "main.js": 'self.webpackChunkgame; id + ".js"'}
-    answers = {"17.js": 200, "17.css": 200, "17.js.map": 403, "grades.csv": 403, "drafts/a.js": 403}
-    write(tmp_path, bundle | dict.fromkeys(answers, ""))
+def test_only_its_chunks_are_public_beside_a_bundle_of_webpack(own, tmp_path):
+    chunk = "(self.webpackChunk{0}=self.webpackChunk{0}||[]).push([[5],{{}}])".format
+    main = 'self.webpackChunkgame; n.e(17); ({9: "0a1b2c3d4e"})[id] + ".css"; answers = 18'
+    bundle = {"index.html": '<script defer src="main.js"></script>', "main.js": main}
+    public = ["17.js", "17.css", "9.0a1b2c3d4e.css", "about.js", "about.css", "de.js"]
+    locked = ["17.js.map", "grades.csv", "drafts/a.js", "answers.js", "18.js", "draft.css", "shop.js"]
+    answers = dict.fromkeys(public, 200) | dict.fromkeys(locked, 403)
+    write(tmp_path, bundle | dict.fromkeys(answers, "") | {"about.js": chunk("game"), "shop.js": chunk("shop")})
+    write(tmp_path, {"de.js": "(Array.isArray(self.webpackChunkgame)?self.webpackChunkgame:x=[]).push([[6],{}])"})
     with serve(own("host"), tmp_path, port=0) as site, client_of(site) as client:
         assert {name: client.get(name).status_code for name in answers} == answers

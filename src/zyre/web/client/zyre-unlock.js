@@ -8,7 +8,7 @@ async function unlock() {
     if (!(await fetch(new URL("zyre.link", siteUrl()), { method: "POST", body: key })).ok) continue;
     attempt(() => sessionStorage.setItem(`zyre-key ${siteUrl().pathname}`, key));
     // A browser that refuses cookies would otherwise reload for ever.
-    if ((await fetch(location.href, { method: "HEAD", cache: "no-store" })).ok) return location.reload();
+    if ((await fetch(location.href, { method: "HEAD", cache: "no-store" })).status !== 403) return location.reload();
   }
   document.querySelector("p")?.removeAttribute("hidden");
 }

@@ -27,8 +27,9 @@ from zyre.web.access.gate import entry_of
 from zyre.web.access.link_validity import Access, Grant, NotAdmitted
 from zyre.web.files.languages import shared_text
 from zyre.web.files.page_sources import Sources
-from zyre.web.http.proxy import wants_page
+from zyre.web.http.proxy import arrival_of, wants_page
 from zyre.web.http.refusals import refused
+from zyre.web.http.setup_problems import Problem
 
 __all__ = ["FolderLock"]
 
@@ -46,8 +47,8 @@ _UNLOCKING: Final = """<!doctype html>
 <link rel="icon" href="data:,">
 <link rel="stylesheet" href="{root}zyre.css">
 <title>zyre</title>
-<main><p hidden>{text}</p><noscript><p>{text}</p></noscript></main>
-<script type="module" src="{root}zyre-unlock.js?zyre-library"></script>
+<main><p hidden>{text}</p><noscript><p>{text}</p></noscript><p id="problem" hidden>{problem}</p></main>
+<script type="module" src="{root}zyre-unlock.js?zyre-library" onerror="problem.hidden = false"></script>
 </html>
 """
 
@@ -72,7 +73,16 @@ class FolderLock:
             with suppress(NotAdmitted):  # it is from another site, or its link has ended
                 entry_of(scope).with_token(token, self._purpose)
                 return True
-        return "" in self._access.invitations  # the site has no key
+        return self._is_keyless
+
+    @property
+    def _is_keyless(self) -> bool:
+        return "" in self._access.invitations
+
+    def hides_folder(self, path: str) -> bool:
+        """Whether the name of a subfolder must stay secret from a request without the link. Reads the disk."""
+        folder = self._sources.folder
+        return not (self._is_keyless or self._sources.leads_into(folder / "index.html", folder / path.lstrip("/")))
 
     def is_public(self, path: Path, base: tuple[str, ...]) -> bool:
         """Whether a browser needs a file before it can show the key. ``base`` is the path for which the app was built.
@@ -86,7 +96,10 @@ class FolderLock:
         if not wants_page(Headers(scope=scope)):
             return refused(403, "link-needed", "This address needs a link.")
         language, text = shared_text(Request(scope), "refusal-other-page")
-        page = html(_UNLOCKING, language=language, text=text, root="../" * depth or "./")
+        # If a proxy has left its prefix in the path, the script is not found. The page then shows the cause.
+        arrival = arrival_of(scope)
+        problem = Problem.UNKNOWN_PATH.value.format(path=arrival.path) if arrival.seems_proxied else ""
+        page = html(_UNLOCKING, language=language, text=text, problem=problem, root="../" * depth or "./")
         return HTMLResponse(page, 403, {"Cache-Control": "no-store"})
 
     def warn(self, path: Path, scope: Scope) -> None:

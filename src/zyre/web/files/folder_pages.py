@@ -21,8 +21,8 @@ from zyre.web.files.module_scripts import MODULE_QUERY
 from zyre.web.files.private_files import has_private_name
 from zyre.web.files.site_files import SiteFiles
 from zyre.web.http.media_types import content_type
-from zyre.web.http.proxy import arrival_of
 from zyre.web.http.refusals import refused
+from zyre.web.http.setup_check import SecretlyMissing
 
 __all__ = ["FolderPages"]
 
@@ -78,12 +78,12 @@ class FolderPages(SiteFiles):
         exists = bool(self.real_path(file))
         if (exists or not is_folder) and lock.is_public(file, self._mark.base if self._mark else ()):
             return None
-        arrival, depth = arrival_of(scope), _depth(Path(asked), scope)
-        if arrival.seems_proxied and depth and self._mark is None and not self._is_folder(Path(*path.parts[:1])):
-            raise HTTPException(404)  # a proxy may have left its prefix in the path; the answer then says so
+        refusal = lock.refusal(depth := _depth(Path(asked), scope), scope)
+        if depth and self._mark is None and not self._is_folder(Path(*path.parts[:1])):
+            raise SecretlyMissing(refusal)  # a proxy may have left its prefix in the path, which the host must learn
         if exists:
             lock.warn(path, scope)
-        return lock.refusal(depth, scope)
+        return refusal
 
     def _is_folder(self, path: Path) -> bool:
         try:
@@ -100,8 +100,8 @@ class FolderPages(SiteFiles):
             path = path.relative_to(base)
         if has_private_name(path) or (path.name != _INDEX and self.real_path(path)) or not _wants_page(path, scope):
             return str(path)
-        if lock is not None and path.suffix and path.name != _INDEX:
-            return str(path)  # the app's page would reveal that no file has this name
+        if lock is not None and not lock.is_public(path if path.name == _INDEX else path / _INDEX, base.parts):
+            return str(path)  # the app's page would reveal that no file or folder has this name
         for folder in (path, *path.parents)[-_MAX_FOLDER_DEPTH:]:
             if page := self.real_path(folder / _INDEX):
                 answer = self._app_page(Path(page), folder, _depth(asked, scope), scope)

@@ -31,9 +31,14 @@ _MANIFESTS: Final = (".webmanifest", "manifest.json")
 #: Endings of the files that a page may load by computed names before it joins, from a folder that it names. Import maps
 #: and the chunks of webpack work so.
 _CHUNK_TYPES: Final = (".js", ".mjs", ".css", ".wasm")
-#: A bundle of webpack or Rspack has this variable if it loads chunks. By default they lie beside it, and it computes
-#: their names from numbers.
-_CHUNK_LOADER: Final = re.compile(r"webpackChunk|rspackChunk")
+#: A bundle of webpack or Rspack has such a variable if it loads chunks. By default they lie beside it, and it computes
+#: their names from their ids and hashes.
+_CHUNK_LIST: Final = re.compile(r"(?:webpack|rspack)Chunk\w*")
+#: The start of a chunk, which appends its modules to that variable.
+_CHUNK: Final = re.compile(rf"({_CHUNK_LIST.pattern})\b[^;{{]{{0,255}}?\[\]\)+\.push\(\[\s*\[")
+#: The call with which a bundle loads a chunk, or computes the address of a worker.
+_CHUNK_REQUEST: Final = re.compile(r"""\.[eu]\((?:/\*[^*]{0,255}\*/\s*)?[\\"']{0,2}([\w-]{1,255})[\\"']{0,2}\)""")
+_HASH: Final = re.compile(r"[0-9a-f]{8,}")
 #: Maximum number of pages, scripts and styles that are searched for one page, and of bytes that are read from each.
 _MAX_SOURCE_FILES: Final = 500
 _MAX_SOURCE_BYTES: Final = 16 << 20
@@ -59,7 +64,8 @@ class _Source(NamedTuple):
     digest: bytes
     text: str
     names: tuple[str, ...]
-    loads_chunks: bool
+    chunk_lists: frozenset[str]
+    """The variables through which the file loads chunks, or is one."""
 
 
 def text_encoding(data: bytes) -> str:
@@ -104,8 +110,8 @@ class Sources:
             names.add(f"{unquote(unescape(link))}/index.html" if link else folder)
         if len(self._cache) >= 2 * _MAX_SOURCE_FILES:
             self._cache.clear()
-        digest, loads_chunks = blake2b(data, digest_size=8).digest(), bool(_CHUNK_LOADER.search(text))
-        source = self._cache[path] = _Source(state, digest, text, tuple(sorted(names)), loads_chunks)
+        digest, chunk_lists = blake2b(data, digest_size=8).digest(), frozenset(_CHUNK_LIST.findall(text))
+        source = self._cache[path] = _Source(state, digest, text, tuple(sorted(names)), chunk_lists)
         return source
 
     def _walk(
@@ -135,10 +141,25 @@ class Sources:
         found = self._walk(page, (*CODE_TYPES, *_MANIFESTS), built_for)
         if path in found or path.suffix.lower() not in _CHUNK_TYPES:
             return path in found
-        is_in_named_folder = any(one in found for one in path.parents if one != self.folder)
-        return is_in_named_folder or any(
-            source is not None and source.loads_chunks and one.parent == path.parent for one, source in found.items()
-        )
+        if any(one in found for one in path.parents if one != self.folder):
+            return True
+        beside = [source for one, source in found.items() if source is not None and one.parent == path.parent]
+        return any(self._is_chunk(path, source) for source in beside if source.chunk_lists)
+
+    def leads_into(self, page: Path, folder: Path) -> bool:
+        """Whether a page refers to anything in a folder."""
+        return any(one.is_relative_to(folder) for one in self._walk(page, (*CODE_TYPES, *_MANIFESTS)))
+
+    def _is_chunk(self, path: Path, bundle: _Source) -> bool:
+        """Whether a file belongs to a bundle of webpack: the bundle has its id or its hash, or it is the script or the
+        style sheet of a chunk that registers with the bundle."""
+        parts = path.name.split(".")
+        if parts[0] in _CHUNK_REQUEST.findall(bundle.text):
+            return True
+        if any(hash in bundle.text for hash in _HASH.findall(path.name) if not hash.isdigit() or hash in parts[1:]):
+            return True
+        script = self._read(path.with_suffix(".js"))
+        return script is not None and not bundle.chunk_lists.isdisjoint(_CHUNK.findall(script.text))
 
     def version(self, page: Path) -> str:
         """Return a text that changes with a page, its scripts and its styles. It is empty if the page is missing."""

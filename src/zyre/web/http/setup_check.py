@@ -12,6 +12,7 @@ from collections.abc import Callable, Mapping
 from urllib.parse import quote
 
 from starlette.datastructures import Headers
+from starlette.exceptions import HTTPException
 from starlette.requests import Request
 from starlette.responses import Response
 from starlette.types import Scope
@@ -21,7 +22,15 @@ from zyre.web.http.proxy import Arrival, Proxy, arrival_of
 from zyre.web.http.refusals import SETUP, refused
 from zyre.web.http.setup_problems import Problem, Problems
 
-__all__ = ["SetupCheck"]
+__all__ = ["SecretlyMissing", "SetupCheck"]
+
+
+class SecretlyMissing(HTTPException):
+    """Raised for a missing path if the client must not learn that it is missing, and gets ``answer`` instead."""
+
+    def __init__(self, answer: Response) -> None:
+        super().__init__(404)
+        self.answer = answer
 
 
 class SetupCheck(Problems):
@@ -66,8 +75,10 @@ class SetupCheck(Problems):
         arrival = arrival_of(request.scope)
         is_page = arrival.is_navigation or arrival.path.endswith("/")
         if is_page and arrival.seems_proxied and (arrival.is_stripped or not arrival.prefix):
-            return refused(404, SETUP, self.report(Problem.UNKNOWN_PATH, path=arrival.path))
-        return refused(404, "not-found", "Not Found")
+            answer = refused(404, SETUP, self.report(Problem.UNKNOWN_PATH, path=arrival.path))
+        else:
+            answer = refused(404, "not-found", "Not Found")
+        return error.answer if isinstance(error, SecretlyMissing) else answer
 
     def answer(self, arrival: Arrival, query: Mapping[str, str], local_name: str) -> str:
         """Return the problem of a page of this site, or an empty text."""

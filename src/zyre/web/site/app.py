@@ -92,11 +92,14 @@ class WebApp:
         self._outermost = RefusalPages(self.guard)
 
     def _has_folder(self, path: str) -> bool:
-        """Whether the site has routes or files below a path such as ``/photos``."""
+        """Whether the site has routes or files below a path such as ``/photos``. Clients without the link can ask this,
+        so a subfolder that needs the link counts only if it is the prefix of the public address."""
         if any(f"{getattr(route, 'path', '')}/".startswith(f"{path}/") for route in self.routes):
             return True
         is_hidden = "/." in path or "\\" in path
-        return self._folder is not None and not is_hidden and os.path.isdir(f"{self._folder}/{path}")
+        if self._folder is None or is_hidden or not os.path.isdir(f"{self._folder}/{path}"):
+            return False
+        return path == self.proxy.prefix or (lock := self.gateway.locks.get("")) is None or not lock.hides_folder(path)
 
     def common_routes(self, prefix: str) -> list[BaseRoute]:
         """Return the routes that every page needs next to it, such as its WebSocket and zyre.js. ``prefix`` is the
