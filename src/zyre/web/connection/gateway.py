@@ -84,7 +84,7 @@ class Gateway:
         self.limits = limits
         self.access = Access(invitations)
         self.sessions = Sessions()
-        self.stores = Stores(node, limits, files, store)
+        self.stores = Stores(node, self.access, limits, files, store)
         self._latest = latest
         self.pages: dict[str, NamedPage] = {}
         """The pages with programs, by their prefix."""
@@ -228,7 +228,6 @@ class Gateway:
         return {
             "gateways": list(urls.values()),
             "passes": {url: places[place] for place, url in urls.items()},
-            "foreign": [],  # apps that were bundled with an earlier zyre.js read this list
             "codeOrigin": site.places[0] if site.places else "",
         }
 
