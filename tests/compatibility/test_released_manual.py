@@ -65,6 +65,8 @@ BREAKS = [
     Break("javascript names", "Room partners is gone", "The ties of sites are gone"),
     Break("fields of site", "(welcome).partners", "The ties of sites are gone"),
     Break("fields of home_page", "(welcome).partners", "The ties of sites are gone"),
+    Break("fields of site", "(welcome).foreign", "The ties of sites are gone"),
+    Break("fields of home_page", "(welcome).foreign", "The ties of sites are gone"),
     Break("fields of home_page", "(welcome).page.trustsPrograms", "The ties of sites are gone"),
     Break("js of docs/guides/web/serve-from-python.md", "--function drive", "calls only the functions that you name"),
     Break("js of docs/reference/web.md", "--function add", "calls only the functions that you name"),
