@@ -14,6 +14,8 @@ import time
 import uuid
 from collections.abc import Callable, Iterator
 
+from zyre.support.system.memory_files import new_memory_file
+
 from .console import Answer, End, serve, slots_for
 
 
@@ -37,7 +39,7 @@ class BareRing(End):
         self._listener.close()
 
     def frame_sender(self, peer: str, frame: bytes) -> Callable[[], object]:
-        count, memory = slots_for(len(frame)), os.memfd_create("bench")
+        count, memory = slots_for(len(frame)), new_memory_file("bench")
         os.ftruncate(memory, count * len(frame))
         slots, free = _slots(memory, len(frame)), dict.fromkeys(self._links, count)
         for link in free:
