@@ -6,6 +6,7 @@ from unittest.mock import Mock
 
 import pytest
 
+from zyre.core.guests.visibility import public_headers
 from zyre.share.own_node import GROUP
 from zyre.web.pages.music import program
 
@@ -59,3 +60,7 @@ def test_a_song_that_begins_during_a_decision_stays():
     songs.find.side_effect = lambda _: state.update(now=ENDED | {"id": "2"}) or True
     music.decide()
     assert state["now"]["id"] == "2"
+
+
+def test_a_bridge_shows_strangers_no_header_of_the_music():
+    assert public_headers({program._HEADER: "yes", program._LACKS: "1"}) == {}

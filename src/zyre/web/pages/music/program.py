@@ -47,9 +47,9 @@ _END_GRACE_SECONDS: Final = 2.0
 #: that has the files of the stored queue.
 _DISCOVERY_TIMEOUT: Final = 3.0
 #: The node header that says whether this computer can play sound.
-_HEADER: Final = "loudspeaker"
+_HEADER: Final = "X-WEB-LOUDSPEAKER"
 #: The node header that holds the id of the present song while this computer lacks its file.
-_LACKS: Final = "lacks-song"
+_LACKS: Final = "X-WEB-LACKS-SONG"
 
 _NO_LOUDSPEAKER: Final = Obstacle("A song waits for a loudspeaker.", 'Tap "Play here" on a phone or TV.')
 _ONLY_PAGES: Final = 'No loudspeaker yet: tap "Play here" on a phone or TV.'
