@@ -129,6 +129,17 @@ def test_the_number_of_contacted_duplicates_is_limited(bench):
     assert len(bench.sent()) == 16
 
 
+@pytest.mark.parametrize(("is_paired", "name"), [(True, "share@desk"), (False, "share")])
+def test_a_stranger_does_not_learn_the_host_name_of_the_other_process(is_paired, name):
+    rig = Rig(extensions=["incarnation", "news"], incarnation=LIFE, presumes_paired=is_paired)
+    rig.ready(1, headers=life(3))
+    other = twin(rig)
+    other.name = "share@desk"
+    other.hello(headers=life(LIFE - 1))
+    (told,) = (message for message in rig.sent() if message.command == "COLLISION")
+    assert decode_extension(incarnations.Rival, b"......" + told.fields).name == name
+
+
 def test_the_later_process_keeps_the_identity_and_informs_its_peers(bench):
     bench.ready(1, headers=life(3))
     bench.ready(2)

@@ -23,6 +23,7 @@ from zyre.endpoint import Endpoint
 from zyre.errors import DecodeError, InvalidEndpoint
 from zyre.events import Collision
 from zyre.identity import PeerId
+from zyre.support.default_names import without_host
 from zyre.wire import incarnations
 from zyre.wire.extensions import decode_extension, encode_extension
 
@@ -110,7 +111,10 @@ class Collisions(Part):
 
     def _inform(self, record: PeerRecord) -> None:
         if self._rival is not None and record.extensions:
-            self._delivery.send(record, incarnations.COLLISION, encode_extension(self._rival))
+            rival = self._rival
+            if not self._own_hello.views.may_know_hosts(record):
+                rival = rival._replace(name=without_host(rival.name))
+            self._delivery.send(record, incarnations.COLLISION, encode_extension(rival))
 
     def entered(self, record: PeerRecord, now: float) -> None:
         """Report a recent collision to a peer that has just connected, because it may have known the other node."""
