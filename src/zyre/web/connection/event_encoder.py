@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import OrderedDict
-from collections.abc import Hashable
+from collections.abc import Hashable, Mapping
 from typing import Final
 
 from zyre.conversion.arrays.large_integers import warn_of_message
@@ -13,12 +13,18 @@ from zyre.roster import Peer
 from zyre.support.event_json import event_record, timestamp
 from zyre.web.frames import Frame, Record, encode_frame
 
-__all__ = ["Encoder"]
+__all__ = ["Encoder", "shown_headers"]
 
 #: Number of encoded events that are cached. Few are enough, because all pages get an event within a short time.
 _MAX_CACHED_EVENTS: Final = 64
 #: Number of encoded peers that are cached. Each new page gets the descriptions of all peers.
 _MAX_CACHED_PEERS: Final = 4096
+
+
+def shown_headers(headers: Mapping[str, str]) -> dict[str, str]:
+    """Return the headers of a peer that pages may see. Those that sites exchange have digests of texts and of keys,
+    with which a guest could test guesses about another site."""
+    return {name: value for name, value in headers.items() if not name.startswith("X-WEB-")}
 
 
 class Encoder:
@@ -86,4 +92,4 @@ def _encode_peer(peer: Peer | Enter, groups: list[str]) -> Frame:
     record: Record = {"type": "enter", "time": timestamp(), "peer": uuid, "name": peer.name, "address": peer.address}
     if peer.via is not None:
         record["via"] = peer.via
-    return encode_frame({**record, "headers": dict(peer.headers), "groups": groups})
+    return encode_frame({**record, "headers": shown_headers(peer.headers), "groups": groups})

@@ -15,6 +15,7 @@ Shared state, people and the clock use other frames, which are not counted; see 
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
+from dataclasses import replace
 from functools import lru_cache
 from types import MappingProxyType
 from typing import Any, Final, NamedTuple
@@ -30,7 +31,7 @@ from zyre.support.token_bucket import TokenBucket
 from zyre.valid_names import RESERVED_PREFIX
 from zyre.web.access.invitation import Invitation
 from zyre.web.connection.callees import Callees
-from zyre.web.connection.event_encoder import Encoder
+from zyre.web.connection.event_encoder import Encoder, shown_headers
 from zyre.web.connection.message_receipts import MessageReceipts
 from zyre.web.connection.outbox import Outbox
 from zyre.web.connection.subscriptions import Subscriptions
@@ -363,7 +364,10 @@ class Session:
                 self._visible[event.peer] = _shown(shown.name, shown.groups - {event.group})
                 self._outbox.put(self._encode(event))
         elif isinstance(event, Updated) and event.peer in self._visible:
-            self._outbox.put(self._encode(event))
+            if (changed := shown_headers(event.changed)) == event.changed:
+                self._outbox.put(self._encode(event))
+            elif changed or event.removed:
+                self._outbox.put(self._encode(replace(event, changed=changed)))
 
     def _on_message(self, event: Whisper | Shout) -> None:
         if (isinstance(event, Shout) and self._is_hidden(event.group, event.peer)) or self._calls.take(event):
