@@ -26,10 +26,10 @@ ELSEWHERE = {
 #: Only its own version replays a journal; see test_journal_samples.py. Pairing has replaced the approvals of folders;
 #: test_service_samples.py shares a folder that still has them.
 NOT_READ = {"journal", "known_computers", "known_computers_secret"}
-#: Pairing has also replaced the ties of notes, and the secret of a household. The file with that secret still works as
+#: Pairing has also replaced the link of notes, and the secret of a household. The file with that secret still works as
 #: ZYRE_SECRET_FILE; see test_page_samples.py.
 UNUSED = {
-    "data_of_ready_pages_notes": ("/base/link = ", "/base/ties"),
+    "data_of_ready_pages_notes": ("/base/link = ",),
     "household": ("/secret = ",),
     "household_earlier": ("/secret = ",),
 }
@@ -90,8 +90,10 @@ def test_a_sample_has_all_its_records(path, name, expected, tmp_path, monkeypatc
     monkeypatch.setattr("zyre.web.pages.door.guests.downtime", lambda then, now: now.uptime - then.uptime)
     if name == "data_of_a_site_private":  # without a store, a private page keeps its tag only under one host name
         monkeypatch.setattr("zyre.web.site.group_tag.lasting_host_id", lambda: "sample")
-    # The samples name each value by its field in the source of that release. The field "mark" is now "fingerprint".
+    # The samples name each value by its field in the source of that release. The field "mark" is now "fingerprint",
+    # and "ties" is "matches".
     wanted = {fact.replace("/present/mark = ", "/present/fingerprint = ") for fact in expected["facts"]}
+    wanted = {fact.replace("/base/ties", "/base/matches") for fact in wanted}
     wanted = {fact for fact in wanted if not fact.startswith(UNUSED.get(name, ()))}
     assert wanted - set(facts(stored.read(tmp_path / name))) == set()
     assert "damaged" not in caplog.text

@@ -4,6 +4,9 @@ import asyncio
 import json
 import os
 import ssl
+import time
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 
 import pytest
 from websockets.asyncio.client import connect
@@ -17,6 +20,16 @@ from zyre.cli import READY_PAGES
 pytestmark = pytest.mark.slow
 
 PRIVATE = {"review", "camera", "door", "inbox"}
+#: The pages that show no file, folder or question of their command.
+COMMON = {"chat", "game", "music", "map"}
+#: For each other page, its arguments for the subject "work" or "party".
+SUBJECTS = {
+    "notes": lambda name: [f"{name}/todo.md"],
+    "talk": lambda name: [f"{name}/todo.md"],
+    "vote": lambda name: ["Where?", name, "elsewhere"],
+    "photos": lambda name: [name],
+    "films": lambda name: [name],
+}
 
 
 @pytest.fixture
@@ -36,9 +49,9 @@ def person(web, tmp_path, monkeypatch):
 
 
 def with_own_files(person, name, *more):
-    paths = ("notes.md", "slides.md", "Zyre/Films/film.mp4", f"Zyre/Photos/{name}.jpg", "Zyre/Review/photo.jpg")
+    paths = ("Zyre/Notes.md", "Zyre/Films/film.mp4", f"Zyre/Photos/{name}.jpg", "Zyre/Review/photo.jpg")
     files = dict.fromkeys(paths, f"only for {name}\n")
-    return person(name, "--notes", "notes.md", "--talk", "slides.md", "--hearts", "--silent", *more, files=files)
+    return person(name, "--talk", "slides.md", "--hearts", "--silent", *more, files=files | {"slides.md": "# Bees"})
 
 
 def open_pages(link):
@@ -62,7 +75,7 @@ def test_paired_computers_share_all_but_private_pages(person, guest, tmp_path):
     guest(attic.host_url, "talk").write({"slide": 2})
     listener = guest(desk.url, "talk")
     until(lambda: "slide" in json.dumps(stored(listener)))
-    until(lambda: "attic" in (tmp_path / "desk/notes.md").read_text())
+    until(lambda: "attic" in (tmp_path / "desk/Zyre/Notes.md").read_text())
     until(lambda: len(list(tmp_path.glob("*/Zyre/Photos/*.jpg"))) == 4)
 
 
@@ -73,6 +86,90 @@ def test_a_link_does_not_open_a_folder_of_another_name(person, page):
     party, spare = (person(name, page, "Party", files=files) for name in ("party", "spare"))
     until(lambda: opens(at(spare, party.url)))
     assert not opens(at(family, party.url))
+
+
+def test_each_ready_page_has_a_rule_for_two_computers():
+    assert sorted([*PRIVATE, *COMMON, *SUBJECTS]) == sorted(READY_PAGES)
+
+
+@pytest.mark.parametrize("page", sorted({*READY_PAGES} - PRIVATE - COMMON))
+def test_a_page_is_shared_with_a_copy_and_not_with_another_subject(person, guest, tmp_path, page):
+    def start(name, subject):
+        return person(name, page, *SUBJECTS[page](subject), files={f"{subject}/todo.md": f"All about {subject}\n"})
+
+    work, party = start("work", "work"), start("party", "party")
+    assert not guest(work.host_url if page in ("talk", "vote") else work.url).write({"secret": 1}, "likes")
+    spare = start("spare", "work")
+    until(lambda: opens(at(spare, work.url)) and opens(at(work, spare.url)))
+    until(lambda: "secret" in json.dumps(stored(guest(spare.url))))
+    assert not opens(at(party, work.url))
+    assert not opens(at(work, party.url))
+    assert "secret" not in json.dumps(stored(mia := guest(party.url)))
+    assert mia.welcome["gateways"] == []
+    for name, subject in (("work", "work"), ("spare", "work"), ("party", "party")):
+        assert (tmp_path / name / subject / "todo.md").read_text() == f"All about {subject}\n"
+
+
+@pytest.mark.parametrize("texts", [("report\n", "cake\n"), ("# To do\n", "# To do\n")], ids=["other", "blank"])
+def test_notes_that_start_together_on_one_computer_stay_apart(web, guest, tmp_path, texts):
+    paths = [tmp_path / name / "todo.md" for name in ("work", "party")]
+    for path, text in zip(paths, texts, strict=True):
+        path.parent.mkdir()
+        path.write_text(text)
+    with ThreadPoolExecutor() as pool:
+        hosts = list(pool.map(lambda path: web("notes", path, "--http", 0), paths))
+    time.sleep(2)  # for a merge that must not happen
+    for host, text, more in zip(hosts, texts, ("call Ann\n", "candles\n"), strict=True):
+        guest(host.url).call("sync", base=text, text=text + more, ticket="1")
+    assert [host.stop() for host in hosts] == ["", ""]
+    assert [path.read_text() for path in paths] == [texts[0] + "call Ann\n", texts[1] + "candles\n"]
+
+
+def test_a_guest_gets_no_digest_of_other_notes(person, guest):
+    arguments = ("--only", "chat,notes", "--notes", "todo.md")
+    mia = guest(person("work", *arguments, files={"todo.md": "report\n"}).url, "chat")
+    party = person("party", *arguments, files={"todo.md": "cake\n"})
+    guest(party.url, "notes").call("sync", base="cake\n", text="cake\n" * 20, ticket="1")
+    frames = []
+    with suppress(TimeoutError):
+        for _ in range(100):
+            frames.append(mia.socket.recv(2))
+    assert [frame for frame in frames if '"party"' in frame]
+    assert [frame for frame in frames if "X-WEB-" in frame] == []
+
+
+def test_notes_with_the_same_key_are_merged(person, tmp_path):
+    for name in ("desk", "attic"):
+        person(name, "notes", "todo.md", "--key", "w7hq3mzk", files={"todo.md": f"{name}\n"})
+    for name in ("desk", "attic"):
+        until(lambda name=name: sorted((tmp_path / name / "todo.md").read_text().split()) == ["attic", "desk"])
+
+
+def test_a_later_copy_joins_the_notes_and_a_replaced_file_leaves_them(person, guest, tmp_path):
+    desk, text = person("desk", "notes", "todo.md", files={"todo.md": "milk\n"}), "milk\n" + "more tea\n" * 8
+    guest(desk.url).call("sync", base="milk\n", text=text, ticket="1")
+    attic = person("attic", "notes", "todo.md", files={"todo.md": text})
+    until(lambda: opens(at(attic, desk.url)))
+    guest(at(attic, desk.url)).call("sync", base=text, text=text + "jam\n", ticket="2")
+    until(lambda: (tmp_path / "desk/todo.md").read_text() == text + "jam\n")
+    attic.stop()
+    attic = person("attic", "notes", "todo.md", files={"todo.md": "cake\n"})
+    time.sleep(2)  # for a merge that must not happen
+    assert not opens(at(attic, desk.url))
+    assert [text_of(guest(host.url)) for host in (desk, attic)] == [text + "jam\n", "cake\n"]
+
+
+def test_a_talk_is_shared_only_while_its_slides_and_pictures_are_copies(person, tmp_path):
+    def start(name, drawing):
+        return person(name, "talk", "a.md", files={"a.md": "![](1.svg)", "1.svg": drawing})
+
+    desk, other, spare = start("desk", "<svg/>"), start("other", "<svg></svg>"), start("spare", "<svg/>")
+    until(lambda: opens(at(spare, desk.url)))
+    assert not opens(at(other, desk.url))
+    (tmp_path / "spare/a.md").write_text("# Salaries")
+    until(lambda: not opens(at(spare, desk.url)))
+    (tmp_path / "desk/a.md").write_text("# Salaries")
+    until(lambda: opens(at(spare, desk.url)))
 
 
 def listed(guest):

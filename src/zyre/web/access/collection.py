@@ -1,4 +1,4 @@
-"""Tells the folders of photos and films apart. All sites of one user are paired, but the link to a party's photos must
+"""Tells apart what the pages of two sites show. All sites of one user are paired, but the link to a party's photos must
 not open the family's, nor the link to the children's films those of their parents."""
 
 from __future__ import annotations
@@ -20,10 +20,10 @@ def mark_of(name: str, size: int) -> str:
 
 
 class Collection(NamedTuple):
-    """The folder of a page.
+    """The folder, file or question of a page.
 
-    If two folders have one of their ``names`` in common, a link to either opens both. Otherwise it opens only the files
-    that are in the ``marks`` of both.
+    If two collections have one of their ``names`` in common, a link to either opens both; see ``related_sites``.
+    Otherwise it opens only the files that are in the ``marks`` of both.
     """
 
     names: frozenset[str] = frozenset()

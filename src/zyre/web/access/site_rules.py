@@ -39,10 +39,10 @@ class SiteRules:
     private: set[str] = field(default_factory=set)
     """Groups of pages that only the links of this computer open."""
     collections: dict[str, Collection] = field(default_factory=dict)
-    """The folders of photos and films, by the group of their page."""
+    """The folders, files and questions that pages show, by the group of their page."""
 
     def closed_to(self, collections: Mapping[str, Collection]) -> set[str]:
-        """Return the groups that the links of a site with these folders do not open."""
+        """Return the groups that the links of a site with these collections do not open."""
         apart = {group for group, own in self.collections.items() if not own.overlaps(collections.get(group, _NONE))}
         return self.private | apart
 

@@ -33,6 +33,7 @@ from zyre.web.access.site_rules import SiteRules, has_every_group
 from zyre.web.edition import Edition
 from zyre.web.files.app_pages import app_groups
 from zyre.web.files.page_sources import PAGE_TYPES
+from zyre.web.pages.related_sites import announce_pages
 from zyre.web.site.local_name import Naming
 from zyre.web.site.page import Page, Surroundings
 from zyre.web.site.page_loading import MissingPackage, own_page, ready_page, start_program
@@ -298,6 +299,7 @@ def run_pages(
         history = stack.enter_context(_links(settings, kept, (key, host_key), is_lasting or name == "photos"))
         wifi = stack.enter_context(settings.network(*interfaces))
         node = settings.node(name, (), str(data / "node.db") if own else None)
+        announce_pages(node, ready)
         stack.enter_context(node)
         is_encrypted = settings.encrypt or settings.tls is not None
         rules = SiteRules(circles_of(node), screen.notice)

@@ -19,8 +19,9 @@ from zyre.web.pages.films.kept_page import KeptPage
 from zyre.web.pages.films.posters import POSTER_ENDINGS, poster_of, poster_of_folder
 from zyre.web.pages.films.subtitles import ENDINGS
 from zyre.web.pages.films.tracks import serve_subtitles, tracks_of
-from zyre.web.pages.other_folders import keep_from_other_folders, serve_copies
+from zyre.web.pages.other_folders import serve_copies
 from zyre.web.pages.preview_call import preview_answer
+from zyre.web.pages.related_sites import RelatedSites
 from zyre.web.pages.results import make_home_folder
 from zyre.web.site.page import Caller, Obstacle, Page
 
@@ -72,7 +73,7 @@ def start(page: Page, folder: Path | None = None) -> None:
     sharing = Sharing(is_deep=True, endings=FILMS, has_uploads=False, companions=_COMPANIONS, hides_place=True)
     files = page.share(folder, sharing)
     files.files()
-    keep_from_other_folders(page, files.folder.resolve().name)
+    RelatedSites(page, files.folder.resolve().name)
     serve_copies(page, files)
     whole = conversion.WholeFilms(page.data / "converted", frees_space=True)
     _serve_posters(page, files.folder)

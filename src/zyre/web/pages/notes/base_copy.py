@@ -22,6 +22,9 @@ class Base(NamedTuple):
     document: bytes = b""
     """The state of the shared document at that time. It repairs a damaged document store, which would otherwise
     overwrite the file with an older text."""
+    matches: tuple[str, ...] = ()
+    """The digests of the texts by which another site's file was recognized as a copy. With them, the two sites
+    recognize each other after a restart, even if their texts differ by then."""
 
 
 def read_base(path: Path) -> Base | None:
@@ -29,13 +32,13 @@ def read_base(path: Path) -> Base | None:
     loss = "changes that had not reached the file of the notes are lost"
     stored = read_or_give_up(path, _TITLE, loss=loss, remedy="The notes continue with the text of their file")
     if stored is not None:
-        text, document, *_ = json.loads(stored)  # earlier versions have stored further fields
-        return Base(text, b64decode(document))
+        text, document, *rest = json.loads(stored)  # earlier versions have stored a further field before the last
+        return Base(text, b64decode(document), tuple(rest[-1]) if rest else ())
     plain = path.with_suffix(".txt")  # a base that an earlier version has stored is plain text
     return Base(plain.read_bytes().decode("utf-8", "replace")) if plain.exists() else None
 
 
 def write_base(path: Path, base: Base) -> None:
     """Replace the base copy. Raises OSError."""
-    write_checked(path, _TITLE, json.dumps([base.text, b64encode(base.document).decode()]))
+    write_checked(path, _TITLE, json.dumps([base.text, b64encode(base.document).decode(), base.matches]))
     path.with_suffix(".txt").unlink(missing_ok=True)

@@ -4,28 +4,32 @@ other editors may change, too.
 A page sends the text that it last received, and the text that it has now. This program merges the difference into the
 document, and replies with the edits that the page lacks. So the page needs no CRDT library.
 
-Paired computers share the notes if their files have the same name.
+Paired computers share their default notes. Two other files of the same name become one text if they are copies of each
+other. They then stay one, also after a network cut or a restart, until a file is changed while its site is not running.
 """
 
 from __future__ import annotations
 
 import codecs
 import os
+import re
 import threading
 from collections import OrderedDict
 from hashlib import blake2b
 from pathlib import Path
 from typing import Any, Final
 
-from zyre.documents.replica import first_update
+from zyre.documents.replica import first_update, new_document
 from zyre.errors import InvalidConfig
 from zyre.support.disk.textfiles import decode_text, not_utf8, read_bytes
 from zyre.support.folders.changes import file_state
 from zyre.support.plain_text import counted, safe
+from zyre.web.digest import digest_of
 from zyre.web.half_characters import replace_stand_ins
 from zyre.web.pages.notes.base_copy import Base, read_base, write_base
 from zyre.web.pages.notes.merging import edits_between, merged_edits
 from zyre.web.pages.notes.receipts import Span, count_of, note_count, read_span
+from zyre.web.pages.related_sites import RelatedSites
 from zyre.web.pages.results import home_folder, replace_file
 from zyre.web.site.page import Caller, Obstacle, Page, Refusal
 
@@ -40,18 +44,27 @@ _FILE_POLL_INTERVAL: Final = 0.25
 _MAX_REMEMBERED_CHANGES: Final = 10_000
 #: The ticket (the id of a change) for an unsent text that a browser has stored under version 0.3, without a ticket.
 _LEFT: Final = "left"
+#: Matches a text that is empty or only a heading. Unrelated files often begin like that, so they are no copies.
+_BLANK: Final = re.compile(r"\s*+(#.*+)?\s*+")
+#: A text that was typed in this run counts as a copy only from this length on, because the same first words can be
+#: typed into two files.
+_MIN_TYPED_CHARS: Final = 64
+#: Maximum number of remembered matches; see ``Base.matches``. Each new copy adds one, which takes 33 bytes in a header.
+_MAX_MATCHES: Final = 32
+_DEFAULT_FILE: Final = "Notes.md"
 _BYTE_ORDER_MARKS: Final = {codecs.BOM_UTF8: "utf-8-sig", codecs.BOM_UTF16_LE: "utf-16", codecs.BOM_UTF16_BE: "utf-16"}
 
 
 def start(page: Page, path: Path | None = None) -> None:
     """Let all guests edit the file ``path``. Raises InvalidConfig, StoreError."""
-    path = path or home_folder("Notes.md")
+    path = path or home_folder(_DEFAULT_FILE)
     page.group += " " + path.name[:50].encode("utf-8", "replace").decode()
     notes = _Notes(page, path)
     page.call(notes.sync)
     page.status, page.obstacle = notes.status, notes.obstacle
     page.on_end(notes.finish)
     page.every(_FILE_POLL_INTERVAL, notes.compare)
+    page.every(_FILE_POLL_INTERVAL, notes.join_copies)
 
 
 def _units(text: str) -> int:
@@ -74,6 +87,10 @@ class _Notes:
         base = read_base(self._copy)
         store = page.data / f"{stem}.document"
         is_new, is_base_lost = not store.exists(), base is None and store.exists() and bool(self._read_at)
+        # If the file was changed while no site served it, it may be another file under the old name.
+        self._first_text, self._matches = text, base.matches if base and base.text == text else ()
+        self._default_name = ("default",) if path.resolve() == home_folder(_DEFAULT_FILE).resolve() else ()
+        self._related = RelatedSites(page, *self._default_name, *self._matches)
         self._document = page.keep(page.node.document(page.group, store=store))
         if base and base.document:
             self._document.apply_update(base.document)
@@ -124,7 +141,31 @@ class _Notes:
 
     def _keep_base(self, text: str) -> None:
         self._saved = text
-        write_base(self._copy, Base(text, self._document.get_update()))
+        write_base(self._copy, Base(text, self._document.get_update(), self._matches))
+
+    def join_copies(self) -> None:
+        """Begin to share the notes with the sites whose file has the same text. Raises OSError."""
+        with self._guard:
+            text = self._saved
+            is_distinct = not _BLANK.fullmatch(text) and (text == self._first_text or len(text) >= _MIN_TYPED_CHARS)
+            digest = digest_of(self._page.group, text).hex()
+            if not self._related.propose(digest if is_distinct else None) or digest in self._matches:
+                return
+            self._rebuild_on(text)
+            self._matches = (*self._matches, digest)[-_MAX_MATCHES:]
+            self._related.set_names(*self._default_name, *self._matches)
+            self._keep_base(text)
+
+    def _rebuild_on(self, text: str) -> None:
+        """Make the document begin with the edit that inserts ``text``, which is the same at all sites. Two documents
+        that have reached one text by different edits would otherwise have it twice after their merge."""
+        update, trial, now = first_update(text), new_document(), self._text()
+        trial.apply_update(self._document.get_update())
+        trial.apply_update(update)
+        if str(trial["text"]) != now:
+            self._merge(now, "")
+            self._document.apply_update(update)
+            self._merge(text, now)
 
     def _announce(self, text: str) -> str:
         version = blake2b(text.encode(), digest_size=8).hexdigest()

@@ -24,13 +24,13 @@ from zyre.web.files.media.place_removal.any_file import SIDECAR
 from zyre.web.files.shared_folder import SharedFolder, Sharing
 from zyre.web.pages.films.conversion import format_of, serve_streams
 from zyre.web.pages.folder_obstacle import folder_obstacle
-from zyre.web.pages.other_folders import keep_from_other_folders
 from zyre.web.pages.photos.arrivals import Arrivals
 from zyre.web.pages.photos.bylines import Bylines
 from zyre.web.pages.photos.chronology import Chronology
 from zyre.web.pages.photos.first_screen import first_files
 from zyre.web.pages.photos.other_computers import share_with_paired
 from zyre.web.pages.preview_call import serve_previews
+from zyre.web.pages.related_sites import RelatedSites
 from zyre.web.pages.results import make_home_folder, save_results
 from zyre.web.site.page import Caller, Page, Refusal
 
@@ -58,7 +58,7 @@ def start(
     files = page.share(folder or make_home_folder("Photos"), sharing)
     files.look()
     # The link to a party's wall must not open the owner's other walls, unless the options say that they are one.
-    keep_from_other_folders(page, "Photos" if hearts or group != "PHOTOS" else files.folder.resolve().name)
+    RelatedSites(page, "Photos" if hearts or group != "PHOTOS" else files.folder.resolve().name)
     since = max((file["changed"] for file in files.latest), default=0.0)
     bylines = Bylines(page.state, files.folder)
     page.on_end(bylines.write)

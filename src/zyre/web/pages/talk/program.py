@@ -14,6 +14,7 @@ from zyre.support.plain_text import counted
 from zyre.web.digest import digest_of
 from zyre.web.pages.audience import count_audience
 from zyre.web.pages.questions import answers_name, count_answers
+from zyre.web.pages.related_sites import RelatedSites
 from zyre.web.pages.results import Rows, save_results
 from zyre.web.pages.rounds import Round
 from zyre.web.pages.talk.deck import EXAMPLE, Deck
@@ -39,8 +40,9 @@ def start(page: Page, path: Path | None = None, out: Path | None = None, is_fres
     """Show the slides in the file ``path``, by default an example. Raises InvalidConfig."""
     path = path or EXAMPLE
     page.group += " " + path.stem[:_MAX_NAME_CHARS].encode("utf-8", "replace").decode()
+    related = RelatedSites(page)
     this_round = Round(page, str(path.resolve()), is_fresh)
-    talk = _Talk(page, path)
+    talk = _Talk(page, path, related)
     for call in (talk.slides, talk.picture, talk.page_picture, talk.page_text, talk.ask, talk.remove):
         page.call(call)
     page.hidden.append(path)
@@ -63,19 +65,26 @@ def _require_speaker(guest: Caller) -> None:
 class _Talk:
     """The calls of the page, and the result."""
 
-    def __init__(self, page: Page, path: Path) -> None:
-        self._state, self._deck = page.state, Deck(page, path)
+    def __init__(self, page: Page, path: Path, related: RelatedSites) -> None:
+        self._state, self._deck, self._related = page.state, Deck(page, path), related
         self._typed = TypedQuestions(page.data / f"{digest_of(os.fsencode(path.resolve())).hex()[:16]}.questions")
         self._written: dict[str, tuple[int, dict[str, Any]]] = {}
         """All questions that the file has had in this run, by id, each with the index of its slide. A question that is
         deleted from the file stays here, so that its answers remain in the result."""
         self._guard, self._version = threading.Lock(), ""
+        self._name_slides()
         self._announce()
 
     def update(self) -> None:
         """Follow the changes of the files."""
         self._deck.update()
+        self._name_slides()
         self._announce()
+
+    def _name_slides(self) -> None:
+        """Share the talk with the sites that have a copy. The pictures count, too, because slides that show nothing
+        else can have the same text in two talks."""
+        self._related.set_names(digest_of(self._deck.digest, ascii(self._deck.files.sizes)).hex())
 
     def prepare(self) -> None:
         """Draw a page of the PDF before the speaker turns to it."""

@@ -82,6 +82,11 @@ class SlideFiles:
         """The names by which the slides refer to the files."""
         return list(self._files)
 
+    @property
+    def sizes(self) -> list[int | None]:
+        """The size of each file in bytes, or None if it is missing."""
+        return [_size_of(file.path) for file in self._files.values()]
+
     def describe(self, name: str) -> dict[str, str]:
         """Return the ``version`` of a file, and the ``problem`` that a page shows in its place."""
         if not (file := self._files.get(name)):  # the slides are being replaced
@@ -137,6 +142,13 @@ class SlideFiles:
     def _fail(self, file: _File, cause: str) -> str:
         file.problem = self._page.unreadable(file.path.name, cause)
         return file.problem
+
+
+def _size_of(path: Path) -> int | None:
+    try:
+        return path.stat().st_size
+    except OSError, ValueError:
+        return None
 
 
 def _version_of(path: Path) -> str:

@@ -15,6 +15,7 @@ from zyre.events import Event, Shout
 from zyre.support.plain_text import counted
 from zyre.web.pages.audience import count_audience
 from zyre.web.pages.questions import answers_name, count_answers, new_question
+from zyre.web.pages.related_sites import RelatedSites
 from zyre.web.pages.results import Rows, save_results
 from zyre.web.pages.rounds import Round
 from zyre.web.site.page import Caller, Page, Refusal
@@ -32,13 +33,15 @@ def start(
     page: Page, question: str = "", options: Sequence[str] = (), out: Path | None = None, is_fresh: bool = False
 ) -> None:
     """Ask a question, or wait for one from a page. Raises InvalidConfig."""
+    topic = ascii((question, *options))
     if question:  # each question has its own group, so several votes can run in one cluster
         page.group += " " + question.replace("\0", "").encode("utf-8", "replace")[:_MAX_NAME_BYTES].decode(
             "utf-8", "ignore"
         )
         if problem := _problem(question, options):
             raise InvalidConfig(str(problem))
-    this_round = Round(page, ascii((question, *options)), is_fresh)
+        RelatedSites(page, topic)
+    this_round = Round(page, topic, is_fresh)
     vote = _Vote(page)
     if question:
         page.state["first"] = new_question(question, options)
