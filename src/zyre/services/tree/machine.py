@@ -131,6 +131,9 @@ class SharedMachine[C: ReplicaProtocol](GroupMachine[C]):
             self._trees[name].on_circle(peer, now)
         else:
             super().circle_changed(name, peer, group, now)
+            # The peer may have noticed no change, and still regard this node as its partner.
+            if name in self.groups and group in self.peers.get(peer, ()) and self.exchanges_with(name, peer):
+                self.groups[name].resume(peer, now)
 
     def peer_broke_off(self, peer: PeerId) -> None:
         for copy in self.groups.values():

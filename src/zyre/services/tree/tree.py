@@ -178,6 +178,7 @@ class Tree(Routes):
             return
         if not self.is_tree:
             self._links.drop(peer, now)
+            self._unnotified.add(peer)  # it may have noticed no change, and still regard this node as its partner
             self._open_mesh_link(peer, now)
         elif peer in self._links.all:
             self._links.part(peer, now)
