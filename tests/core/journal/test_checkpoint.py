@@ -3,6 +3,7 @@
 import os
 import pickle
 import random
+import sys
 import tracemalloc
 from collections import OrderedDict, deque
 from contextlib import suppress
@@ -170,6 +171,14 @@ def test_objects_from_outside_the_core_are_never_stored(rig, foreign):
     rig.machine.asides.append(foreign)
     with pytest.raises((pickle.PickleError, AttributeError)):
         freeze(rig.machine)
+
+
+def test_each_supporting_class_that_the_core_imports_can_be_stored(rig):
+    modules = [vars(module) for name, module in sys.modules.copy().items() if name.startswith("zyre.core.")]
+    classes = {one for names in modules for one in names.values() if isinstance(one, type)}
+    rig.machine.asides.extend(supporting := {one for one in classes if one.__module__.startswith("zyre.support.")})
+    assert supporting
+    assert set(thaw(freeze(rig.machine)).asides) == supporting
 
 
 def test_the_signer_is_left_out(rig):

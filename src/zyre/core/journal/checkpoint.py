@@ -26,6 +26,7 @@ from typing import Any, ClassVar, Final
 from zyre.core.node import NodeMachine
 from zyre.errors import DecodeError
 from zyre.support.frozen_dict import FrozenDict
+from zyre.support.token_bucket import TokenBucket
 from zyre.wire.relay import without_contents
 
 __all__ = ["freeze", "thaw"]
@@ -38,7 +39,7 @@ _MODULES: Final = tuple(
 #: These parts of the core hold no state of the machine, and lead to the world outside it.
 _EXCLUDED_MODULES: Final = tuple(f"zyre.core.{name}." for name in ("driver", "host", "journal", "subscriptions"))
 _CONTAINERS: Final = {
-    (kind.__module__, kind.__name__): kind for kind in (BytesIO, Counter, FrozenDict, OrderedDict, deque)
+    (kind.__module__, kind.__name__): kind for kind in (BytesIO, Counter, FrozenDict, OrderedDict, TokenBucket, deque)
 }
 #: The attributes that hold the contents of the application's messages. They are replaced by zeros if the journal
 #: records no contents.
