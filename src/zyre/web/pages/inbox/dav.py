@@ -134,6 +134,8 @@ class Dav:
 
         async def send_safely(message: Message) -> None:
             nonlocal refusal
+            if refusal is not None:
+                return
             if message["type"] == "http.response.start" and scope["method"] == "GET":
                 message["headers"] = [*message["headers"], *_SANDBOX]
             try:
