@@ -14,8 +14,7 @@ RUNS_A_LOOP = re.compile(
 IN_THE_FOREGROUND = {
     "bridge.check",
     "cli.security_and_network.invite_and_enroll",
-    "cli.security_and_network.pair",
-    "cli.security_and_network.private",
+    "cli.security_and_network.pairing_dialogue",
     "cli.security_and_network.private_membership",
     "compute.process",
     "support.system.server_loop",
