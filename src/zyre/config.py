@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import os
 import sys
-from collections.abc import Collection, Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from numbers import Real
 from typing import Final
@@ -298,16 +298,16 @@ class Limits:
     """Maximum number of peers to which the node is connected; each needs a socket. Further peers are refused and
     counted.
     """
-    groups: int = 1024
-    """Maximum number of groups that one peer may join. If a peer announces more, the node refuses and counts that HELLO
-    or JOIN message.
+    groups: int = 20_000
+    """Maximum number of groups that one peer may join, including the topics to which it subscribes without a wildcard.
+    If a peer announces more, the node refuses and counts that HELLO or JOIN message.
     """
     headers: int = 256
     """Maximum number of headers that one peer may have. The node refuses the handshake (HELLO) of a peer with more."""
     header_value: int = 65536
     """Maximum size of one header value, in bytes. The node refuses the handshake (HELLO) of a peer with a longer value.
     """
-    hello: int = 1 << 20
+    hello: int = 4 << 20
     """Maximum size in bytes of a peer's handshake message (HELLO), which lists its groups and headers. A longer HELLO
     is refused and counted.
     """
@@ -748,14 +748,19 @@ class NodeConfig:
 _PROTOCOL_HEADERS: Final = 8
 
 
-def require_hello_fits(groups: Collection[str], headers: Mapping[str, str], limits: Limits) -> None:
+def size_in_hello(texts: Iterable[str]) -> int:
+    """The bytes that groups, or the names and values of headers, take in a HELLO message at most."""
+    return sum(len(text.encode("utf-8", "surrogateescape")) + 5 for text in texts)
+
+
+def require_hello_fits(groups: int, group_bytes: int, headers: Mapping[str, str], limits: Limits) -> None:
     """Raise InvalidConfig if a node has so many groups and headers that peers would refuse its HELLO message. No peer
     would see such a node.
     """
     most_headers = max(limits.headers - _PROTOCOL_HEADERS, limits.headers // 2)
-    size = sum(len(text.encode("utf-8", "surrogateescape")) + 5 for text in (*groups, *headers, *headers.values()))
-    if len(groups) > limits.groups:
-        problem = f"{len(groups)} groups; the limit is {limits.groups}, Limits(groups=...)"
+    size = group_bytes + size_in_hello((*headers, *headers.values()))
+    if groups > limits.groups:
+        problem = f"{groups} groups; the limit is {limits.groups}, Limits(groups=...)"
     elif len(headers) > most_headers:
         problem = f"{len(headers)} headers; the limit is {most_headers}, see Limits(headers=...)"
     elif size > limits.hello - 4096:

@@ -43,6 +43,7 @@ FIELDS = {
     chunk.CHUNKED: "188", durable.OFFER: "1888", durable.LETTERS: "1884", durable.HAVE: "188848",
     revocations.NOTICE: "8", revocations.NOTED: "8", key_rotation.PAUSE: "4", key_rotation.PAUSED: "4",
     key_rotation.PARK: "", key_rotation.PARKED: "", direct.LINK: "14x", gaps.TOTAL: "u8888", gaps.TOTAL_OK: "8",
+    state_sync.FOLLOW: "1l",
 }  # fmt: skip
 IDENTITIES = [OWN, peer_id(1), peer_id(2), peer_id(9)]
 NOT_UTF8 = b"\xff" * 255

@@ -314,6 +314,7 @@ BINDINGS = {
     "CONFIRM": extension(state_sync.CONFIRM, state_sync.Confirm),
     "ASK": bare(state_sync.ASK),
     "TELL": extension(state_sync.TELL, state_sync.Tell),
+    "FOLLOW": extension(state_sync.FOLLOW, state_sync.Follow),
     "ENQUIRE": extension(indirect_probe.ENQUIRE, indirect_probe.Enquire),
     "SEEN": extension(indirect_probe.SEEN, indirect_probe.Seen),
     "ASK-PEERS": bare(introductions.ASK),

@@ -42,7 +42,7 @@ EXTENSIONS = {
     "key_rotation": (key_rotation.Pause,),
     "leases": (leases.Claim, leases.Vote, leases.Release),
     "revocations": (revocations.Notice,),
-    "state_sync": (state_sync.Change, state_sync.Check, state_sync.Confirm, state_sync.Tell),
+    "state_sync": (state_sync.Change, state_sync.Check, state_sync.Confirm, state_sync.Follow, state_sync.Tell),
     "terms": (terms.GroupTerm,),
 }
 ME = PeerId("0123456789ABCDEF" * 2)

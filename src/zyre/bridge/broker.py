@@ -44,7 +44,7 @@ from zyre.config import SAME_UUID
 from zyre.core.guests.limits import MAX_GROUPS, MAX_GROUPS_BYTES
 from zyre.core.guests.visibility import public_headers
 from zyre.core.host import Lifecycle
-from zyre.core.peers.followers import PATTERNS_HEADER, format_patterns, read_patterns
+from zyre.core.peers.followers import PATTERNS_HEADER, format_for_guest
 from zyre.errors import NodeStopped, ZyreError
 from zyre.guests.fields import is_internal
 from zyre.identity import PeerId
@@ -162,8 +162,8 @@ class BrokerBridge(ABC):
         self._headers = {NO_NODE_HEADER: BROKER}
         """The headers of the broker's guest. They list the group patterns, so that the guest also receives shouts to
         matching groups that have no members."""
-        if read_patterns(patterns := format_patterns(sorted(self._groups - self._names))):
-            self._headers[PATTERNS_HEADER] = patterns
+        if patterns := sorted(self._groups - self._names):
+            self._headers[PATTERNS_HEADER] = format_for_guest(patterns)
         self._left_out: list[str] = []
         self._other_versions: set[str] = set()
         """The bridges with another protocol that were reported, by the UUID of their node."""

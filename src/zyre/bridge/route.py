@@ -17,7 +17,7 @@ from typing import Final, NamedTuple
 
 from zyre.bridge.wire import FarPeer
 from zyre.core.admission.hello import is_group
-from zyre.core.peers.followers import PATTERNS_HEADER, format_patterns, read_patterns
+from zyre.core.peers.followers import PATTERNS_HEADER, format_for_guest, read_patterns
 from zyre.identity import PeerId
 from zyre.peer_versions import speaks_other_protocol
 from zyre.roster import Peer
@@ -100,7 +100,7 @@ def with_patterns(headers: Mapping[str, str], translate: Callable[[str], str | N
     result = dict(headers)
     patterns = read_patterns(result.pop(PATTERNS_HEADER, "")) or ()
     if translated := dict.fromkeys(filter(None, map(translate, patterns))):
-        result[PATTERNS_HEADER] = format_patterns(translated)
+        result[PATTERNS_HEADER] = format_for_guest(list(translated))
     return result
 
 

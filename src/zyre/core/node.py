@@ -11,7 +11,7 @@ import struct
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from typing import Final
 
-from zyre.config import IN_ORDER, Timing
+from zyre.config import IN_ORDER, Timing, require_hello_fits, size_in_hello
 from zyre.core.admission.access import AccessControl
 from zyre.core.admission.kept_values import may_get_kept
 from zyre.core.admission.own_hello import OwnHello
@@ -521,6 +521,20 @@ class NodeMachine:
     def own_groups(self) -> frozenset[str]:
         """The groups that this node has joined."""
         return frozenset(self._groups.own)
+
+    @property
+    def own_group_count(self) -> int:
+        return len(self._groups.own)
+
+    def has_joined(self, group: str) -> bool:
+        return group in self._groups.own
+
+    def require_space(self, group: str | None = None, headers: Mapping[str, str] | None = None) -> None:
+        """Raise InvalidConfig if peers would refuse this node after it has joined ``group`` and set ``headers``. Can be
+        called without the node's lock."""
+        new = () if group is None or group in self._groups.own else (group,)
+        count, size = len(self._groups.own) + len(new), self._groups.own_bytes + size_in_hello(new)
+        require_hello_fits(count, size, {**self.headers, **(headers or {})}, self._profile.config.limits)
 
     @property
     def peer_groups(self) -> frozenset[str]:

@@ -17,6 +17,7 @@ from zyre.config import (
     chosen_relay,
     chosen_scope,
     require_hello_fits,
+    size_in_hello,
 )
 from zyre.errors import InvalidConfig
 from zyre.identity import PeerId
@@ -86,7 +87,7 @@ class NodeProfile(NamedTuple):
         config = chosen_relay(relay, chosen_scope(scope, config))
         checked_headers = check_headers(headers or {}, config.limits.header_value)
         checked_groups = tuple(dict.fromkeys(check_group(group) for group in check_collection("groups", groups)))
-        require_hello_fits(checked_groups, checked_headers, config.limits)
+        require_hello_fits(len(checked_groups), size_in_hello(checked_groups), checked_headers, config.limits)
         offered = chosen_extensions(extensions) - (frozenset() if durable else {"durable"})
         if config.limits.peers <= config.limits.mesh:
             offered -= {"roster"}

@@ -14,7 +14,7 @@ from zyre.devices.admission import Rights
 from zyre.devices.hello import MAX_GROUPS
 from zyre.errors import UsageError
 from zyre.guests import Guest
-from zyre.node.protocol import PATTERNS_HEADER, format_patterns, read_patterns
+from zyre.node.protocol import PATTERNS_HEADER, fits_a_guest, format_patterns
 from zyre.support.patterns import group_selector
 from zyre.valid_names import check_group, check_header
 
@@ -69,7 +69,7 @@ class Subscriptions:
         return [pattern for pattern, selects in self._selectors.items() if selects(group)]
 
     def _new_selector(self, pattern: str) -> Callable[[str], bool]:
-        if read_patterns(format_patterns([check_group(pattern)])) is None:
+        if not fits_a_guest(format_patterns([check_group(pattern)])):
             raise UsageError(f"the pattern {pattern!r} is too complex: use fewer wildcards, and only Latin-1 in [ ]")
         selects = group_selector([pattern])
         if self._rights.groups is not None and not any(map(selects, self._rights.groups)):
@@ -78,7 +78,7 @@ class Subscriptions:
 
     def _announce(self, text: str) -> None:
         guests = self._guest._guests
-        if read_patterns(text) is None:
+        if not fits_a_guest(text):
             raise UsageError("the patterns are too long together")
         headers = [check_header(PATTERNS_HEADER, text, guests.limits.header_value)] if text else []
         guests.change(self._guest, headers=headers, removed_headers=[PATTERNS_HEADER])

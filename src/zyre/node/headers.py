@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, MutableMapping
 from typing import TYPE_CHECKING
 
-from zyre.config import Limits, require_hello_fits
+from zyre.config import Limits
 from zyre.core.host import Host, require_own_process
 from zyre.valid_names import check_header
 
@@ -47,7 +47,7 @@ class Headers(MutableMapping[str, str]):
         name, value = check_header(name, value, self._limits.header_value)
         machine = self._machine
         if name not in machine.headers:
-            require_hello_fits(machine.own_groups, {**machine.headers, name: value}, self._limits)
+            machine.require_space(headers={name: value})
         self._host.set_header(name, value)
 
     def __delitem__(self, name: str) -> None:

@@ -8,12 +8,12 @@ from __future__ import annotations
 from zyre.core.guests.visibility import lists_as_private
 from zyre.core.host import PEER_POLL_INTERVAL as PEER_POLL_INTERVAL
 from zyre.core.peers.followers import (
-    MAX_HEADER_BYTES,
-    MAX_PATTERNS,
+    MAX_GUEST_PATTERN_BYTES,
+    MAX_GUEST_PATTERNS,
     PATTERNS_HEADER,
+    fits_a_guest,
     format_patterns,
     is_cheap,
-    read_patterns,
 )
 from zyre.core.timers import NEVER
 from zyre.wire.extensions import application_headers
@@ -21,16 +21,16 @@ from zyre.wire.guests import PRIVATE_GROUPS_HEADER
 from zyre.wire.services import WEB as WEB_SERVICE
 
 __all__ = [
-    "MAX_HEADER_BYTES",
-    "MAX_PATTERNS",
+    "MAX_GUEST_PATTERNS",
+    "MAX_GUEST_PATTERN_BYTES",
     "NEVER",
     "PATTERNS_HEADER",
     "PEER_POLL_INTERVAL",
     "PRIVATE_GROUPS_HEADER",
     "WEB_SERVICE",
     "application_headers",
+    "fits_a_guest",
     "format_patterns",
     "is_cheap",
     "lists_as_private",
-    "read_patterns",
 ]

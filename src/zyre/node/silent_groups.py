@@ -95,7 +95,7 @@ class UnjoinedGroups:
         patterns = Subscription(machine.headers.get(PATTERNS_HEADER, ""), None)
         # ``on`` compares group names literally. A handler with a pattern as its group thus matches nothing, even if the
         # node subscribes to that pattern.
-        return group in machine.own_groups or ("*" not in group and patterns.selects(group))
+        return machine.has_joined(group) or ("*" not in group and patterns.selects(group))
 
 
 def _is_shout(kind: object) -> bool:

@@ -10,7 +10,7 @@ import threading
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, Protocol, cast
 
-from zyre.config import PRIVATE, NodeConfig, require_hello_fits
+from zyre.config import PRIVATE, NodeConfig
 from zyre.core.host import Host, require_own_process
 from zyre.errors import UsageError
 from zyre.services.last_messages import LastMessages
@@ -91,8 +91,7 @@ class Runtime:
     def joinable(self, group: str) -> str:
         """Check that the node can join a group, and return its name. Raises InvalidName, and InvalidConfig if the node
         would have too many groups."""
-        machine = self.host.machine
-        require_hello_fits({*machine.own_groups, check_group(group)}, machine.headers, self.limits)
+        self.host.machine.require_space(check_group(group))
         return group
 
 

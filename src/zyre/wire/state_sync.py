@@ -20,11 +20,13 @@ __all__ = [
     "CHANGE",
     "CHECK",
     "CONFIRM",
+    "FOLLOW",
     "MESSAGE_NAMES",
     "TELL",
     "Change",
     "Check",
     "Confirm",
+    "Follow",
     "Tell",
     "digest_of",
 ]
@@ -34,8 +36,16 @@ CHECK: Final = 41
 CONFIRM: Final = 42
 ASK: Final = 43
 TELL: Final = 44
+FOLLOW: Final = 47
 
-MESSAGE_NAMES: Final = {CHANGE: "CHANGE", CHECK: "CHECK", CONFIRM: "CONFIRM", ASK: "ASK", TELL: "TELL"}
+MESSAGE_NAMES: Final = {
+    CHANGE: "CHANGE",
+    CHECK: "CHECK",
+    CONFIRM: "CONFIRM",
+    ASK: "ASK",
+    TELL: "TELL",
+    FOLLOW: "FOLLOW",
+}
 
 _DIGEST_SIZE: Final = 8
 _Digest: TypeAlias = Annotated[bytes, raw(_DIGEST_SIZE)]
@@ -70,6 +80,13 @@ class Tell(NamedTuple):
     status: Number1
     groups: tuple[str, ...]
     headers: Dictionary
+
+
+class Follow(NamedTuple):
+    """Adds one pattern to the sender's header X-PATTERNS, or removes it."""
+
+    is_added: bool
+    word: str
 
 
 def digest_of(groups: Iterable[str], headers: Mapping[str, str]) -> bytes:

@@ -165,10 +165,8 @@ def test_followers_in_a_large_cluster(lan, followers, mode):
         assert not node.groups
 
 
-def test_a_pattern_that_senders_would_refuse_joins_the_visible_groups(lan, pair, caplog):
+def test_a_set_may_have_any_letters(lan, pair):
     sensor, display = pair
-    sensor.join("日")
-    follow(display, "[日本]")
+    follow(display, "[日本α-ω]")
     lan.run_for(1)
-    assert "gets only the groups that some peer has joined" in caplog.text
-    assert (sensor.shout("日", "x"), sensor.shout("a/1", "x")) == (1, 1)
+    assert [sensor.shout(group, "x") for group in ("日", "β", "b", "a/1")] == [1, 1, 0, 1]

@@ -63,7 +63,7 @@ def test_a_pattern_gives_no_more_than_the_certificate(start, tmp_path):
     assert expect(display, zyre.Shout).group == "lab-1"
 
 
-@pytest.mark.parametrize("text", ["*a" * 17, "[\x01-\uffff]*", "a* " * 65, "*" + "a" * 300, "*" + "a" * 60_000])
+@pytest.mark.parametrize("text", ["*a" * 17, "[\x01-\uffff]*", "a* " * 20_001, "*" + "a" * 300, "*" + "a" * 60_000])
 def test_a_sender_ignores_expensive_patterns(start, caplog, text):
     sensor = start("sensor")
     start("greedy", headers={PATTERNS_HEADER: text})

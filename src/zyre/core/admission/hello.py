@@ -10,6 +10,7 @@ from typing import Final, NamedTuple
 from zyre.config import Limits
 from zyre.core.newest.subscription import SUBSCRIPTIONS_HEADER
 from zyre.core.own_addresses import is_reachable_address
+from zyre.core.peers.followers import longest_header
 from zyre.core.states import Violation
 from zyre.endpoint import Endpoint
 from zyre.errors import DecodeError, InvalidEndpoint, InvalidName
@@ -169,7 +170,7 @@ def decode_fields(frame: bytes) -> HelloFields | Violation:
         dialled="" if is_answer else dialled,
         answered=dialled if is_answer else "",
         group_count=len(hello.groups),
-        longest_header=max((len(value.encode()) for value in hello.headers.values()), default=0),
+        longest_header=longest_header(hello.headers),
         has_reachable_address=endpoint.is_tcp and not endpoint.any_host and is_reachable_address(endpoint.host),
         subscriptions=hello.headers.get(SUBSCRIPTIONS_HEADER, ""),
         version=told_version(hello.headers),

@@ -10,7 +10,7 @@ Changed headers are sent as a difference (CHANGE), at most once in ``Timing.news
 headers only with HELLO.
 
 One header has the group patterns to which the node subscribes; see ``peers.followers``. A change of that header is sent
-at once.
+at once. If the header is large, only the added or removed pattern is sent (FOLLOW).
 
 Each peer is told only the groups and headers of its view; see ``admission.views``.
 """
@@ -25,10 +25,12 @@ from typing import Final
 from zyre.core.admission.views import View
 from zyre.core.membership.received_groups_and_headers import PeerUpdates
 from zyre.core.part import Handler, Part, ReportHandler, Shared
-from zyre.core.peers.followers import PATTERNS_HEADER
+from zyre.core.peers.followers import PATTERNS_HEADER, Edit
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.states import PeerState, Violation
-from zyre.events import Gap
+from zyre.events import Gap, Updated
+from zyre.identity import PeerId
+from zyre.support.frozen_dict import FrozenDict
 from zyre.wire import state_sync, zre
 from zyre.wire.extensions import decode_extension, encode_extension
 from zyre.wire.roster import USES_HEADER
@@ -38,6 +40,9 @@ __all__ = ["StateSync"]
 #: If a peer does not confirm a change, it gets a CHECK after 1, 2, 4, 8, 16, 24, ... times ``Timing.confirm``. The
 #: backoff saves traffic to unreachable peers, and this is its longest step.
 _MAX_CHECK_BACKOFF: Final = 8
+#: A header of patterns with more characters than this is changed by FOLLOW. Sending all of it for each new subscription
+#: would take quadratic time.
+_MAX_RESENT_PATTERN_CHARS: Final = 512
 
 
 class _Timer(Enum):
@@ -45,6 +50,8 @@ class _Timer(Enum):
     """``Timing.news`` seconds have passed, so changed headers may be sent again."""
     CONFIRM = "confirm"
     """It is time to ask those peers that have not confirmed the last change of this node's groups or headers."""
+    UPDATED = "updated"
+    """It is time to tell the program about the patterns that peers have changed by FOLLOW."""
 
 
 class StateSync(Part):
@@ -75,6 +82,9 @@ class StateSync(Part):
         self._identity = profile.identity
         self._patterns_version = 0
         """The version of this node's groups and headers in which its patterns have last changed."""
+        self._edited: dict[PeerId, str] = {}
+        """The peers that have sent FOLLOW, each with the patterns that the program knows. An Updated event holds
+        the whole header, so a series of changes gets only one."""
 
     def handlers(self) -> Mapping[int, Handler]:
         if not self._has_extensions:
@@ -85,7 +95,13 @@ class StateSync(Part):
             state_sync.CONFIRM: self._on_confirm,
             state_sync.ASK: self._on_ask,
             state_sync.TELL: self._on_tell,
+            state_sync.FOLLOW: self._on_follow,
         }
+
+    @property
+    def has_delayed_events(self) -> bool:
+        """Whether a peer's patterns have changed, and the Updated event is still to come."""
+        return bool(self._edited)
 
     def timer_handlers(self) -> Mapping[type, ReportHandler]:
         return {_Timer: self._on_due}
@@ -128,21 +144,21 @@ class StateSync(Part):
 
     def set_header(self, name: str, value: str, now: float) -> None:
         """Set a header and send it to all peers that support changed headers. Others get it with the next HELLO."""
-        if self._own_hello.headers.get(name) != value:
+        if (former := self._own_hello.headers.get(name)) != value:
             self._own_hello.set_header(name, value)
             # ``USES_HEADER`` lists the shared data that this node has open. Peers read it only from this node's entry
             # in a large cluster, so publish a new entry instead of sending CHANGE to each peer.
             if name == USES_HEADER:
                 self._publish(now)
             else:
-                self._change(name, value, now)
+                self._change(name, value, now, former or "")
 
     def remove_header(self, name: str, now: float) -> None:
         if name in self._own_hello.headers:
             self._own_hello.remove_header(name)
             self._change(name, None, now)
 
-    def _change(self, name: str, value: str | None, now: float) -> None:
+    def _change(self, name: str, value: str | None, now: float, former: str = "") -> None:
         # Like a JOIN, a new pattern decides which shouts this node gets, so it bypasses the rate limit for headers.
         is_urgent = name == PATTERNS_HEADER and self._groups.own_patterns.is_enabled
         if is_urgent:
@@ -151,12 +167,16 @@ class StateSync(Part):
             self._await_entries(self)
         if not self._has_extensions or self._own_hello.locality is None:
             return  # the node has not started, and its first HELLO will contain the header
-        self._changed[name] = None
-        if is_urgent and self._changes_timed:
-            self._send_changes()
-        if not self._changes_timed:
-            self._send_changes()
-            self._time_next_changes(now)
+        if is_urgent and len(former) > _MAX_RESENT_PATTERN_CHARS and (edit := Edit.between(former, value or "")):
+            fields = encode_extension(state_sync.Follow(*edit))
+            for record in self._supporting_peers():
+                self._delivery.send(record, state_sync.FOLLOW, fields)
+        else:
+            self._changed[name] = None
+            if is_urgent or not self._changes_timed:
+                self._send_changes()
+            if not self._changes_timed:
+                self._time_next_changes(now)
         self.on_change(now)
 
     def entered(self, record: PeerRecord, now: float) -> None:
@@ -211,11 +231,25 @@ class StateSync(Part):
     def _on_due(self, timer: _Timer, now: float) -> None:
         if timer is _Timer.CONFIRM:
             self._check(now)
+        elif timer is _Timer.UPDATED:
+            self._report_edits()
         else:
             self._changes_timed = False
             if self._changed:
                 self._send_changes()
                 self._time_next_changes(now)
+
+    def _report_edits(self) -> None:
+        for peer in list(self._edited):
+            self._report_edit(peer)
+
+    def _report_edit(self, peer: PeerId) -> None:
+        """Create the delayed Updated event of a peer, if one is due. It must precede any other change of headers."""
+        former, record = self._edited.pop(peer, None), self._directory.by_id.get(peer)
+        if former is None or record is None or record.state is not PeerState.READY:
+            return
+        if (text := record.headers.get(PATTERNS_HEADER, former)) != former:
+            self._events.append(Updated(peer, record.name, FrozenDict({PATTERNS_HEADER: text}), frozenset()))
 
     def _check(self, now: float) -> None:
         version = self._own_hello.version
@@ -270,9 +304,21 @@ class StateSync(Part):
         change = decode_extension(state_sync.Change, frames[1])
         headers = {name: value for name, value in record.headers.items() if name not in change.removed}
         headers.update(change.changed)
+        self._report_edit(record.peer)
         self._peer_updates.take_headers(record, headers)
         if state_sync.digest_of((), record.headers) != change.digest:
             self._request_state(record, now)
+
+    def _on_follow(self, record: PeerRecord, frames: Sequence[bytes], now: float) -> None:
+        edit = Edit(*decode_extension(state_sync.Follow, frames[1]))
+        if PATTERNS_HEADER not in record.headers:  # this node has missed the message with the header
+            self._request_state(record, now)
+            return
+        former = record.headers[PATTERNS_HEADER]
+        self._peer_updates.edit_patterns(record, edit)
+        if not self._edited:
+            self._timers.add(now + self._timing.news, _Timer.UPDATED)
+        self._edited.setdefault(record.peer, former)
 
     def _on_check(self, record: PeerRecord, frames: Sequence[bytes], now: float) -> None:
         check = decode_extension(state_sync.Check, frames[1])
@@ -311,5 +357,6 @@ class StateSync(Part):
         """
         tell = decode_extension(state_sync.Tell, frames[1])
         self._peer_updates.take_groups(record, tuple(dict.fromkeys(tell.groups)), tell.status)
+        self._report_edit(record.peer)
         self._peer_updates.take_headers(record, tell.headers)
         self._confirm(record, tell.version)

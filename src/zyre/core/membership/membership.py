@@ -636,7 +636,8 @@ class Membership(Part):
         self.failure_detector.presence.record_heartbeat(record, now)
         self._directory.changed = True
         status = self._directory.trust.admits(record), record.paired_for, record.protocol
-        self._events.append(new_enter(record.peer, record.name, record.address, record.headers, record.groups, *status))
+        groups = frozenset(record.groups)
+        self._events.append(new_enter(record.peer, record.name, record.address, record.headers, groups, *status))
         self._events += [new_join(record.peer, record.name, group) for group in hello_fields.groups]
         for notify in self._entry_listeners:
             notify(record, now)

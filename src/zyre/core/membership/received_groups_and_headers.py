@@ -9,7 +9,7 @@ from zyre.core.admission.access import AccessControl
 from zyre.core.admission.hello import is_group
 from zyre.core.admission.own_hello import PUBLIC_KEY_HEADER
 from zyre.core.part import Component, Shared
-from zyre.core.peers.followers import PATTERNS_HEADER, read_patterns
+from zyre.core.peers.followers import MAX_HEADER_BYTES, PATTERNS_HEADER, Edit, longest_header
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.states import Violation
 from zyre.events import Join, Leave, Updated
@@ -55,7 +55,8 @@ class PeerUpdates(Component):
         Nodes of this package never send such a header.
         """
         text = record.headers.get(PATTERNS_HEADER)
-        if text and self._groups.followers.is_enabled and read_patterns(text) is None:
+        followers = self._groups.followers
+        if text and followers.is_enabled and record.peer not in followers.by_id and not text.isspace():
             problem = f"the header {PATTERNS_HEADER} of {record.name!r} is too long, or too expensive to match"
             self._delivery.warn(record, PATTERNS_HEADER, f"{problem}: this peer gets only the shouts of its own groups")
 
@@ -77,6 +78,18 @@ class PeerUpdates(Component):
         self._directory.changed = True
         self._events.append(Leave(record.peer, record.name, group))
 
+    def edit_patterns(self, record: PeerRecord, edit: Edit) -> None:
+        """Add or remove one pattern of a peer. The caller must create the Updated event."""
+        text = edit.apply(record.headers.get(PATTERNS_HEADER, ""))
+        if len(text) > MAX_HEADER_BYTES:
+            self._counters.violations[Violation.HEADERS_REFUSED] += 1
+            return
+        record.headers = FrozenDict({**record.headers, PATTERNS_HEADER: text})
+        record.snapshot = None
+        self._groups.read_patterns(record)
+        self.check_patterns(record)
+        self._directory.changed = True
+
     def take_headers(self, record: PeerRecord, headers: Mapping[str, str]) -> None:
         """Replace the headers of a peer. If the new ones exceed a limit, the old ones stay."""
         headers = application_headers(headers)
@@ -85,8 +98,9 @@ class PeerUpdates(Component):
             headers[PUBLIC_KEY_HEADER] = record.headers[PUBLIC_KEY_HEADER]
         else:
             headers.pop(PUBLIC_KEY_HEADER, None)
-        longest = max((len(value.encode()) for value in headers.values()), default=0)
-        if len(headers) > self._limits.headers or longest > self._limits.header_value:
+        is_too_long = longest_header(headers) > self._limits.header_value
+        is_too_long |= len(headers.get(PATTERNS_HEADER, "")) > MAX_HEADER_BYTES
+        if len(headers) > self._limits.headers or is_too_long:
             self._counters.violations[Violation.HEADERS_REFUSED] += 1
             return
         known = record.headers

@@ -23,6 +23,8 @@ __all__ = ["TranslatedHellos"]
 
 #: A node sends these messages even to peers that have not replied, so they do not prove that it receives anything.
 _NO_PROOF: Final = (zre.JOIN, zre.LEAVE)
+#: Maximum number of messages that are held back together with one HELLO.
+_MAX_HELD_MESSAGES: Final = 1024
 
 
 class TranslatedHellos(Component):
@@ -104,6 +106,6 @@ class TranslatedHellos(Component):
             record.held = None
             self._membership.admit(held.hello, record, now)
             return [*held.messages, frames]
-        elif len(held.messages) < self._limits.groups and len(frames[1]) < self._limits.header_value:
+        elif len(held.messages) < _MAX_HELD_MESSAGES and len(frames[1]) < self._limits.header_value:
             held.messages.append(frames[:2])
         return []

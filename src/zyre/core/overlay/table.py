@@ -27,6 +27,7 @@ from zyre.core.overlay.copies import Copies
 from zyre.core.overlay.entry import Entry, entry_of, notice
 from zyre.core.overlay.rings import Rings
 from zyre.core.part import Component, Shared
+from zyre.core.peers.followers import longest_header
 from zyre.core.peers.groups import Arrival, Departure
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.states import ALIVE, READY, Violation
@@ -208,7 +209,7 @@ class Table(Component):
             return False
         if entry.size <= self._always_fits:
             return True
-        longest = max((len(value.encode()) for value in public.headers.values()), default=0)
+        longest = longest_header(public.headers)
         is_within = len(public.groups) <= limits.groups and len(public.headers) <= limits.headers
         if is_within and longest <= limits.header_value and entry.size <= limits.hello:
             return True

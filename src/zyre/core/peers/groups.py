@@ -11,6 +11,7 @@ from functools import lru_cache
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from zyre.config import size_in_hello
 from zyre.core.peers.followers import PATTERNS_HEADER, Followers, is_for_followers, permits
 from zyre.core.peers.peer import PeerRecord
 from zyre.identity import PeerId
@@ -31,6 +32,13 @@ _NO_MEMBERS: Final[Mapping[PeerId, PeerRecord]] = MappingProxyType({})
 
 #: Cached, so that peers in the same groups share one set. That saves memory in large clusters.
 _set_of: Final[Callable[[tuple[str, ...]], frozenset[str]]] = lru_cache(maxsize=256)(frozenset)
+
+
+def _own_set(record: PeerRecord) -> set[str]:
+    """Return a peer's groups as a set that may be changed. A copy for each JOIN would take quadratic time."""
+    if not isinstance(record.groups, set):
+        record.groups = set(record.groups)
+    return record.groups
 
 
 class Arrival(NamedTuple):
@@ -58,8 +66,8 @@ class Groups:
     """The groups that this node has joined, in order, and the peers in each group."""
 
     __slots__ = (
-        "_follower_records", "_members", "_trust", "changes", "followers", "live", "own", "own_patterns", "private",
-        "watched"
+        "_follower_records", "_members", "_trust", "changes", "followers", "live", "own", "own_bytes", "own_patterns",
+        "private", "watched"
     )  # fmt: skip
 
     def __init__(self, trust: Trust) -> None:
@@ -68,6 +76,8 @@ class Groups:
         """The changes of group membership that the current input has caused. ``Elections.follow`` handles them after
         all other components have seen the input."""
         self.own: dict[str, None] = {}
+        self.own_bytes = 0
+        """The size of ``own`` in a HELLO."""
         self.live: set[str] = set()
         """The live groups, in which this node sends each member only its newest shout. This set is never replaced, so
         other objects may keep a reference."""
@@ -79,7 +89,7 @@ class Groups:
         self.followers = Followers()
         """The connected peers with patterns."""
         self._follower_records: dict[PeerId, PeerRecord] = {}
-        self.own_patterns = Followers()
+        self.own_patterns = Followers(is_exact=True)
         """This node's own patterns, in a table with at most one follower."""
 
     def join(self, group: str) -> bool:
@@ -87,6 +97,7 @@ class Groups:
         if group in self.own:
             return False
         self.own[group] = None
+        self.own_bytes += size_in_hello((group,))
         return True
 
     def leave(self, group: str) -> bool:
@@ -94,6 +105,7 @@ class Groups:
         if group not in self.own:
             return False
         del self.own[group]
+        self.own_bytes -= size_in_hello((group,))
         return True
 
     def excludes(self, peer: Grantee, group: str) -> bool:
@@ -147,7 +159,7 @@ class Groups:
         """Add a peer to a group. Returns False if it was already a member."""
         if group in record.groups:
             return False
-        record.groups = record.groups | {group}
+        _own_set(record).add(group)
         record.snapshot = None
         self._members.setdefault(group, {})[record.peer] = record
         self.changes.append(Arrival(group, record.peer))
@@ -181,7 +193,7 @@ class Groups:
         """Remove a peer from a group. Returns False if it was not a member."""
         if group not in record.groups:
             return False
-        record.groups = record.groups - {group}
+        _own_set(record).remove(group)
         record.snapshot = None
         members = self._members[group]
         del members[record.peer]
@@ -198,7 +210,7 @@ class Groups:
             del self._follower_records[record.peer]
             self.followers.discard(record.peer)
 
-    def repeat_arrivals(self, record: PeerRecord, groups: frozenset[str]) -> None:
+    def repeat_arrivals(self, record: PeerRecord, groups: Collection[str]) -> None:
         """Let the elections treat a peer as a new member of ``groups``, because it may have missed their messages."""
         self.changes += [Arrival(group, record.peer) for group in sorted(groups)]
 

@@ -225,7 +225,8 @@ class PeerRecord(_RareAttributes, _LivenessAttributes):
         self.state = PENDING
         self.name = self.version = ""
         self.headers = _NO_HEADERS
-        self.groups = _NO_GROUPS
+        self.groups: frozenset[str] | set[str] = _NO_GROUPS
+        """Shared with other peers until the first JOIN or LEAVE, and then changed in place."""
         self.permitted: tuple[str, ...] | None = None
         """Patterns of the groups that the peer may join and send to; None for all groups."""
         self.paired = False
@@ -421,7 +422,7 @@ class PeerRecord(_RareAttributes, _LivenessAttributes):
                 name=self.name,
                 address=self.address,
                 headers=self.headers,
-                groups=self.groups,
+                groups=frozenset(self.groups),
                 found_by=self.found_by,
                 extensions=self.extensions,
                 link=link if relay is None else "relayed",

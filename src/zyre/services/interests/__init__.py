@@ -11,17 +11,18 @@ from collections import Counter
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
-from zyre.config import require_hello_fits
 from zyre.core.peers.followers import (
     MAX_HEADER_BYTES,
     MAX_PATTERNS,
     PATTERNS_HEADER,
+    Edit,
     format_patterns,
+    is_cheap,
     read_patterns,
 )
-from zyre.errors import NodeStopped
+from zyre.errors import InvalidConfig, InvalidName, NodeStopped
 from zyre.roster import Peer, Roster
 from zyre.services.interests.joins import Joins
 from zyre.services.runtime import ServiceNode, runtime_of, service_of
@@ -32,6 +33,8 @@ if TYPE_CHECKING:
     from zyre.core.driver import Driver
 
 __all__ = ["PATTERNS_HEADER", "follow", "patterns_of", "receivers"]
+
+_TOO_COMPLEX: Final = "is too complex: it may have 16 of the characters * and [, and a range may span 256 characters"
 
 _log = logging.getLogger("zyre")
 
@@ -46,9 +49,11 @@ def follow(node: ServiceNode, pattern: str, *, as_member: bool = False) -> Calla
     The returned function may be called more than once, and after the node has stopped, but not with the node's lock
     held.
 
-    Raises InvalidName, NodeStopped, and InvalidConfig if the node would have too many groups or headers.
+    Raises InvalidName, NodeStopped, and InvalidConfig if the node would have too many groups or patterns.
     """
     check_text("pattern", pattern)
+    if has_wildcard(pattern) and not is_cheap(pattern):
+        raise InvalidName("pattern", pattern, _TOO_COMPLEX)
     if (corrected := with_our_wildcards(pattern)) != pattern:
         _log.warning("%r matches only a topic with this very name. The wildcard is *, as in %r", pattern, corrected)
     return service_of(node, "interests", _Interests).add(pattern, as_member)
@@ -71,47 +76,41 @@ class _Interests:
 
     def __init__(self, node: ServiceNode) -> None:
         runtime = runtime_of(node)
-        self._host, self._limits = runtime.host, runtime.limits
+        self._host = runtime.host
         self._calls: dict[object, str] = {}
         """The pattern of each call of ``follow``."""
         self._counts: Counter[str] = Counter()
-        self._announced: list[str] = []
+        self._wildcard_count = 0
+        self._header = ""
         self._can_announce = bool(runtime.host.machine.extensions)
         self._joins = Joins(runtime.host, runtime.limits)
 
     def add(self, pattern: str, as_member: bool) -> Callable[[], None]:
         with self._host.calling("subscribe") as driver:
-            is_refused = pattern not in self._counts and not self._begin(driver, pattern)
+            if pattern not in self._counts:
+                self._begin(driver, pattern)
             if as_member:
                 self._joins.add(driver, pattern, is_announced=False)
             self._calls[call := object()] = pattern
             self._counts[pattern] += 1
-        if is_refused:
-            _log.warning(
-                "the pattern %r gets only the groups that some peer has joined. Senders match up to %d simple patterns "
-                "of a node, with %d bytes together: use fewer or simpler ones",
-                pattern,
-                MAX_PATTERNS,
-                MAX_HEADER_BYTES,
-            )
         return partial(self._remove, call)
 
-    def _begin(self, driver: Driver, pattern: str) -> bool:
-        """Subscribe to a new pattern. Returns False if it cannot be announced to the senders, because the node's
-        patterns would be too long or too complex. The node then joins the matching groups instead."""
-        machine = driver.machine
+    def _begin(self, driver: Driver, pattern: str) -> None:
+        """Subscribe to a new pattern. If that raises InvalidConfig, nothing has changed."""
         if not has_wildcard(pattern):
-            require_hello_fits({*machine.own_groups, pattern}, machine.headers, self._limits)
-            self._joins.add(driver, pattern, is_announced=False)
-            return True
-        text = format_patterns([*self._announced, pattern])
-        fits = len(text.encode()) <= self._limits.header_value and read_patterns(text) is not None
-        if fits and self._can_announce:
-            require_hello_fits(machine.own_groups, {**machine.headers, PATTERNS_HEADER: text}, self._limits)
-            self._announced.append(pattern)
-            driver.set_header(PATTERNS_HEADER, text)
-        self._joins.add(driver, pattern, is_announced=pattern in self._announced)
-        return fits
+            driver.machine.require_space(pattern)
+        elif self._can_announce:
+            header = Edit(True, format_patterns([pattern])).apply(self._header)
+            if self._wildcard_count >= MAX_PATTERNS or len(header.encode()) > MAX_HEADER_BYTES:
+                raise InvalidConfig(
+                    f"cannot subscribe to {pattern!r}: a node has at most {MAX_PATTERNS:,} patterns with wildcards, of "
+                    f"{MAX_HEADER_BYTES:,} bytes together. Close some subscriptions, or replace them by a wider pattern"
+                )
+            driver.machine.require_space(headers={PATTERNS_HEADER: header})
+            self._header = header
+            self._wildcard_count += 1
+            driver.set_header(PATTERNS_HEADER, header)
+        self._joins.add(driver, pattern, is_announced=self._can_announce)
 
     def _remove(self, call: object) -> None:
         with suppress(NodeStopped), self._host.calling("close") as driver:
@@ -123,9 +122,10 @@ class _Interests:
 
     def _end(self, driver: Driver, pattern: str) -> None:
         self._joins.remove(driver, pattern)
-        if pattern in self._announced:
-            self._announced.remove(pattern)
-            if self._announced:
-                driver.set_header(PATTERNS_HEADER, format_patterns(self._announced))
+        if self._can_announce and has_wildcard(pattern):
+            self._header = Edit(False, format_patterns([pattern])).apply(self._header)
+            self._wildcard_count -= 1
+            if self._header:
+                driver.set_header(PATTERNS_HEADER, self._header)
             else:
                 driver.remove_header(PATTERNS_HEADER)

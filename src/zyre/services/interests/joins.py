@@ -8,16 +8,19 @@ until the subscription ends, because a short-lived sender may come back.
 from __future__ import annotations
 
 import logging
+import re
+from collections.abc import Iterable
 from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
-from zyre.config import Limits, require_hello_fits
+from zyre.config import Limits
 from zyre.core.host import Host
+from zyre.core.peers.pattern_index import PatternIndex
 from zyre.errors import InvalidConfig, NodeStopped
 from zyre.events import Enter, Exit, Join, Leave
 from zyre.roster import Peer
-from zyre.support.patterns import has_wildcard, selects_group
+from zyre.support.patterns import has_wildcard
 from zyre.wire.guests import is_far
 
 if TYPE_CHECKING:
@@ -29,6 +32,8 @@ __all__ = ["Joins"]
 _USER: Final = "interests"
 #: Wildcards join groups only up to this fraction of ``Limits.groups``, so that the program can still join its own.
 _MAX_GROUP_SHARE: Final = 0.9
+#: The beginning of a pattern that has only ASCII characters and no wildcard.
+_PLAIN_START: Final = r"[^*?\[\x80-\U0010ffff]*"
 _RELEVANT: Final = frozenset({Enter, Exit, Join, Leave})
 
 _log = logging.getLogger("zyre")
@@ -40,28 +45,46 @@ class Joins:
     def __init__(self, host: Host, limits: Limits) -> None:
         self._host, self._limits = host, limits
         self._names: set[str] = set()
-        self._wildcards: dict[str, bool] = {}
-        """The patterns with wildcards. Each maps to whether it was announced to the senders."""
+        self._wildcards = PatternIndex()
+        self._unannounced = PatternIndex()
+        """The wildcards that join their groups even if all senders match patterns."""
         self._joined: set[str] = set()
+        self._joined_by: dict[str, set[str]] = {}
+        """For each wildcard, the groups that were joined for it. If several match a group, only one of them has it."""
         self._public: set[str] = set()
         """The joined groups that strangers see: the program has named them, or a stranger has; see ``join_seen``."""
+        self._needs_all = False
+        """Whether some sender ignores patterns."""
+        self._changed: set[str] = set()
+        """The groups that somebody has joined or left since the last update."""
+        self._have_peers_changed = True
         self._is_update_due = False
         self._has_warned = False
         host.subscribe(self, lambda machine: None)
 
     def add(self, driver: Driver, pattern: str, *, is_announced: bool) -> None:
-        if has_wildcard(pattern):
-            self._wildcards[pattern] = is_announced
-            self._join_visible(driver)
-        else:
+        if not has_wildcard(pattern):
             self._names.add(pattern)
             self._join(driver, pattern, is_public=True)
+            return
+        self._wildcards.add(pattern)
+        if not is_announced:
+            self._unannounced.add(pattern)
+        self._catch_up(driver)
+        if self._needs_all or not is_announced:
+            # Search the groups for the pattern's beginning first, which is much faster than matching each of them.
+            start = re.match(_PLAIN_START, pattern)[0]  # type: ignore[index]
+            groups = driver.machine.peer_groups - self._public
+            self._join_visible(driver, [group for group in groups if not group.isascii() or group.startswith(start)])
 
     def remove(self, driver: Driver, pattern: str) -> None:
         self._names.discard(pattern)
-        self._wildcards.pop(pattern, None)
-        for group in sorted(self._joined - self._names):
-            if not any(selects_group(other, group) for other in self._wildcards):
+        self._wildcards.discard(pattern)
+        self._unannounced.discard(pattern)
+        for group in sorted({pattern, *self._joined_by.pop(pattern, ())} & self._joined):
+            if others := self._wildcards.matching(group):
+                self._joined_by.setdefault(others[0], set()).add(group)
+            elif group not in self._names:
                 self._joined.remove(group)
                 self._public.discard(group)
                 driver.release_group(group, _USER)
@@ -74,16 +97,32 @@ class Joins:
         else:
             driver.join_seen(group, _USER)
 
-    def _join_visible(self, driver: Driver) -> None:
-        needs_all = bool(self._wildcards) and any(map(self._ignores_patterns, driver.roster))
-        patterns = [pattern for pattern, is_announced in self._wildcards.items() if needs_all or not is_announced]
-        for group in sorted(driver.machine.peer_groups - self._public) if patterns else ():
+    def _join_visible(self, driver: Driver, groups: Iterable[str]) -> None:
+        """Join those of these groups of peers that a wildcard needs."""
+        patterns = self._wildcards if self._needs_all else self._unannounced
+        for group in sorted(groups) if patterns else ():
             is_public = driver.machine.has_stranger(group)
-            if (is_public or group not in self._joined) and any(selects_group(one, group) for one in patterns):
+            if (is_public or group not in self._joined) and (matching := patterns.matching(group)):
                 if not self._has_room(driver, group):
                     self._warn_of_limit(group)
                     return
+                self._joined_by.setdefault(matching[0], set()).add(group)
                 self._join(driver, group, is_public=is_public)
+
+    def _catch_up(self, driver: Driver) -> None:
+        """Apply the events since the last call."""
+        machine = driver.machine
+        changed, self._changed = self._changed, set()
+        # Rejoin any group that the program has left although a pattern still needs it.
+        for group in sorted(changed & self._joined):
+            if not machine.has_joined(group):
+                self._join(driver, group, is_public=group in self._public)
+        if self._have_peers_changed and self._wildcards:
+            self._have_peers_changed = False
+            self._needs_all = any(map(self._ignores_patterns, driver.roster))
+            self._join_visible(driver, machine.peer_groups - self._public)
+        elif changed and (self._needs_all or self._unannounced):
+            self._join_visible(driver, (changed - self._public) & machine.peer_groups)
 
     def _ignores_patterns(self, peer: Peer) -> bool:
         # A guest's gateway matches our patterns on its behalf. The exception is a guest that a bridge has brought in
@@ -93,12 +132,13 @@ class Joins:
         return not peer.extensions
 
     def _has_room(self, driver: Driver, group: str) -> bool:
-        groups = {*driver.machine.own_groups, group}
+        machine = driver.machine
         try:
-            require_hello_fits(groups, driver.machine.headers, self._limits)
+            machine.require_space(group)
         except InvalidConfig:
             return False
-        return len(groups) <= max(1, _MAX_GROUP_SHARE * self._limits.groups)
+        count = machine.own_group_count + (not machine.has_joined(group))
+        return count <= max(1, _MAX_GROUP_SHARE * self._limits.groups)
 
     def _warn_of_limit(self, group: str) -> None:
         if not self._has_warned:
@@ -118,17 +158,20 @@ class Joins:
     def on_events(self, events: list[Any]) -> None:
         if _RELEVANT.isdisjoint(map(type, events)):
             return
-        if not self._is_update_due and (self._names or self._wildcards):
+        is_used = bool(self._names or self._wildcards)
+        for event in events:
+            if type(event) is Enter or type(event) is Exit:
+                self._have_peers_changed = True
+            elif is_used and (type(event) is Join or type(event) is Leave):
+                self._changed.add(event.group)
+        if is_used and not self._is_update_due:
             self._is_update_due = True
             self._host.call_soon(self._update)
 
     def _update(self) -> None:
         with suppress(NodeStopped), self._host.calling("subscribe") as driver:
             self._is_update_due = False
-            # Rejoin any group that the program has left although a pattern still needs it.
-            for group in sorted(self._joined - driver.machine.own_groups):
-                self._join(driver, group, is_public=group in self._public)
-            self._join_visible(driver)
+            self._catch_up(driver)
 
     def ended(self, defect: BaseException | None) -> None:
         """Do nothing: a stopped node has left its groups."""

@@ -92,7 +92,7 @@ class EventState(Checker):
     def on_pause(self, world: World) -> None:
         for node in world.alive:
             image, roster = self._images[node], node.peers
-            if image.compared is not roster:
+            if image.compared is not roster and not node.machine.state_sync.has_delayed_events:
                 self._compare(world, node, image, roster)
                 image.compared = roster
 

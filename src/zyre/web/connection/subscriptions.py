@@ -11,7 +11,7 @@ from collections.abc import Callable
 from typing import Final
 
 from zyre.errors import DecodeError, UsageError
-from zyre.node.protocol import MAX_PATTERNS, is_cheap
+from zyre.node.protocol import MAX_GUEST_PATTERNS, is_cheap
 from zyre.support.patterns import group_selector, has_wildcard, is_own_group
 from zyre.valid_names import check_group
 from zyre.web.access.invitation import EVERY_GROUP, Invitation
@@ -44,8 +44,8 @@ class Subscriptions:
         """
         if not isinstance(patterns, list) or not all(isinstance(pattern, str) for pattern in patterns):
             raise DecodeError("a frame has no list of texts 'patterns'")
-        if len(patterns) > MAX_PATTERNS:
-            raise UsageError(f"a page subscribes to at most {MAX_PATTERNS} patterns")
+        if len(patterns) > MAX_GUEST_PATTERNS:
+            raise UsageError(f"a page subscribes to at most {MAX_GUEST_PATTERNS} patterns")
         selectors, refusals = {}, {}
         for pattern in patterns:
             try:

@@ -8,7 +8,13 @@ from zyre.errors import UsageError
 from zyre.events import Shout
 from zyre.guests import Guest
 from zyre.identity import PeerId
-from zyre.node.protocol import MAX_HEADER_BYTES, MAX_PATTERNS, PATTERNS_HEADER, format_patterns, read_patterns
+from zyre.node.protocol import (
+    MAX_GUEST_PATTERN_BYTES,
+    MAX_GUEST_PATTERNS,
+    PATTERNS_HEADER,
+    fits_a_guest,
+    format_patterns,
+)
 from zyre.roster import Roster
 from zyre.valid_names import check_header
 
@@ -77,8 +83,10 @@ class Tab:
         others = [tab for tab in self._tabs if tab is not self]
         text = format_patterns(sorted(patterns.union(*(tab.patterns for tab in others))))
         guests = self._guest._guests
-        if read_patterns(text) is None:
-            raise UsageError(f"a guest has at most {MAX_PATTERNS} patterns, with {MAX_HEADER_BYTES} bytes together")
+        if not fits_a_guest(text):
+            raise UsageError(
+                f"a guest has at most {MAX_GUEST_PATTERNS} patterns, with {MAX_GUEST_PATTERN_BYTES} bytes together"
+            )
         guests.change(
             self._guest,
             headers=[check_header(PATTERNS_HEADER, text, guests.limits.header_value)] if text else [],
