@@ -29,6 +29,7 @@ if TYPE_CHECKING:  # ``import zyre`` loads this module, but should not load the 
     from zyre.events import Event
     from zyre.roster import Roster
     from zyre.statistics import Statistics
+    from zyre.support.system.confirmations import Confirmations
     from zyre.wire.bundle import Content
 
 __all__ = [
@@ -205,6 +206,7 @@ class Inbox(Protocol):
     newest: Slots | None
     """The slots for conflated messages. None until the first subscription to the newest messages, or the first shout of
     a live group."""
+    confirmations: Confirmations
     has_backpressure: bool
     """Whether so many events are unread that senders are asked to slow down."""
 
@@ -233,8 +235,8 @@ class Inbox(Protocol):
         """Do not call ``waker`` any more."""
 
     def finish(self) -> None:
-        """Confirm that the program has processed the last durable message. Without this call, the next read of an event
-        confirms it."""
+        """Confirm that the calling thread or task has processed its last durable message. Without this call, its next
+        read of an event confirms it."""
 
     def fileno(self) -> int:
         """A file descriptor that is readable while there are events."""

@@ -329,7 +329,7 @@ class AsyncNode(BaseNode, AsyncBulk, AsyncCaller, AsyncTopics, AsyncFunctions):
         has_had_grace = False
         while True:
             if self._interrupted:
-                return await self._dispatch(*self._interrupted.popleft())
+                return await self._dispatch(*self._resume())
             event = self._next("recv", reads=True)
             if event is not None:
                 return (
@@ -351,12 +351,18 @@ class AsyncNode(BaseNode, AsyncBulk, AsyncCaller, AsyncTopics, AsyncFunctions):
         """
         if not self._interrupted:
             return super().recv_nowait()
-        event, handlers = self._interrupted.popleft()
+        event, handlers = self._resume()
         call_handlers(handlers, event)
         return event
 
     def _take(self, *, reads: bool = False) -> tuple[Event, list[Callable[..., object]]] | None:
-        return self._interrupted.popleft() if self._interrupted else super()._take(reads=reads)
+        return self._resume() if self._interrupted else super()._take(reads=reads)
+
+    def _resume(self) -> tuple[Event, list[Callable[..., object]]]:
+        """Take over the event of a cancelled reader, with the functions that it has not called."""
+        event, handlers = self._interrupted.popleft()
+        self._host.event_queue.confirmations.adopt(event)
+        return event, handlers
 
     async def _dispatch(self, event: Event, handlers: list[Callable[..., object]]) -> Event:
         """Call the registered functions in order, until one returns HANDLED. Await those that are coroutine functions.

@@ -115,7 +115,7 @@ class Sends:
         return encode_frames(frames)
 
     def _finish_reading(self) -> None:
-        """Confirm the durable message that the program has read last, because the program now stops the node.
+        """Confirm the durable message that this thread or task has read last, because it now stops the node.
 
         If an exception is in progress, the program has not finished with the message. Then it stays unconfirmed, and
         will be delivered again.

@@ -16,6 +16,7 @@ from zyre.core.newest.slots import Slot, Slots
 from zyre.errors import UsageError
 from zyre.events import DurableShout, DurableWhisper, Event, ReliableShout, ReliableWhisper, Shout, Whisper
 from zyre.identity import PeerId
+from zyre.support.system.confirmations import Confirmations
 
 __all__ = ["SimEventQueue"]
 
@@ -33,7 +34,7 @@ class SimEventQueue:
         "_data",
         "_defect",
         "_events",
-        "_handed",
+        "confirmations",
         "_limits",
         "_new_parker",
         "_now",
@@ -59,10 +60,7 @@ class SimEventQueue:
         on_taken: Callable[[DurableWhisper | DurableShout], None] = lambda event: None,
     ) -> None:
         self._on_taken = on_taken
-        self._handed: DurableWhisper | DurableShout | None = None
-        """The last durable message that the program has read. It is acknowledged when the program asks for the next
-        event.
-        """
+        self.confirmations = Confirmations()
         self.dropped = 0
         self.drops = Drops(nullcontext())
         self.interceptor: Interceptor | None = None
@@ -154,6 +152,7 @@ class SimEventQueue:
         Unread durable messages are removed, because their senders will retransmit them to the node's next process.
         """
         self._closed = True
+        self.confirmations.close()
         self._defect = self._defect or defect
         self._events = deque(event for event in self._events if not isinstance(event, _DURABLE))
         while self._wakers:
@@ -168,7 +167,10 @@ class SimEventQueue:
 
     def poll(self) -> Event | None:
         """The next event, or None if there is none. Raises Closed after the last event of a node that has ended."""
-        self.finish()
+        if self.confirmations.in_hand:
+            self.confirmations.finish()
+            if (abandoned := self.confirmations.take_abandoned()) is not None:
+                return abandoned
         event = None
         while event is None and self._events:
             event = self._take(self._events.popleft())
@@ -186,7 +188,7 @@ class SimEventQueue:
             assert self.newest is not None
             return self.newest.take(event, is_last=self._closed)
         if isinstance(event, _DURABLE):
-            self._handed = event
+            self.confirmations.hand_out(self.confirmations.add(event, self._on_taken))
         if type(event) in _DATA and isinstance(event, (Whisper, Shout)):
             self._data -= 1
             self._size_bytes -= sum(map(len, event.content))
@@ -202,10 +204,9 @@ class SimEventQueue:
         return iter(())
 
     def finish(self) -> None:
-        """Confirm the durable message that the program read last."""
-        handed, self._handed = self._handed, None
-        if handed is not None and not self._closed:
-            self._on_taken(handed)
+        """Confirm the durable message that the calling thread or task has read last."""
+        if self.confirmations.in_hand:
+            self.confirmations.finish()
 
     def _is_over(self, part: int) -> bool:
         """Whether the queue is filled to more than 1/``part`` of its limits."""

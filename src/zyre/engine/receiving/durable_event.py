@@ -1,65 +1,40 @@
-"""A durable message in the event queue.
-
-The sender keeps a durable message on disk until the receiving program has processed it. We consider it processed when
-the program asks for its next event.
-"""
+"""A durable message in the event queue. ``zyre.support.system.confirmations`` decides when it counts as processed."""
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from functools import partial
-
-from zyre.events import DurableShout, DurableWhisper, Event
+from zyre.events import Event
+from zyre.support.system.confirmations import Confirmations, Unconfirmed
 
 __all__ = ["DurableEvent"]
 
 
 class DurableEvent:
-    """An iterator over one durable message. It calls ``taken(event)`` when its reader asks for the next event."""
+    """An iterator over one durable message. It notes which thread or task has taken the message."""
 
-    __slots__ = ("_hooks", "_left")
+    __slots__ = ("_confirmations", "_left")
 
-    def __init__(self, event: DurableWhisper | DurableShout, taken: Callable[[Event], object]) -> None:
-        self._left: list[Event] = [event]
-        self._hooks: list[Callable[[], object]] = [partial(taken, event)]
+    def __init__(self, message: Unconfirmed, confirmations: Confirmations) -> None:
+        self._left = [message]
+        self._confirmations = confirmations
 
     def __iter__(self) -> DurableEvent:
         return self
 
     def __next__(self) -> Event:
         try:
-            return self._left.pop()
+            message = self._left.pop()
         except IndexError:
-            self.finish()
             raise StopIteration from None
-
-    def finish(self) -> None:
-        """Confirm the message, if it is not confirmed yet. Any thread may call this."""
-        try:
-            hook = self._hooks.pop()
-        except IndexError:
-            return
-        hook()
+        return self._confirmations.hand_out(message)
 
     def withdraw(self) -> None:
-        """Remove the message from the event queue without confirming it."""
-        self._hooks.clear()
+        """Remove the message from the event queue, if it is unread."""
         self._left.clear()
 
     @property
     def unread(self) -> tuple[Event, ...]:
         """The message, or nothing if the program has received it."""
-        return tuple(self._left)
-
-    @property
-    def begun(self) -> bool:
-        """Whether the program has received the message."""
-        return not self._left
-
-    @property
-    def unfinished(self) -> bool:
-        """Whether the message is not yet confirmed."""
-        return bool(self._hooks)
+        return tuple(message.event for message in self._left)
 
     def __length_hint__(self) -> int:
         return len(self._left)

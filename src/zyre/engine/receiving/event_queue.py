@@ -41,6 +41,7 @@ from zyre.events import DurableShout, DurableWhisper, Enter, Event, Exit, Gap, J
 from zyre.identity import PeerId
 from zyre.large_content import LARGE
 from zyre.support.deadline import deadline_of
+from zyre.support.system.confirmations import Confirmations
 from zyre.support.wakeup import Signal
 
 if TYPE_CHECKING:
@@ -202,6 +203,8 @@ class EventQueue:
         self._senders: set[PeerId] = set()
         self.catch_up: Callable[[], None] = lambda: None
         """Reads the messages that are waiting in the sockets into this queue; see ``catching_up.py``."""
+        self.confirmations = Confirmations()
+        self._in_hand = self.confirmations.in_hand
         self._limits = limits
         self._max_bytes = limits.mailbox_bytes - limits.mailbox_bytes // _LIBZMQ_RESERVE_DIVISOR
         self._reserve = int(limits.mailbox_messages * limits.mailbox_reserve)
@@ -378,8 +381,8 @@ class EventQueue:
             self._append(batch)
 
     def put_durable(self, event: DurableWhisper | DurableShout, taken: Callable[[Event], object]) -> None:
-        """Add a durable message in a batch of its own. When the reader asks for the next event, ``taken`` is called
-        to confirm the message.
+        """Add a durable message in a batch of its own. When the program has processed it, ``taken`` is called to
+        confirm the message.
 
         The ``interceptor``, which picks requests and replies out of the events, isn't called, because a durable message
         is never either.
@@ -388,7 +391,7 @@ class EventQueue:
             self._add_due(self.held)
         if self.flight_recorder is not None:
             self.flight_recorder.add([event], 1, weight_of(event))
-        durable_event = DurableEvent(event, taken)
+        durable_event = DurableEvent(self.confirmations.add(event, taken), self.confirmations)
         self._append((durable_event, 1, weight_of(event), durable_event))
 
     def hold(self, moment: float, event: Event) -> None:
@@ -435,7 +438,7 @@ class EventQueue:
                 self._remove_outdated()
             self._messages += messages
             self._bytes += nbytes
-            if self._batches or operator.length_hint(self._current[3]) or self._awaits_confirmation():
+            if self._batches or operator.length_hint(self._current[3]):
                 self._batches.append(batch)
             # No other event is waiting, so make this the current batch. Readers take events from the current batch
             # without the mutex, in 0.2 us instead of 0.9 us each.
@@ -465,17 +468,10 @@ class EventQueue:
         self._batches = kept
         self._compact_above_batches = max(_MIN_BATCHES_TO_COMPACT, 2 * len(self._batches))
 
-    def _awaits_confirmation(self) -> bool:
-        current = self._current[0]
-        return isinstance(current, DurableEvent) and current.unfinished
-
     def finish(self) -> None:
-        """Confirm the durable message that the program has read last. Usually, the program confirms it by asking for
-        another event.
-        """
-        current = self._current[0]
-        if isinstance(current, DurableEvent) and current.begun:
-            current.finish()
+        """Confirm the durable message that the calling thread or task has read last."""
+        if self.confirmations.in_hand:
+            self.confirmations.finish()
 
     def _fits(self, messages: int, nbytes: int) -> bool:
         return self._messages + messages <= self._limits.mailbox_messages and self._bytes + nbytes <= self._max_bytes
@@ -613,10 +609,11 @@ class EventQueue:
                     self._bytes -= batch[2]
                 else:
                     self._batches.append(batch)
-            if isinstance(self._current[0], DurableEvent) and not self._current[0].begun:
+            if isinstance(self._current[0], DurableEvent):
                 self._current[0].withdraw()
             self.defect = self.defect or defect
             self._wake(len(self._waiters) + 1)
+        self.confirmations.close()
 
     # -- called by the program ---------------------------------------------------------------------------------------
 
@@ -633,6 +630,10 @@ class EventQueue:
         We return None instead of raising Empty, because the exception would add 10 us to each round trip. If a
         scheduled event is due within 4 ms, this method waits for it.
         """
+        if self._in_hand:
+            self.confirmations.finish()
+            if (abandoned := self.confirmations.take_abandoned()) is not None:
+                return abandoned
         if self.newest is not None:
             return self._poll_newest(self.newest)
         while True:
@@ -678,6 +679,8 @@ class EventQueue:
 
     def at_hand(self) -> Iterator[Event]:
         """Return an iterator over the remaining events that arrived together with the one that was read last."""
+        if self._in_hand:
+            self.confirmations.finish()
         return self._current[0]
 
     def _advance(self, finished: _Batch) -> bool:
@@ -846,6 +849,8 @@ class EventQueue:
         """
         self.mutex = threading.Lock()  # before the fork, another thread may have held the lock
         self._signal = self.held = self.newest = None
+        self.confirmations = Confirmations()
+        self._in_hand = self.confirmations.in_hand
         self.drops = Drops(threading.RLock())
         self.has_descriptor = False
         self._batches.clear()
