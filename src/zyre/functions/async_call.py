@@ -8,6 +8,7 @@ from typing import Any, NoReturn
 from zyre.errors import InvalidType
 from zyre.functions.calling import Remote
 from zyre.requests.values import StreamReply
+from zyre.services.runtime import runtime_of
 from zyre.waiting.waits import checkpoint, new_async_parker
 
 __all__ = ["AsyncCall", "AsyncRemote"]
@@ -26,10 +27,11 @@ class AsyncRemote(Remote):
     async def _call_in_task(self, content: tuple[bytes, ...]) -> Any:
         providers = self._providers()
         self._follow_loop()
+        deadline = runtime_of(self._node).host.now() + self._timeout
         if (first := self._first_messages(providers)) is not None:
-            await first.wait_in_task(*self._receivers())
+            await first.wait_in_task(*self._receivers(), self._time_limit(providers))
         try:
-            return await self._call(providers, content, new_async_parker)
+            return await self._call(providers, content, deadline, new_async_parker)
         except Exception:
             await checkpoint()  # with a timeout near 0, the task may not have waited at all
             raise

@@ -32,6 +32,7 @@ from zyre.requests.outgoing_requests import BaseAnswers
 from zyre.requests.values import Reply, StreamReply
 from zyre.roster import Peer
 from zyre.services.meeting.first_messages import FirstMessages
+from zyre.services.meeting.time_limit import TimeLimit
 from zyre.services.runtime import ServiceNode, runtime_of, service_of
 from zyre.support.plain_text import safe_join
 from zyre.waiting.parkers import NewParker, in_thread, run
@@ -75,10 +76,12 @@ class Remote:
     def __call__(self, /, *args: Any, **kwargs: Any) -> Any:
         content = self._encode(args, kwargs)
         providers = self._providers()
+        host = runtime_of(self._node).host
+        deadline = host.now() + self._timeout
         if (first := self._first_messages(providers)) is not None:
-            with first.turn(*self._receivers()):
+            with first.turn(*self._receivers(), self._time_limit(providers)):
                 pass
-        return run(self._call(providers, content, in_thread(runtime_of(self._node).host)))
+        return run(self._call(providers, content, deadline, in_thread(host)))
 
     def __repr__(self) -> str:
         return f"<{type(self).__name__} function {self._wanted.name!r}>"
@@ -106,11 +109,23 @@ class Remote:
         empty."""
         return self._wanted.group or "", self._wanted.peer if is_name(self._wanted.peer) else ""
 
-    async def _call(self, providers: Providers, content: tuple[bytes, ...], new_parker: NewParker) -> Any:
+    def _time_limit(self, providers: Providers) -> TimeLimit:
+        # A call to one provider has its own wait for it, which also finds out why there is none.
+        return TimeLimit(
+            runtime_of(self._node).host,
+            self._wanted.name,
+            "a provider",
+            self._timeout,
+            lambda: not self._to_all or providers.present(self._wanted),
+        )
+
+    async def _call(
+        self, providers: Providers, content: tuple[bytes, ...], deadline: float, new_parker: NewParker
+    ) -> Any:
         if self._to_all:
-            return await self._call_all(providers, content, new_parker)
+            return await self._call_all(providers, content, deadline, new_parker)
         try:
-            reply = await self._call_one(providers, content, new_parker)
+            reply = await self._call_one(providers, content, deadline, new_parker)
         except CallError as error:
             # Drop the traceback: the stack frames of this package would only distract from the caller's own line.
             raise _specific(error).with_traceback(None) from None
@@ -128,11 +143,13 @@ class Remote:
 
         return Items(reply, decode)
 
-    async def _call_one(self, providers: Providers, content: tuple[bytes, ...], new_parker: NewParker) -> Reply:
+    async def _call_one(
+        self, providers: Providers, content: tuple[bytes, ...], deadline: float, new_parker: NewParker
+    ) -> Reply:
         """Call one provider after the other, until one of them answers."""
         calls, wanted, balancer = runtime_of(self._node).calls, self._wanted, providers.balancer
         now = calls.host.now
-        deadline, pause, retries = now() + self._timeout, 0.0, _MAX_RETRIES if self._retry else 0
+        pause, retries = 0.0, _MAX_RETRIES if self._retry else 0
         tried: list[PeerId] = []
         while True:
             present = providers.present(wanted) or await providers.wait(wanted, deadline, new_parker)
@@ -176,9 +193,10 @@ class Remote:
         present = runtime_of(self._node).host.roster.get(guest)
         return present is not None and present.via != guest.via
 
-    async def _call_all(self, providers: Providers, content: tuple[bytes, ...], new_parker: NewParker) -> Results[Any]:
+    async def _call_all(
+        self, providers: Providers, content: tuple[bytes, ...], deadline: float, new_parker: NewParker
+    ) -> Results[Any]:
         calls, name = runtime_of(self._node).calls, self._wanted.name
-        deadline = calls.host.now() + self._timeout
         present = await providers.wait(self._wanted, deadline, new_parker)
         answers = _AllAnswers(calls, present, name, content, deadline - calls.host.now())
         await answers.wait(new_parker)

@@ -9,8 +9,8 @@ from functools import cache, wraps
 from types import EllipsisType
 from typing import TYPE_CHECKING, Any, Final, Literal, TypeAlias, cast, overload
 
-from zyre.core.host import Host, Lifecycle, identify, is_name, why_not
-from zyre.errors import InvalidPeer, InvalidType, NotPaired, PeerGone, RequestTimeout, UsageError, require_function
+from zyre.core.host import PEER_POLL_INTERVAL, Host, Lifecycle, identify, is_name, why_not
+from zyre.errors import InvalidType, NotPaired, PeerGone, RequestTimeout, UsageError, require_function
 from zyre.identity import NOBODY, NamedPeer, PeerId
 from zyre.payload import Codec, encode_content
 from zyre.requests.admission import CLOSED, may_go_by_name
@@ -30,6 +30,7 @@ if TYPE_CHECKING:
     from zyre.requests.balancing import Balancer
     from zyre.requests.outgoing_requests import Answers
     from zyre.requests.values import Reply
+    from zyre.services.meeting.time_limit import TimeLimit
 
 __all__ = ["AsyncCaller", "Caller", "Offering"]
 
@@ -239,6 +240,29 @@ class _Requesting[Replying](Offering):
         check_group(group)
         return self._early(NOBODY)
 
+    def _time_limit(self, peer: object, group: str | None, service: object, timeout: float | None) -> TimeLimit:
+        """Start the timeout of a new node's request to ``group`` or, without one, to ``peer``."""
+        from zyre.services.meeting.time_limit import TimeLimit
+
+        host = self._host
+
+        def has_receiver() -> object:
+            if group is not None:
+                return host.roster.in_group(group)
+            return not is_name(peer) or peer == host.machine.name or host.roster.named(peer)
+
+        receiver = repr(peer) if group is None else f"the group {group!r}"
+        return TimeLimit(host, str(service), receiver, self._request_timeout(timeout), has_receiver)
+
+    def _limit_of(self, arguments: tuple[Any, ...]) -> TimeLimit:
+        """``_time_limit`` for the arguments of ``_prepare``, after ``is_open``."""
+        peer, service, _, group, _, timeout, _ = arguments
+        return self._time_limit(peer, group, service if group is None or peer is ... else peer, timeout)
+
+    def _may_appear(self, limit: TimeLimit) -> bool:
+        """Whether a new node should still wait for the name of a request's receiver."""
+        return self._host.is_new and not limit.has_receiver and limit.left > 0
+
     def _check_name(self, name: str, target: PeerId, service: str, is_open: bool) -> None:
         """Check that a request may go to ``target``, which has the wanted name. Raises NotPaired, PeerGone."""
         found = self._host.roster._by_id.get(target)
@@ -261,7 +285,7 @@ class _Requesting[Replying](Offering):
             if peer == self._host.machine.name and self._names_own_service(service):
                 peer = self._host.machine.identity
             content = encode_content(frames, codec)
-            target = self._host.driver.recognise(peer) or identify(self._host, peer, "request", waits=True)
+            target = self._host.driver.recognise(peer) or identify(self._host, peer, "request")
             name = check_service(service)
             if isinstance(peer, str) and peer != target:
                 self._check_name(peer, target, name, is_open)
@@ -276,23 +300,32 @@ class _Requesting[Replying](Offering):
 class Caller(_Requesting["Reply"]):
     """The methods of Node that send requests. The calling thread waits for the replies."""
 
-    def _discover_receivers(self, peer: object, group: str | None) -> None:
+    def _discover_receivers(self, peer: object, group: str | None, limit: TimeLimit) -> None:
         """If the node is new, wait until it has discovered the receivers of a request. Unlike a shout, this blocks even
         inside a handler, because the handler is going to block for the reply anyway."""
-        if (early := self._early_for(peer, group)) is not None:
-            early.wait(NOBODY if group else peer, group or "")
+        if self._is_early and (early := self._early_for(peer, group)) is not None:
+            early.wait(NOBODY if group else peer, group or "", limit=limit)
+        while group is None and self._may_appear(limit):
+            self._host.new_parker().park(PEER_POLL_INTERVAL)
 
     def _request(self, retry: bool, is_open: bool, *arguments: Any) -> Reply:
-        if self._is_early:
-            self._discover_receivers(arguments[0], arguments[3])
+        limit = None
+        if self._is_early or (type(arguments[0]) is str and self._host.is_new):
+            self._discover_receivers(arguments[0], arguments[3], limit := self._limit_of(arguments))
         target, group, service, content, seconds = self._prepare(is_open, *arguments)
         from zyre.requests.outgoing_requests import ask_peer
 
-        new_parker = in_thread(self._host)
-        if target is not None:
-            return run(ask_peer(self._node_runtime.calls, target, service, content, seconds, new_parker, retry=retry))
-        balancer = self._balancer(group, service)
-        return run(balancer.ask_any(group, service, content, seconds, new_parker, require_flag(is_open)))
+        calls, new_parker = self._node_runtime.calls, in_thread(self._host)
+        seconds = seconds if limit is None else limit.left
+        try:
+            if target is not None:
+                return run(ask_peer(calls, target, service, content, seconds, new_parker, retry=retry))
+            balancer = self._balancer(group, service)
+            return run(balancer.ask_any(group, service, content, seconds, new_parker, require_flag(is_open)))
+        except RequestTimeout as error:
+            if limit is not None:
+                limit.explain(error)
+            raise
 
     def ask(
         self,
@@ -319,8 +352,10 @@ class Caller(_Requesting["Reply"]):
 
         self._require_running("ask")
         content = readable(self._host, frames, encode_content(frames, codec), None, check_group(group))
+        seconds = self._request_timeout(timeout)
         if self._is_early:
-            self._discover_receivers(NOBODY, group)
+            self._discover_receivers(NOBODY, group, limit := self._time_limit(NOBODY, group, service, seconds))
+            seconds = limit.left
         self._node_runtime.last_messages.before_sending(group)
         return Answers(
             self._node_runtime.calls,
@@ -328,7 +363,7 @@ class Caller(_Requesting["Reply"]):
             check_service(service),
             content,
             quorum,
-            self._request_timeout(timeout),
+            seconds,
             require_flag(open),
         )
 
@@ -364,20 +399,22 @@ class AsyncCaller(_Requesting[Coroutine[Any, Any, "Reply"]]):
         async def request(self, *arguments: Any, **options: Any) -> Reply:
             return await super().request(*arguments, **options)
 
+    async def _discover_receivers(self, peer: object, group: str | None, limit: TimeLimit) -> None:
+        """If the node is new, wait until it has discovered the receivers of a request."""
+        from zyre.waiting.waits import new_async_parker
+
+        if self._is_early and (early := self._early_for(peer, group)) is not None:
+            await early.wait_in_task(NOBODY if group else peer, group or "", limit=limit)
+        while group is None and self._may_appear(limit):
+            await new_async_parker().park(PEER_POLL_INTERVAL)
+
     async def _request(self, retry: bool, is_open: bool, *arguments: Any) -> Reply:
         self._follow_loop()
-        if self._is_early and (early := self._early_for(arguments[0], arguments[3])) is not None:
-            await early.wait_in_task(NOBODY if arguments[3] else arguments[0], arguments[3] or "")
-        try:
-            checked = self._prepare(is_open, *arguments)
-        except InvalidPeer:  # a new node may still discover a peer with this name
-            checked = None
-        if checked is None:
-            from zyre.waiting.waits import identify_in_task
-
-            await identify_in_task(self._host, arguments[0], "request")
-            checked = self._prepare(is_open, *arguments)
-        target, group, service, content, seconds = checked
+        limit = None
+        if self._is_early or (type(arguments[0]) is str and self._host.is_new):
+            await self._discover_receivers(arguments[0], arguments[3], limit := self._limit_of(arguments))
+        target, group, service, content, seconds = self._prepare(is_open, *arguments)
+        seconds = seconds if limit is None else limit.left
         calls = self._node_runtime.calls
         try:
             if target is not None:
@@ -386,7 +423,9 @@ class AsyncCaller(_Requesting[Coroutine[Any, Any, "Reply"]]):
 
             balancer = self._balancer(group, service)
             return await balancer.ask_any(group, service, content, seconds, new_async_parker, require_flag(is_open))
-        except RequestTimeout:
+        except RequestTimeout as error:
+            if limit is not None:
+                limit.explain(error)
             await checkpoint()  # with a timeout near 0, the task may not have waited at all
             raise
 
@@ -412,7 +451,8 @@ class AsyncCaller(_Requesting[Coroutine[Any, Any, "Reply"]]):
             from zyre.requests.deferred_answers import DeferredAnswers
 
             calls, keep = self._node_runtime.calls, early.keep_request
-            return DeferredAnswers(calls, group, check_service(service), content, quorum, seconds, open, keep=keep)
+            limit = self._time_limit(NOBODY, group, service, seconds)
+            return DeferredAnswers(calls, group, check_service(service), content, quorum, limit, open, keep=keep)
         self._node_runtime.last_messages.before_sending(group)
         return AsyncAnswers(
             self._node_runtime.calls, check_group(group), check_service(service), content, quorum, seconds, open

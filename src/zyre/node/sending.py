@@ -26,6 +26,7 @@ if TYPE_CHECKING:
     from zyre.core.driver import Sink
     from zyre.roster import Roster
     from zyre.services.meeting.first_messages import FirstMessages
+    from zyre.services.meeting.time_limit import TimeLimit
     from zyre.services.runtime import Runtime
 
 __all__ = ["EarlySends", "Sends"]
@@ -339,9 +340,9 @@ class EarlySends:
 
     # -- calls that send by themselves after the wait ----------------------------------------------------------------
 
-    def wait(self, peer: object, group: str = "", mode: str | None = None) -> None:
+    def wait(self, peer: object, group: str = "", mode: str | None = None, limit: TimeLimit | None = None) -> None:
         """Block this thread until a message may be sent to ``group``, or to ``peer`` if the group is empty."""
-        with self._first.turn(group, _name_of(peer)):
+        with self._first.turn(group, _name_of(peer), limit):
             self._note_receivers(group, mode)
 
     def wait_if_allowed(self, peer: object, group: str = "", mode: str | None = None) -> bool:
@@ -351,12 +352,14 @@ class EarlySends:
         self.wait(peer, group, mode)
         return True
 
-    async def wait_in_task(self, peer: object, group: str = "", mode: str | None = None) -> None:
+    async def wait_in_task(
+        self, peer: object, group: str = "", mode: str | None = None, limit: TimeLimit | None = None
+    ) -> None:
         """Like ``wait``, for a task of asyncio or trio."""
-        await self._first.wait_in_task(group, _name_of(peer))
+        await self._first.wait_in_task(group, _name_of(peer), limit)
         self._note_receivers(group, mode)
 
-    def keep_request(self, group: str, size: int, send: Callable[[], object]) -> None:
+    def keep_request(self, group: str, size: int, send: Callable[[], object], limit: TimeLimit) -> None:
         """Defer a request to a group: call ``send`` when the node has discovered the members. Raises WouldBlock if too
         many messages are held back already."""
         if not self._first.has_capacity():
@@ -366,7 +369,7 @@ class EarlySends:
             self._note_receivers(group, None)
             send()
 
-        self._first.keep(note_and_send, size, group)
+        self._first.keep(note_and_send, size, group, limit=limit)
 
     def _note_receivers(self, group: str, mode: str | None) -> None:
         if group:

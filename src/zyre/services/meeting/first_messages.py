@@ -11,6 +11,8 @@ messages, once and in order. This avoids the "slow joiner" problem of ZeroMQ's p
 queue, or are queued too. The result of a queued shout counts only the members that are known so far, but its ``wait()``
 covers all of them. The wait also ends at the first large frame for a known member that wants only the newest message.
 If the node stops, queued messages get half of the timeout of ``stop`` to find their receivers.
+
+A request has a ``TimeLimit``, which can end its own wait early. Other messages then still wait for the missing peers.
 """
 
 from __future__ import annotations
@@ -20,13 +22,13 @@ import threading
 from collections import deque
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from functools import partial
 from typing import Final, NamedTuple
 
 from zyre.core.host import PEER_POLL_INTERVAL, Host, Lifecycle, Waker, is_name, wait_for_discovery
 from zyre.errors import NodeStopped, ZyreError
 from zyre.roster import Peer, Roster, preferred
 from zyre.services.meeting.search import STALL_TIMEOUT, FirstPeers, poll_interval
+from zyre.services.meeting.time_limit import TimeLimit
 from zyre.support.haste import is_in_haste
 from zyre.support.signals import ShieldedLock
 
@@ -48,6 +50,7 @@ class _Queued(NamedTuple):
     size: int
     group: str
     name: str
+    limit: TimeLimit | None
 
 
 class _Task:
@@ -76,6 +79,8 @@ class FirstMessages:
         self._tasks_until: float | None = None
         self._has_warned = False
         self._checked_names: set[str] = set()
+        self._cut_short: set[tuple[str, str]] = set()
+        """The receivers for which a request has stopped waiting. Later requests to them do not wait again."""
 
     @property
     def is_over(self) -> bool:
@@ -99,41 +104,43 @@ class FirstMessages:
         return len(self._queue) < _MAX_QUEUED_MESSAGES and self._bytes < _MAX_QUEUED_BYTES
 
     @contextmanager
-    def turn(self, group: str = "", name: str = "") -> Iterator[None]:
+    def turn(self, group: str = "", name: str = "", limit: TimeLimit | None = None) -> Iterator[None]:
         """Wait until the peers are discovered and earlier messages are sent, and then run the ``with`` block. If
-        another thread stops the node during this time, the stop waits for the block."""
+        another thread stops the node during this time, the stop waits for the block. Raises RequestTimeout if
+        ``limit`` ends before the earlier messages are sent."""
         thread = threading.get_ident()
         # Wait for the messages that were queued earlier, unless this is the background thread that sends them. That
         # thread can get here through a log handler that sends, and would wait for itself forever.
         earlier = 0 if thread == self._sender else self._added
         self._callers.append(thread)
         try:
-            self._wait_for_peers(group, name)
-            while self._holds(earlier):
+            self._wait_for_peers(group, name, limit)
+            while self._holds(earlier, limit):
                 self._host.new_parker().park(PEER_POLL_INTERVAL)
             yield
         finally:
             self._callers.remove(thread)
 
-    async def wait_in_task(self, group: str = "", name: str = "") -> None:
+    async def wait_in_task(self, group: str = "", name: str = "", limit: TimeLimit | None = None) -> None:
         """Like ``turn``, for a task of asyncio or trio. Tasks resume in the order of their calls."""
         from zyre.waiting.waits import new_async_parker  # only programs with an event loop need it
 
         earlier = self._added
         self._tasks.append(task := _Task())
         try:
-            while self._tasks[0] is not task or self.peers.expects_more(group, name) or self._holds(earlier):
+            while (
+                (self._tasks[0] is not task and not self._is_cut_short(group, name, limit))
+                or self._expects_more(group, name, limit)
+                or self._holds(earlier, limit)
+            ):
                 parker = new_async_parker()
                 task.wake = parker.wake
                 self._host.attend()
-                # Only the first task polls, and each task wakes the next. The others still need a timeout, in case the
-                # first task belongs to an event loop that has ended.
-                is_first = self._tasks[0] is task
-                if (
-                    not await parker.park(PEER_POLL_INTERVAL if is_first else STALL_TIMEOUT)
-                    and not is_first
-                    and self.peers.is_done
-                ):
+                # Only the first task and those with a time limit poll, and each task wakes the next. The others still
+                # need a timeout, in case the first task belongs to an event loop that has ended.
+                polls = self._tasks[0] is task or limit is not None
+                is_woken = await parker.park(PEER_POLL_INTERVAL if polls else STALL_TIMEOUT)
+                if not is_woken and not polls and self.peers.is_done:
                     break
         finally:
             self._tasks.remove(task)
@@ -141,20 +148,22 @@ class FirstMessages:
             if following is not None and following.wake is not None:
                 following.wake()
 
-    def keep(self, send: Callable[[], object], size: int, group: str = "", name: str = "") -> None:
+    def keep(
+        self, send: Callable[[], object], size: int, group: str = "", name: str = "", limit: TimeLimit | None = None
+    ) -> None:
         """Queue a message: a background thread calls ``send`` when the peers are discovered. If that fails, a warning
         reports the loss. ``size`` is the number of bytes in the message."""
         # Turn off the fast path for repeated whispers. It bypasses this queue, so the next whisper would overtake this
         # message.
         self._host.driver.flooded = None
         with self._mutex:
-            self._queue.append(_Queued(send, size, group, name))
+            self._queue.append(_Queued(send, size, group, name, limit))
             self._bytes += size
             self._added += 1
             needs_thread, self._has_thread = not self._has_thread, True
-        if needs_thread and not self._host.spawn(partial(self._send_all, group, name)):
+        if needs_thread and not self._host.spawn(self._send_all):
             # No thread can be started because the program is ending, so send in this thread.
-            self._send_all(group, name)
+            self._send_all()
 
     def drop_oldest(self, group: str) -> bool:
         """Free space in the queue by dropping its oldest message to a group. Returns False if there is none."""
@@ -209,19 +218,33 @@ class FirstMessages:
         while (self._has_thread or self._tasks or set(self._callers) - own) and self._host.now() < deadline:
             self._host.new_parker().park(PEER_POLL_INTERVAL)
 
-    def _wait_for_peers(self, group: str, name: str) -> None:
-        while self.peers.expects_more(group, name):
+    def _is_cut_short(self, group: str, name: str, limit: TimeLimit | None) -> bool:
+        if limit is None or (self.peers.is_done and limit.left):
+            return False
+        if limit.ends_discovery:
+            self._cut_short.add((group, name))
+            return True
+        return (group, name) in self._cut_short and limit.has_receiver
+
+    def _expects_more(self, group: str, name: str, limit: TimeLimit | None) -> bool:
+        return self.peers.expects_more(group, name) and not self._is_cut_short(group, name, limit)
+
+    def _wait_for_peers(self, group: str, name: str, limit: TimeLimit | None) -> None:
+        while self._expects_more(group, name, limit):
             self._host.attend()
-            self._host.new_parker().park(poll_interval(self._host, self._host.started_at))
+            interval = poll_interval(self._host, self._host.started_at)
+            self._host.new_parker().park(interval if limit is None else min(interval, max(limit.left / 4, 0.001)))
 
-    def _holds(self, earlier: int) -> bool:
+    def _holds(self, earlier: int, limit: TimeLimit | None) -> bool:
         """Whether a message must still wait, because some of the ``earlier`` messages that were queued before it have
-        not been sent yet."""
-        return self._removed < earlier and self._host.lifecycle is Lifecycle.RUNNING
+        not been sent yet. Raises RequestTimeout if it has no time left for that."""
+        holds = self._removed < earlier and self._host.lifecycle is Lifecycle.RUNNING
+        if holds and limit is not None and not limit.left:
+            raise limit.not_sent()
+        return holds
 
-    def _send_all(self, group: str, name: str) -> None:
+    def _send_all(self) -> None:
         self._sender = threading.get_ident()
-        self._wait_for_peers(group, name)
         while (message := self._next()) is not None:
             try:
                 message.send()
@@ -235,6 +258,12 @@ class FirstMessages:
                 self._removed += 1
 
     def _next(self) -> _Queued | None:
+        """Wait until the oldest message may be sent, and remove it from the queue. Returns None if there is none."""
+        with self._mutex:
+            if (oldest := next(iter(self._queue), None)) is None:
+                self._has_thread, self._sender = False, None
+                return None
+        self._wait_for_peers(oldest.group, oldest.name, oldest.limit)
         with self._mutex:
             if not self._queue:
                 self._has_thread, self._sender = False, None
