@@ -14,6 +14,7 @@ from tests.support.nodes import DeafPeer, until
 from tests.support.patience import PATIENCE
 from zyre.pyre import Pyre, PyreEvent
 from zyre.pyre.zactor import ZActor
+from zyre.services.runtime import runtime_of
 
 pytestmark = pytest.mark.slow
 
@@ -267,3 +268,24 @@ def test_an_actor_that_fails_at_once_does_not_block_its_creator(monkeypatch):
 def test_importing_zyre_does_not_load_the_package():
     code = "import sys, zyre; assert 'zyre.pyre' not in sys.modules; zyre.pyre.Pyre; assert 'pyre' not in sys.modules"
     assert subprocess.run([sys.executable, "-c", code], timeout=PATIENCE).returncode == 0
+
+
+def test_reading_ends_after_stop(create):
+    ann = create(Pyre, "ann")
+    ann.start()
+    ann.stop()
+    assert [event.type for event in ann.events()] == ["STOP"]
+    assert list(ann.events()) == list(ann.recent_events()) == []
+    ann.inbox.rcvtimeo = -1
+    with pytest.raises(zmq.ZMQError, match="after the STOP event"):
+        ann.recv()
+
+
+def test_each_read_from_a_full_inbox_shows_the_node_that_the_program_reads(meet):
+    ann, ben = meet()
+    fill_the_inbox(ann, ben)
+    queue = runtime_of(ben.node).host.event_queue
+    for _ in range(20):
+        marker = queue.read_marker
+        ben.recv()
+        assert queue.read_marker != marker

@@ -234,6 +234,9 @@ class Inbox(Protocol):
     def unpark(self, waker: Waker) -> None:
         """Do not call ``waker`` any more."""
 
+    def note_progress(self) -> None:
+        """Count the program as reading, because it has taken an event from a buffer behind this queue."""
+
     def finish(self) -> None:
         """Confirm that the calling thread or task has processed its last durable message. Without this call, its next
         read of an event confirms it."""

@@ -4,45 +4,28 @@ from __future__ import annotations
 
 import json
 import logging
-import os
 import threading
 import weakref
 from collections.abc import Container
-from functools import cache
-from typing import Any, Final
+from typing import Final
 
 import zmq
 
 from zyre.errors import InternalError, NodeStopped
 from zyre.events import Enter, Event, Exit, Gap, Join, Leave, Shout, Whisper
 from zyre.node import Node
-from zyre.pyre.zhelper import zcreate_pipe
+from zyre.pyre.inbox import Inbox
 from zyre.pyre.zsocket import ZSocket
+from zyre.services.runtime import runtime_of
 
-__all__ = ["Forwarder", "is_visible", "open_inbox"]
+__all__ = ["Forwarder", "is_visible"]
 
-#: Events that each of the two sockets holds. ZeroMQ cannot limit their bytes, so most events of a slow reader should
-#: wait in the node's event queue, which can.
-_HIGH_WATER_MARK: Final = 128
 #: While the inbox is full, check at this interval whether the program has closed it. ZeroMQ does not report that.
 _POLL_INTERVAL_MS: Final = 250
 #: ``stop`` usually waits for microseconds. This limit matters only if a handler of ``node.on`` hangs.
 _FLUSH_TIMEOUT: Final = 2.0
 
 _log = logging.getLogger("zyre")
-
-
-@cache
-def _context_of(process_id: int) -> zmq.Context[Any]:
-    """Return the context of all inboxes of a process. A forked child cannot use that of its parent."""
-    context: zmq.Context[Any] = zmq.Context(io_threads=0)  # inproc needs no I/O thread
-    context.set(zmq.MAX_SOCKETS, context.get(zmq.SOCKET_LIMIT))
-    return context
-
-
-def open_inbox() -> tuple[ZSocket, ZSocket]:
-    """Return the socket from which a program reads its events, and the socket to which a Forwarder writes them."""
-    return zcreate_pipe(_context_of(os.getpid()), _HIGH_WATER_MARK)
 
 
 def is_visible(group: str, joined: Container[str]) -> bool:
@@ -73,17 +56,19 @@ def _frames_of(event: Event, joined: Container[str]) -> list[bytes] | None:
 class Forwarder:
     """A thread that reads the events of a node and writes them to its inbox, with a STOP event after the last.
 
-    While the inbox is full, the thread waits, so events collect in the node's event queue. That queue is bounded: when
-    it is full, it slows the senders down, and then drops messages. The node logs a warning at once, and later reports
-    their number by a Gap event. pyre has no such event, so a Gap is logged, too.
+    While the inbox is full, the thread waits, so events collect in the node's event queue, which slows the senders
+    down. pyre has no event for lost messages, so a Gap is logged.
 
     If the node stops while the inbox is full, the thread lives on until the program has read the rest, or has closed or
     dropped the inbox. It is a daemon, so it never keeps the program from ending.
     """
 
-    def __init__(self, node: Node, inbox: ZSocket, writer: ZSocket, joined: Container[str]) -> None:
+    def __init__(self, node: Node, inbox: Inbox, writer: ZSocket, joined: Container[str]) -> None:
         self._node, self._writer, self._joined = node, writer, joined
         self._inbox = weakref.ref(inbox)
+        # ZeroMQ lets this thread write again only when the inbox is half empty. Until then, the node would take a slow
+        # program for one that has stopped reading, and would drop its messages.
+        inbox.on_read = runtime_of(node).host.event_queue.note_progress
         self._lost = self._reported = 0
         self._cannot_write = threading.Event()
         """Set while the inbox is full, and after the STOP event."""
@@ -106,6 +91,8 @@ class Forwarder:
                 _log.warning("%r has lost about %d messages in all", self._node.name, self._lost)
             self._write([b"STOP", self._node.uuid.octets, self._node.name.encode()])
         finally:
+            if (inbox := self._inbox()) is not None:
+                inbox.on_read = None
             self._writer.close()
             self._cannot_write.set()
 

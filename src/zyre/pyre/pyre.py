@@ -16,7 +16,8 @@ from zyre.config import IN_ORDER, chosen_extensions
 from zyre.errors import NodeNotStarted, NodeStopped, UsageError
 from zyre.identity import PeerId
 from zyre.node import Node
-from zyre.pyre.forwarder import Forwarder, is_visible, open_inbox
+from zyre.pyre.forwarder import Forwarder, is_visible
+from zyre.pyre.inbox import Inbox, open_inbox
 from zyre.pyre.pyre_event import PyreEvent
 from zyre.pyre.zsocket import ZSocket
 from zyre.roster import Peer
@@ -58,7 +59,7 @@ class Pyre:
     # Programs subclass Pyre, and assign attributes such as ``self._node``, ``self.name`` and ``self.peers``. So all
     # private names here have two underscores, and no method calls a public one, except to read events.
 
-    inbox: ZSocket
+    inbox: Inbox
     """The socket that has the events; ``socket()`` returns it, too."""
 
     def __init__(self, name: str | None = None, ctx: zmq.Context[Any] | None = None, *args: Any, **kwargs: Any) -> None:
@@ -235,13 +236,13 @@ class Pyre:
         """Wait for the next event, and return its frames: the type, the peer's uuid as 16 bytes, and the peer's name.
 
         ENTER adds the headers as JSON, and the peer's address. JOIN and LEAVE add the group, WHISPER the message, and
-        SHOUT the group and the message. EXIT and STOP add nothing.
+        SHOUT the group and the message. EXIT and STOP add nothing. After STOP, this raises ``zmq.ZMQError``.
         """
         return self.inbox.recv_multipart()
 
     def events(self) -> Iterator[PyreEvent]:
-        """Yield each event when it arrives. The iterator never ends, so leave your loop at the STOP event."""
-        while True:
+        """Yield each event when it arrives. The iterator ends after the STOP event."""
+        while not self.inbox.has_ended:
             yield PyreEvent(self)
 
     def recent_events(self) -> Iterator[PyreEvent]:

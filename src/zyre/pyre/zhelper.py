@@ -13,14 +13,15 @@ import zmq
 
 from zyre.pyre.zsocket import ZSocket
 
-__all__ = ["get_ifaddrs", "zcreate_pipe", "zthread_fork"]
+__all__ = ["connect_pair", "get_ifaddrs", "zcreate_pipe", "zthread_fork"]
 
 #: The limits of the pipe to a forked thread. Programs may rely on them, so they are those of pyre.
 _FORK_HIGH_WATER_MARK: Final = 100
 _FORK_TIMEOUT_MS: Final = 5000
 
 
-def _connect(one: zmq.Socket[bytes], other: zmq.Socket[bytes], high_water_mark: int) -> None:
+def connect_pair(one: zmq.Socket[bytes], other: zmq.Socket[bytes], high_water_mark: int) -> None:
+    """Connect two PAIR sockets of one context. Not a function of pyre."""
     for end in (one, other):
         end.hwm, end.linger = high_water_mark, 0
     endpoint = f"inproc://zyre-pipe-{os.urandom(16).hex()}"
@@ -31,7 +32,7 @@ def _connect(one: zmq.Socket[bytes], other: zmq.Socket[bytes], high_water_mark: 
 def zcreate_pipe(ctx: zmq.Context[Any], hwm: int = 1000) -> tuple[ZSocket, ZSocket]:
     """Return two connected PAIR sockets for two threads. ``hwm`` is the high-water mark of each socket."""
     ends = ZSocket(ctx, zmq.PAIR), ZSocket(ctx, zmq.PAIR)
-    _connect(*ends, hwm)
+    connect_pair(*ends, hwm)
     return ends
 
 
@@ -45,7 +46,7 @@ def zthread_fork(ctx: zmq.Context[Any], func: Callable[..., object], *args: Any,
     child: zmq.Socket[bytes] = ctx.socket(zmq.PAIR)
     for end in (parent, child):
         end.sndtimeo = end.rcvtimeo = _FORK_TIMEOUT_MS
-    _connect(parent, child, _FORK_HIGH_WATER_MARK)
+    connect_pair(parent, child, _FORK_HIGH_WATER_MARK)
     threading.Thread(target=func, args=(ctx, child, *args), kwargs=kwargs, daemon=False).start()
     return parent
 

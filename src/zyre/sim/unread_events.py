@@ -195,6 +195,10 @@ class SimEventQueue:
             self._check_relief()
         return event
 
+    def note_progress(self) -> None:
+        """Count the program as reading."""
+        self.read += 1
+
     @property
     def was_read(self) -> bool:
         return self.read > 0

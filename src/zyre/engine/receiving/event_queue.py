@@ -483,6 +483,11 @@ class EventQueue:
         """
         return self._batches_read, operator.length_hint(self._current[3])
 
+    def note_progress(self) -> None:
+        """Count the program as reading, because it has taken an event from a buffer behind this queue."""
+        with self.mutex:
+            self._batches_read += 1
+
     @property
     def was_read(self) -> bool:
         return self._batches_read > 0
