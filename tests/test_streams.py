@@ -380,3 +380,24 @@ def test_drained_nodes_do_not_matter_to_merge():
             drain(bob)
         alice.whisper(carol, "hello")
         assert text(next(Stream.merge(bob.stream(), carol.stream().of(Whisper)))) == "hello"
+
+
+@pytest.mark.parametrize(
+    "select",
+    [
+        lambda stream: stream.of(Shout).in_group("garage"),
+        lambda stream: stream.in_group("garage").until(5).filter(bool).of(Shout | Whisper),
+        lambda stream: stream.of(Shout).in_group("garage").newest(),
+    ],
+)
+def test_a_stream_of_the_shouts_to_a_group_joins_it(lan, select):
+    screen, sensor = lan.node("screen"), lan.node("sensor")
+    stream = select(screen.stream())
+    sensor.shout("garage", "open")
+    assert next(stream.until(5)).text == "open"
+
+
+def test_a_stream_that_only_watches_the_members_of_a_group_does_not_join_it(lan):
+    screen = lan.node("screen")
+    screen.stream().in_group("garage").of(zyre.Join, zyre.Leave)
+    assert not screen.groups

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import threading
 from collections.abc import AsyncIterator, Callable, Iterable, Iterator
-from typing import Any, Protocol, overload
+from contextlib import suppress
+from typing import Any, NamedTuple, Protocol, get_args, overload
 
 from zyre.core.newest.subscription import NewestSubscription
-from zyre.errors import InvalidConfig, UsageError
-from zyre.events import Event
+from zyre.errors import InvalidConfig, NodeStopped, UsageError
+from zyre.events import Event, Leader, Shout
 from zyre.services.runtime import ServiceNode, runtime_of
 from zyre.streams import newest
 from zyre.streams.pipeline import (
@@ -40,6 +41,16 @@ class EventNode(ServiceNode, Protocol):
 
     def source(self) -> NodeSource: ...
 
+    def join(self, group: str) -> None: ...
+
+
+class _Membership(NamedTuple):
+    """What the steps of a stream say about the group in which the node must be."""
+
+    group: str | None = None
+    is_needed: bool = False
+    """Whether the stream selects events that only members get."""
+
 
 class _Pipeline[T]:
     """The methods of Stream and AsyncStream. Each returns a new stream, without reading any event."""
@@ -50,6 +61,7 @@ class _Pipeline[T]:
         makers: tuple[Callable[[], Step], ...] = (),
         node: EventNode | None = None,
         selected: NewestSubscription | None = None,
+        membership: _Membership | None = None,
     ) -> None:
         self._make_source = make_source
         self._makers = makers
@@ -59,6 +71,7 @@ class _Pipeline[T]:
         self._selected = selected
         """The messages that this stream selects, for ``newest``. None after a step such as ``filter``, because the node
         cannot predict which messages that step lets through."""
+        self._membership = membership or _Membership()
         self._begun: Stepped[T] | None = None
         self._beginning = threading.RLock()
 
@@ -102,7 +115,7 @@ class _Pipeline[T]:
         return cls(lambda time: Merged([stream._make(time) for stream in streams]), node=node)
 
     def _then(self, make: Callable[[], Step], selected: NewestSubscription | None = None) -> Any:
-        return type(self)(self._make_source, (*self._makers, make), self._node, selected)
+        return type(self)(self._make_source, (*self._makers, make), self._node, selected, self._membership)
 
     def _select[S: _Pipeline[Any]](self: S, wanted: Callable[[Any], object], selected: NewestSubscription | None) -> S:
         return self._then(lambda: Each(lambda item: (item,) if wanted(item) else ()), selected)  # type: ignore[no-any-return]
@@ -113,7 +126,16 @@ class _Pipeline[T]:
             lambda time: Limited(self._make(time), seconds, renewed=renewed, error=error),
             node=self._node,
             selected=self._selected,
+            membership=self._membership,
         )
+
+    def _with_membership[S: _Pipeline[Any]](self: S, membership: _Membership) -> S:
+        """Join the stream's group as soon as the steps show that the stream would otherwise miss its events."""
+        if membership != self._membership and membership.is_needed and membership.group and self._node is not None:
+            with suppress(NodeStopped):  # the program reads the events that are left
+                self._node.join(membership.group)
+        self._membership = membership
+        return self
 
     # -- streams with fewer events ---------------------------------------------------------------------------------
 
@@ -125,12 +147,20 @@ class _Pipeline[T]:
         """Implements ``of``. Stream and AsyncStream define that method themselves, to declare the type of its
         result."""
         require_kinds("stream.of", kinds)
-        return self._select(lambda event: isinstance(event, kinds), self._selected and newest.of(self._selected, kinds))
+        selected = self._selected and newest.of(self._selected, kinds)
+        classes = (one for kind in kinds for one in get_args(kind) or (kind,))
+        membership = self._membership._replace(is_needed=any(issubclass(one, (Shout, Leader)) for one in classes))
+        return self._select(lambda event: isinstance(event, kinds), selected)._with_membership(membership)
 
     def in_group[S: _Pipeline[Any]](self: S, group: str) -> S:
-        """Keep only the events of this group, such as Join, Leave, Shout and Leader."""
+        """Keep only the events of this group, such as Join, Leave, Shout and Leader.
+
+        Only members get Shout and Leader. So if the stream also selects one of them with ``of``, the node joins the
+        group.
+        """
         selected = self._selected and newest.in_group(self._selected, group)
-        return self._select(lambda event: getattr(event, "group", None) == group, selected)
+        stream = self._select(lambda event: getattr(event, "group", None) == group, selected)
+        return stream._with_membership(self._membership._replace(group=group))
 
     def about[S: _Pipeline[Any]](self: S, peer: object) -> S:
         """Keep only events about this peer. A name is accepted even if the peer has not entered yet. Raises
