@@ -116,7 +116,9 @@ def test_a_full_disk_is_reported_and_nothing_is_lost(path, monkeypatch):
         notes = node.document("notes", store=path)
         assert notes.store_error == ""
         with files_up_to(path.stat().st_size + 100):
-            notes["text"] += "x" * 200
+            with pytest.raises(zyre.ResourceError, match="large"):
+                notes["text"] += "x" * 200
+            assert len(notes["text"]) == 200
             assert "large" in notes.store_error
         until(lambda: not notes.store_error, "the store has everything")
     with alone(path) as text:

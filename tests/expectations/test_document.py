@@ -1,5 +1,6 @@
 """A transaction of a document behaves like a lock: any end of its block frees it, and a long wait for it is told."""
 
+import asyncio
 import threading
 from contextlib import suppress
 
@@ -141,9 +142,17 @@ def test_right_programs_get_no_warning(notes, meta, caplog):
     assert not caplog.messages
 
 
-def test_edits_after_the_stop_are_told_once(caplog):
+def test_edits_after_the_stop_raise_and_reads_do_not():
     with zyre.Node("alone", interface="lo", port=0) as node:
-        text = node.document("notes")["text"]
-    text += "too"
-    text += " late"
-    assert caplog.messages == ["the node has stopped, so edits of the document 'notes' are neither shared nor stored"]
+        notes = node.document("notes", "early")
+        text, meta = notes["text"], notes.get("meta", type=pycrdt.Map)
+
+    async def edit_in_task():
+        async with notes.transaction():
+            text.clear()
+
+    assert str(text) == "early"
+    for edit in (lambda: text.insert(0, "late"), lambda: meta.update({"a": 1}), lambda: asyncio.run(edit_in_task())):
+        with pytest.raises(zyre.Closed):
+            edit()
+        assert isinstance(str(text), str)

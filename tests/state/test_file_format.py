@@ -66,9 +66,14 @@ def test_a_full_disk_is_reported(path, monkeypatch):
     monkeypatch.setattr(record_file, "_RETRY_DELAY", 0.05)
     with alone(path) as show:
         with files_up_to(10):
-            show["scene"] = 3
+            for write in (lambda: show.update(scene=3), show.counter("visitors").add):
+                with pytest.raises(zyre.ResourceError, match="large"):
+                    write()
             assert "large" in show.store_error
         until(lambda: not show.store_error, "the store has everything")
+        show["light"] = 1
+    with alone(path) as show:
+        assert (show.copy(), show.counters) == ({"scene": 3, "light": 1}, {"visitors": 1})
 
 
 @pytest.mark.slow

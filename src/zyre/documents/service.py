@@ -126,22 +126,20 @@ class _Relay(ServiceMachine):
             self._check_at = now + STUCK_AFTER
 
 
-class _LateEdits:
-    """Warns once if the program edits a document after its node has stopped.
+class _OwnEdits:
+    """Makes an edit of the program raise if it is not shared or not stored.
 
-    pycrdt holds a reference to this object that the garbage collector cannot see. So this object has only a weak
-    reference to ``Documents``; a strong one would keep the node alive.
+    pycrdt holds a reference to this object that the garbage collector cannot see. So this object has only weak
+    references; strong ones would keep the node and the document alive.
     """
 
-    def __init__(self, documents: Documents, name: str) -> None:
-        self._documents, self._name = weakref.ref(documents), name
-        self._has_warned = False
+    def __init__(self, documents: Documents, document: SharedDoc) -> None:
+        self._documents, self._document = weakref.ref(documents), weakref.ref(document)
 
     def on_edit(self, event: TransactionEvent) -> None:
-        documents = self._documents()
-        if documents is not None and documents.is_too_late() and not self._has_warned:
-            self._has_warned = True
-            _log.warning("the node has stopped, so edits of the document %r are neither shared nor stored", self._name)
+        documents, document = self._documents(), self._document()
+        if document is not None and (documents is None or not documents.is_own_thread()):
+            document.note_own_edit(is_too_late=documents is None or documents.has_ended())
 
 
 class Documents:
@@ -178,9 +176,12 @@ class Documents:
         That is safe, because a peer sends a message when it begins to use documents."""
         self._runner.catch_up()  # otherwise the first document could be opened before the present peers are known
 
-    def is_too_late(self) -> bool:
-        """Whether the calling thread is the program's, and the node has stopped."""
-        return self._host.lifecycle.over and threading.get_ident() != self._thread
+    def is_own_thread(self) -> bool:
+        """Whether the calling thread runs the protocol, and so applies the edits of peers."""
+        return threading.get_ident() == self._thread and not self._is_over.is_set()
+
+    def has_ended(self) -> bool:
+        return self._host.lifecycle.over or self._is_over.is_set()
 
     def _warn_of_changed_copies(self, timeout: float) -> None:
         for document in [*self._documents.values()]:
@@ -263,7 +264,7 @@ class Documents:
                     self._jobs.put(replica.take_edits)
 
                 document.follow(on_change)
-                document.follow_always(_LateEdits(self, name).on_edit)
+                document.follow_always(_OwnEdits(self, document).on_edit)
                 answers = partial(self._answers, name)
                 subject, opening = f"the document {name!r}", f"node.document({name!r})"
                 document._initial_sync = InitialSync(self._host, subject, opening, answers)

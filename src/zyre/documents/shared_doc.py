@@ -17,7 +17,7 @@ from typing import Any, Final, cast
 
 import pycrdt
 
-from zyre.errors import ObjectClosed, StoreError, UsageError
+from zyre.errors import NodeStopped, ObjectClosed, StoreError, UsageError
 from zyre.services.copies.watcher import CopyWatcher
 from zyre.services.meeting.initial_sync import SharedData
 from zyre.services.storage.content_file import ContentFile
@@ -46,6 +46,12 @@ def holds_transaction() -> bool:
     """Whether the calling thread has a transaction open. If so, it must not wait for the protocol's thread, which may
     be blocked on that transaction, or may be the calling thread itself."""
     return _transactions.count > 0
+
+
+def _refuse_late_edit(name: str) -> None:
+    error = NodeStopped("document")
+    error.add_note(f"The edit of {name!r} is neither shared nor stored. Edit the document before the node stops.")
+    raise error
 
 
 class _Turn:
@@ -95,7 +101,10 @@ class _Turn:
         try:
             self._transaction.__exit__(kind, error, traceback)
         finally:
+            check = self._document.take_edit_check()
             self._release()
+        if kind is None:
+            check()
 
     # All tasks of an event loop run in one thread. This thread has the lock while one of the tasks has a transaction.
 
@@ -111,12 +120,16 @@ class _Turn:
         self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
     ) -> bool | None:
         try:
-            return await self._transaction.__aexit__(kind, error, traceback)
+            is_handled = await self._transaction.__aexit__(kind, error, traceback)
         except BaseException:
             self._clean_up()
             raise
         finally:
+            check = self._document.take_edit_check()
             self._release()
+        if kind is None:
+            check()
+        return is_handled
 
     def _clean_up(self) -> None:
         """Work around a leak in pycrdt 0.14. If an exception or a cancellation leaves ``async with``, pycrdt keeps its
@@ -152,6 +165,8 @@ class SharedDoc(pycrdt.Doc[Any], SharedData):
         self._name = name
         self._remove = remove
         self._is_closed = False
+        self._edit_check: Callable[[], None] | None = None
+        """Called when the transaction has ended, because pycrdt wraps the exceptions of observers."""
         self._was_shared = False
         """Whether another node has had the document open during this run."""
         self._on_shared: dict[object, Callable[[], None]] = {}
@@ -261,6 +276,18 @@ class SharedDoc(pycrdt.Doc[Any], SharedData):
             raise
         self._file = file
         self._followers.append(subscription)
+
+    def note_own_edit(self, *, is_too_late: bool) -> None:
+        """Note that the transaction that is being committed has an edit of the program."""
+        if is_too_late:
+            self._edit_check = partial(_refuse_late_edit, self._name)
+        elif self._file is not None:
+            self._edit_check = self._file.require_written
+
+    def take_edit_check(self) -> Callable[[], None]:
+        """Return a function that raises NodeStopped or StoreError if the last commit was not shared or stored."""
+        check, self._edit_check = self._edit_check, None
+        return check or (lambda: None)
 
     def require_open(self) -> None:
         """Raise ObjectClosed if the program has closed the document."""

@@ -247,7 +247,7 @@ class Services:
 
         All nodes that open a document of this name see the same content. ``initial`` is the text of a new document. It
         appears once, although each node gives it. With ``store``, this node also keeps the document in a file, and
-        continues with it after a restart; if the disk is full, ``notes.store_error`` has the reason. The document stays
+        continues with it after a restart; if the disk is full, edits raise StoreError. The document stays
         open until the node stops, or until ``notes.close()``. Needs the extra ``documents``. Raises InvalidName,
         InvalidConfig, NodeNotStarted, StoreError.
 

@@ -358,6 +358,8 @@ class Content:
         if lost is not None and not (self._has_lost_update or self.is_for_guests):
             self._has_lost_update = True
             warn_of_lost_update(lost, self._subject)
+        if (file := self._file) is not None:
+            file.require_written()
 
     def write_stored(self, values: dict[Slot, bytes | None], is_urgent: bool) -> None:
         """Write several keys to the store first, if there is one, and then to the replica. With ``is_urgent``, send

@@ -172,6 +172,14 @@ class RecordFile:
         self.failure = _reason(error)
         self._has_lost = True
 
+    def require_written(self) -> None:
+        """Raise StoreError if the file lacks records. Call this after a change that the program has made."""
+        if failure := self.failure:
+            raise StoreError(
+                f"{self._about} cannot be written: {failure}. The change has taken effect in memory, and is stored as "
+                "soon as that is possible, if the node still runs then"
+            )
+
     def _wake(self) -> None:
         """Let the thread sync the records soon."""
         if not self._new_records.is_set():
