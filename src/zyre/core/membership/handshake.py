@@ -151,6 +151,7 @@ class Handshake(Part):
         if verdict.peer == self._own:
             self._collisions.suspect(verdict.endpoint, now)
             return
+        self._membership.large.on_beacon(verdict)
         if self._ways.on_beacon(verdict, now):
             return
         self._membership.on_found(verdict, "beacon", now)

@@ -101,6 +101,12 @@ class LargeCluster:
         """Whether to connect to a peer that was found."""
         return True
 
+    def on_beacon(self, found: FoundPeer) -> None:
+        """Called for a beacon that is not just a repetition of a known one."""
+
+    def on_goodbye_beacon(self, peer: PeerId) -> None:
+        """Called when a node announces its end, whether or not it is a peer."""
+
     def on_stranger(self, now: float) -> None:
         """Called when an unknown node has sent HELLO."""
 
@@ -320,7 +326,13 @@ class Membership(Part):
             # The beacon comes from another address of the peer, which may have several interfaces. If another peer used
             # to have this address, that peer must be gone. This branch skips the members of a large cluster, because
             # their beacons are too rare to show that they have lost their old address.
-            self._remove_at(endpoint)
+            if self._directory.at_endpoint(endpoint) is not None:
+                self._remove_at(endpoint)
+                # The connection to that peer may have reached this one. A ROUTER reads only the newest connection with
+                # our identity, and leaves the older one open, so everything that we send there would vanish. A plain
+                # peer would take a second HELLO for a restart.
+                if record.incarnation:
+                    self.reopen(record, record.endpoint, "")
             pause = self._directory.note_other_address(record, endpoint, now)
             # The peer is removed if its beacons keep coming only from other addresses. After a long gap between
             # beacons, that time may be over already. Extend it, so that the old address is tested first.
@@ -437,6 +449,7 @@ class Membership(Part):
 
     def on_goodbye_beacon(self, peer: PeerId, now: float) -> None:
         """Handle the beacon with which a peer announces its end."""
+        self.large.on_goodbye_beacon(peer)
         actions = TRANSITIONS[self._directory.state_of(peer), Input.LAST_BEACON]
         if Action.LINGER in actions and (record := self._directory.by_id[peer]) not in self._leaving:
             self._leaving[record] = None

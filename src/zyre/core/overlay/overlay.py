@@ -385,6 +385,12 @@ class Overlay(Part, LargeCluster):
         self._hellos_sent += 1
         return self._throttle.admits_stranger(now)
 
+    def on_beacon(self, found: FoundPeer) -> None:
+        self._throttle.on_claimed(found.endpoint, found.peer)
+
+    def on_goodbye_beacon(self, peer: PeerId) -> None:
+        self._throttle.waiting.pop(peer, None)
+
     def on_stranger(self, now: float, *, is_new: bool = False) -> None:
         if not self._is_able or self.density.is_sparse:
             return

@@ -6,6 +6,9 @@ cluster, replies take a millisecond, so the limit has no noticeable effect.
 
 Late replies indicate overload. More connections would make the overload worse, above all encrypted ones, because their
 handshakes would time out and start again. So after a late reply, the node opens fewer connections.
+
+A queued node must be forgotten when it ends, because the next node on its computer takes the same port. A connection
+that was meant for the old node would reach the new one, and displace this node's real connection there.
 """
 
 from __future__ import annotations
@@ -19,6 +22,7 @@ from zyre.core.part import Component, Shared
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.states import READY
 from zyre.core.timers import NEVER
+from zyre.endpoint import Endpoint
 from zyre.identity import PeerId
 
 __all__ = ["HandshakeThrottle", "Turn"]
@@ -54,6 +58,8 @@ class HandshakeThrottle(Component):
         self._unanswered: dict[PeerId, float] = {}
         self.waiting: dict[PeerId, FoundPeer] = {}
         """Nodes that have sent a beacon, and to which this node has not sent HELLO yet."""
+        self._waiting_at: dict[str, PeerId] = {}
+        """The node that was last queued with each endpoint."""
         self._scheduled: dict[Turn, None] = {}
 
     def admits(self, found: FoundPeer, now: float) -> bool:
@@ -62,9 +68,18 @@ class HandshakeThrottle(Component):
             self._unanswered[found.peer] = now
             self.waiting.pop(found.peer, None)
             return True
+        if not self.waiting:
+            self._waiting_at.clear()
         self.waiting[found.peer] = found
+        self._waiting_at[found.endpoint.text] = found.peer
         self._schedule(Turn.OVERDUE, now + self._reply_timeout)
         return False
+
+    def on_claimed(self, endpoint: Endpoint, peer: PeerId) -> None:
+        """Called when ``peer`` names an endpoint as its own. Another node that is queued with it has ended."""
+        former = self._waiting_at.get(endpoint.text, peer)
+        if former != peer and (found := self.waiting.get(former)) is not None and found.endpoint.text == endpoint.text:
+            del self.waiting[former]
 
     def _has_capacity(self, now: float) -> bool:
         unanswered = self._unanswered
@@ -118,6 +133,7 @@ class HandshakeThrottle(Component):
                 self._late_at = now
         self._unanswered.pop(record.peer, None)
         self.waiting.pop(record.peer, None)
+        self.on_claimed(record.endpoint, record.peer)
         if self.waiting:
             self._schedule(Turn.ANSWERED, now + _DELAY_AFTER_REPLY)
 
