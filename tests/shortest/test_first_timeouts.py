@@ -1,10 +1,13 @@
 """The timeout of a new node's first call includes the wait for discovery, also if some peer is paused."""
 
+import asyncio
 from contextlib import suppress
 
 import pytest
 
 import zyre
+from tests.support.patience import PATIENCE
+from zyre.services.meeting.search import FirstPeers
 
 
 @pytest.fixture
@@ -83,3 +86,30 @@ def test_a_shout_after_a_hurried_call_still_waits_for_the_paused_member(lan):
     client = lan.node("client")
     assert client.remote("abs", timeout=1)(-2) == 2
     assert client.shout("crew", "x") == 1
+
+
+async def answers_of(node):
+    return [reply async for reply in node.ask("crew", "echo", b"x", timeout=2)]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "call",
+    [
+        lambda node: node.remote("abs", timeout=2)(-2),
+        lambda node: node.request("server", "echo", b"x", timeout=2),
+        answers_of,
+    ],
+    ids=["remote", "request", "ask"],
+)
+def test_tasks_are_answered_although_discovery_never_ends(call, port, monkeypatch):
+    monkeypatch.setattr(FirstPeers, "_expects_more", lambda self, group, name: True)
+
+    async def main():
+        async with zyre.AsyncNode("client", interface="lo", port=port) as client, asyncio.timeout(PATIENCE):
+            return await asyncio.gather(call(client), call(client))
+
+    with zyre.Node("server", interface="lo", port=port, groups=["crew"]) as server:
+        server.function(abs)
+        server.service("echo")(lambda request: request.content)
+        assert all(asyncio.run(main()))

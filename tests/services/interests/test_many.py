@@ -32,7 +32,7 @@ def test_each_of_many_subscriptions_gets_its_topic_and_no_other(lan, form, count
     lan.run_for(3)
     for end in ends[::2]:
         end()
-    lan.run_for(0.1)
+    lan.run_for(3)  # if the changes overflow a connection, the next CHECK repairs them
     for sender in (early, late):
         drain(display)
         for number in range(count + 10):
@@ -96,7 +96,7 @@ def test_the_index_agrees_with_a_plain_search():
 @pytest.mark.parametrize("form", FORMS[:3])
 def test_a_search_tests_only_a_few_patterns(form, monkeypatch):
     index, tested = PatternIndex(form.format(number) for number in range(10_000)), []
-    monkeypatch.setattr(pattern_index, "_matches", lambda name, pattern, literals: tested.append(pattern))
+    monkeypatch.setattr(pattern_index, "_matches", lambda name, pattern: tested.append(pattern))
     index.matching(topic_of(form, 7777))
     assert 0 < len(tested) < 10
 

@@ -45,8 +45,8 @@ MAX_HEADER_BYTES: Final = 2 << 20
 #: The same limits for a guest, whose headers must fit into its gateway's announcement.
 MAX_GUEST_PATTERNS: Final = 64
 MAX_GUEST_PATTERN_BYTES: Final = 2048
-#: A sender tests a new group against at most this many patterns of a follower, which bounds its processor time. If more
-#: patterns could match, it sends the shout, and the follower decides.
+#: A sender compiles at most this many patterns of a follower for one group, which bounds its processor time. If more
+#: patterns differ only in their wildcards and could match, the follower gets the shouts, so that it misses none.
 _MAX_TESTS: Final = 1024
 _MAX_WILDCARDS: Final = 16
 _MAX_RANGE: Final = 256

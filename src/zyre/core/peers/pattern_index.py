@@ -65,28 +65,26 @@ class PatternIndex:
     def matching(self, group: str) -> list[str]:
         """The patterns that match a group."""
         name = normalize("NFC", group)
-        return [pattern for pattern, literals in self._candidates(name) if _matches(name, pattern, literals)]
+        return [pattern for pattern in self._candidates(name) if _matches(name, pattern)]
 
     def selects(self, group: str, max_tests: int | None = None) -> bool:
         """Whether a pattern matches a group. If the answer needs tests of more than ``max_tests`` patterns, the result
         is True."""
         name = normalize("NFC", group)
-        return any(
-            tests == max_tests or _matches(name, pattern, literals)
-            for tests, (pattern, literals) in enumerate(self._candidates(name))
-        )
+        return any(tests == max_tests or _matches(name, one) for tests, one in enumerate(self._candidates(name)))
 
-    def _candidates(self, name: str) -> Iterator[tuple[str, tuple[str, ...]]]:
+    def _candidates(self, name: str) -> Iterator[str]:
+        """The patterns whose literals are all part of a name."""
         if is_own_group(name):
             return
         parts = (name[start : start + length] for length in self._lengths for start in range(len(name) - length + 1))
         for literal in dict.fromkeys(filter(self._by_literal.__contains__, parts)):
-            yield from self._by_literal[literal].items()
+            for pattern, literals in self._by_literal[literal].items():
+                if all(map(name.__contains__, literals)):
+                    yield pattern
 
 
-def _matches(name: str, pattern: str, literals: tuple[str, ...]) -> bool:
-    if not all(map(name.__contains__, literals)):
-        return False
+def _matches(name: str, pattern: str) -> bool:
     pattern = normalize("NFC", pattern)
     return name == pattern or _compiled(pattern).match(name) is not None
 
