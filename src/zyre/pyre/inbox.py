@@ -28,9 +28,9 @@ class Inbox(ZSocket):
     on_read: Callable[[], None] | None = None
     """Called for each event that the program reads."""
 
-    def recv_multipart(self, flags: int = 0, copy: bool = True, track: bool = False) -> Any:  # type: ignore[override]
+    def recv_multipart(self, flags: int = 0, copy: bool = True, track: bool = False) -> Any:
         """Return the next event. After STOP, raise ``zmq.ZMQError`` instead of waiting forever."""
-        if self.has_ended and not flags & zmq.DONTWAIT and self.rcvtimeo < 0:
+        if self.has_ended and not flags & zmq.DONTWAIT and self.rcvtimeo == -1:
             raise zmq.ZMQError(zmq.ENOTSOCK, "recv() was called after the STOP event, which is the last one")
         frames: list[Any] = super().recv_multipart(flags, copy, track)
         if bytes(frames[0]) == b"STOP":

@@ -238,7 +238,8 @@ class Pyre:
         ENTER adds the headers as JSON, and the peer's address. JOIN and LEAVE add the group, WHISPER the message, and
         SHOUT the group and the message. EXIT and STOP add nothing. After STOP, this raises ``zmq.ZMQError``.
         """
-        return self.inbox.recv_multipart()
+        frames: list[bytes] = self.inbox.recv_multipart()
+        return frames
 
     def events(self) -> Iterator[PyreEvent]:
         """Yield each event when it arrives. The iterator ends after the STOP event."""

@@ -41,8 +41,6 @@ class EventNode(ServiceNode, Protocol):
 
     def source(self) -> NodeSource: ...
 
-    def join(self, group: str) -> None: ...
-
 
 class _Membership(NamedTuple):
     """What the steps of a stream say about the group in which the node must be."""

@@ -64,7 +64,14 @@ class TranslatedHellos(Component):
     def waiting_peers(self) -> list[Peer]:
         """Return the peers for which a HELLO is held back, so that new access rules apply before they enter."""
         return [
-            Peer(one.peer, one.name, one.address, one.held.hello.hello_fields.headers, one.groups, one.found_by)
+            Peer(
+                one.peer,
+                one.name,
+                one.address,
+                one.held.hello.hello_fields.headers,
+                frozenset(one.groups),
+                one.found_by,
+            )
             for one in self._directory
             if one.held is not None and one.state is not READY
         ]

@@ -69,7 +69,7 @@ class Confirmations:
         with self._lock:
             for message, work in list(self.in_hand.items()):
                 is_processed = work.caller is caller or (work.has_ended and not work.has_failed)
-                if is_processed and self.in_hand.pop(message, None):
+                if is_processed and self.in_hand.pop(message, None) is not None:
                     message.is_processed = True
                     due += self._take_processed((message.event.peer, message.event.stream))
         for message in due:
