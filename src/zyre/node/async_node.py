@@ -27,6 +27,7 @@ from zyre.node.async_bulk import AsyncBulk
 from zyre.node.base import BaseNode
 from zyre.node.calling import AsyncCaller
 from zyre.node.functions import AsyncFunctions
+from zyre.node.running import Run
 from zyre.node.topics import AsyncTopics
 from zyre.payload import Codec, Frame
 from zyre.requests.async_services import new_runner
@@ -371,10 +372,10 @@ class AsyncNode(BaseNode, AsyncBulk, AsyncCaller, AsyncTopics, AsyncFunctions):
         for parker in self._parked:
             parker.wake()
 
-    async def _wait(self, timeout: float | None) -> None:
+    async def _wait(self, timeout: float | None, parker: AsyncParker | None = None) -> None:
         """Wait until there is an event, until the node stops, or for ``timeout`` seconds."""
         self._follow_loop()
-        event_queue, parker = self._host.event_queue, new_async_parker()
+        event_queue, parker = self._host.event_queue, parker or new_async_parker()
         self._parked.add(parker)
         woken = True
         try:
@@ -417,10 +418,12 @@ class AsyncNode(BaseNode, AsyncBulk, AsyncCaller, AsyncTopics, AsyncFunctions):
 
         Returns when the node is stopped, or after ``timeout`` seconds. Until then, the call reads the node's events,
         and passes them to the handlers that were registered with ``on``. Handlers that are coroutine functions are
-        awaited in order before the next event is read.
+        awaited in order before the next event is read. If something fails in the background, the call raises that
+        error.
         """
-        deadline = deadline_of(require_started(self._host, "run").now, timeout)
+        deadline, run = deadline_of(require_started(self._host, "run").now, timeout), Run(self._node_runtime)
         while deadline is None or self._host.now() < deadline:
+            run.check()
             self._turns += 1
             if self._turns % TURN == 0:
                 await checkpoint()
@@ -429,11 +432,15 @@ class AsyncNode(BaseNode, AsyncBulk, AsyncCaller, AsyncTopics, AsyncFunctions):
                 if taken is not None:
                     await self._dispatch(*taken)
                 else:
-                    await self._wait(seconds_until(self._host.now, deadline))
+                    parker = new_async_parker()
+                    with run.waking(parker.wake) as may_wait:
+                        if may_wait:
+                            await self._wait(seconds_until(self._host.now, deadline), parker)
             except NodeStopped:
                 if not self._host.lifecycle.over:  # the exception came from a handler that used another, stopped node
                     raise
-                return
+                break
+        run.check()
 
 
 class _Events:

@@ -14,9 +14,11 @@ from zyre.node.base import BaseNode
 from zyre.node.bulk import Bulk
 from zyre.node.calling import Caller
 from zyre.node.functions import Functions
+from zyre.node.running import Run
 from zyre.node.topics import Topics
 from zyre.payload import Codec, Frame
 from zyre.roster import Peer
+from zyre.support.deadline import deadline_of, seconds_until
 from zyre.valid_names import check_group
 from zyre.waiting.receipts import REFUSED, TAKEN, Receipt, Receipts, taken_by
 
@@ -411,20 +413,25 @@ class Node(BaseNode, Bulk, Caller, Topics, Functions):
             node.run()
 
         Returns when the node is stopped, or after ``timeout`` seconds. Until then, the call reads the node's events,
-        and passes them to the handlers that were registered with ``on``.
+        and passes them to the handlers that were registered with ``on``. If something fails in the background, for
+        example because a callback cannot get its messages, the call raises that error.
         """
-        require_started(self._host, "run")
-        if timeout is not None:
-            for _ in self.stream().until(timeout):
-                pass
-            return
-        dispatch, event_queue = self._handlers.dispatch, self._host.event_queue
-        for _ in self.stream():
+        host = require_started(self._host, "run")
+        deadline, run = deadline_of(host.now, timeout), Run(self._node_runtime)
+        dispatch = self._handlers.dispatch
+        while deadline is None or host.now() < deadline:
+            run.check()
             try:
-                # Dispatch the rest of the batch directly, which is faster than going through the stream.
-                for event in event_queue.at_hand():
+                if (event := self._next("run")) is None:
+                    run.wait(seconds_until(host.now, deadline))
+                    continue
+                dispatch(event)
+                # Dispatch the rest of the batch directly, which is faster. With a timeout, we must read the clock
+                # after each handler.
+                for event in host.event_queue.at_hand() if deadline is None else ():
                     dispatch(event)
             except NodeStopped:
-                if not self._host.lifecycle.over:  # the exception came from a handler that used another, stopped node
+                if not host.lifecycle.over:  # the exception came from a handler that used another, stopped node
                     raise
-                return
+                break
+        run.check()

@@ -14,7 +14,7 @@ from types import CoroutineType
 from typing import Any, Final
 
 from zyre.core.host import PEER_POLL_INTERVAL, ThreadKilled, Waker
-from zyre.errors import InvalidType, NodeStopped, UsageError, WouldBlock
+from zyre.errors import InvalidType, NodeStopped, ResourceError, UsageError, WouldBlock, ZyreError
 from zyre.services.feed import Feed
 from zyre.services.runtime import Runtime
 from zyre.support.event_loop import checkpoint, running_trio
@@ -28,6 +28,10 @@ __all__ = ["Callback"]
 
 
 _NEEDS_LOOP: Final = "{} is a coroutine function, which needs a zyre.AsyncNode; with a zyre.Node, leave out 'async'"
+_NO_THREAD: Final = (
+    "the callback {} does not get {}, because the process cannot start another thread. Raise its limits for threads "
+    "and address space, or use fewer callbacks: one subscription with a pattern can serve many topics"
+)
 
 _log = logging.getLogger("zyre")
 
@@ -101,7 +105,9 @@ class Callback[T]:
         self._is_busy = True
         tasks = self._runtime.tasks
         if tasks is None:
-            self._is_busy = self._host.spawn(self._run_in_thread)
+            if not self._host.spawn(self._run_in_thread):
+                self._is_busy = False
+                self._runtime.report_failure(ResourceError(_NO_THREAD.format(self.definition, self._what)))
         elif not tasks.start(self._run_in_task, f"zyre-callback {self.definition}"):
             self._is_busy = self._is_armed = False
             if not self._host.lifecycle.over:
@@ -116,13 +122,15 @@ class Callback[T]:
                     item = self._feed.get_nowait()
                 except WouldBlock:
                     parker = self._host.new_parker()
+                except ZyreError as error:
+                    if self._survives(error):
+                        continue
+                    break
                 else:
                     self._call(item)
                     continue
                 if self._register_waker(parker.wake):
                     parker.park(None)
-        except NodeStopped:
-            pass
         finally:
             self._is_busy = False
 
@@ -138,16 +146,26 @@ class Callback[T]:
                     item = self._feed.get_nowait()
                 except WouldBlock:
                     parker = new_async_parker()
+                except ZyreError as error:
+                    if self._survives(error):
+                        continue
+                    break
                 else:
                     await self._call_in_task(item)
                     continue
                 if self._register_waker(parker.wake):
                     await parker.park(None)
-        except NodeStopped:
-            pass
         finally:
             self._is_busy = self._is_armed = False
             self._called_at = None
+
+    def _survives(self, error: ZyreError) -> bool:
+        """Handle an error that the feed has raised in place of an item. Returns whether more items may follow."""
+        if isinstance(error, NodeStopped):
+            return False
+        self._runtime.report_failure(error)
+        # A feed that was closed with an error raises it at each read.
+        return not self._feed.is_closed or len(self._feed) > 0
 
     def _register_waker(self, wake: Waker) -> bool:
         """Ask the feed to call ``wake`` when the next item arrives. Returns False if an item may be there already, in

@@ -13,6 +13,7 @@ from zyre.core.host import Host, Lifecycle
 from zyre.errors import NodeStopped
 from zyre.process.users import DelayedUndo
 from zyre.roster import Roster
+from zyre.services.failures import Failures
 
 if TYPE_CHECKING:
     from zyre.services.meeting.first_messages import FirstMessages
@@ -38,6 +39,7 @@ class LastMessages:
     def __init__(self, host: Host) -> None:
         self._host = host
         self._functions: list[Callable[[float], object]] = []
+        self.failures = Failures()
         self.hand_over: Callable[[float], object] = lambda timeout: None
         """Waits until another member has the program's writes to shared data; see ``Handover``."""
         self.after_stop: list[Callable[[float], object]] = []
@@ -169,7 +171,7 @@ class LastMessages:
         given a timeout. Otherwise the wait for another member to acknowledge the program's writes does not count
         towards ``timeout``.
         """
-        left = 0.0
+        left, is_orderly = 0.0, timeout != drain and (self.reason or sys.exception()) is None
         # zyre's signal wrappers are normally removed when the last node stops. Keep them until the ``after_stop`` hooks
         # have run, because signal handlers must not run while these hooks hold locks.
         with DelayedUndo():
@@ -180,6 +182,10 @@ class LastMessages:
                 self._host.stop(left, drain)
             for function in self.after_stop:
                 function(max(0.0, deadline - self._host.unadjusted_time()))
+        if (failure := self.failures.take()) is not None:
+            if is_orderly:
+                raise failure
+            _log.warning("%s", failure)
 
     def send(self, timeout: float, *, is_strict: bool = False) -> float:
         """Call all hooks, and return how many of the ``timeout`` seconds are left. If a hook fails, for example because

@@ -77,6 +77,11 @@ class Runtime:
                     self.made_calls = calls
         return calls
 
+    def report_failure(self, error: Exception) -> None:
+        """Pass an error that occurred in the background to the program: ``run`` raises it, or else the node's orderly
+        end. While one error waits, further ones are ignored. Any thread may call this, even with the node's lock."""
+        self.last_messages.failures.report(error)
+
     def real_host(self, what: str) -> NodeHost:
         """Return the node's host, for a feature that needs real sockets. If the node is simulated, raise UsageError,
         because the feature ``what`` would open a port that simulated peers cannot reach."""
