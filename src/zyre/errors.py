@@ -43,6 +43,7 @@
     │   ├── NodeStopped                            the node is stopped; no more events will come
     │   │   └── ObjectClosed                       this shared state, event log or document is closed
     │   └── GossipClosed                           the gossip service is closed
+    ├── Unfinished                  the node has ended without finishing work that it had accepted
     └── InternalError               a bug in this package: please report it
 
 A peer cannot raise an exception in the application, except in a call that decodes its payload: protocol violations are
@@ -97,6 +98,7 @@ __all__ = [
     "StoreError",
     "PayloadError",
     "DecodeError",
+    "Unfinished",
     "InternalError",
 ]
 
@@ -684,6 +686,21 @@ class DecodeError(PeerError, ValueError):
     def __init__(self, why: str) -> None:
         super().__init__(why)
         self.why = why
+
+
+class Unfinished(ZyreError):
+    """The node ``node`` has stopped, but could not finish all work that it had accepted. ``work`` describes each part
+    that was given up.
+    """
+
+    def __init__(self, node: str, work: tuple[str, ...]) -> None:
+        super().__init__(node, work)
+        self.node = node
+        self.work = work
+
+    def __str__(self) -> str:
+        more = f"; and {len(self.work) - 5} more" if len(self.work) > 5 else ""
+        return f"{self.node!r} has ended without finishing {'; '.join(self.work[:5])}{more}"
 
 
 class InternalError(ZyreError):

@@ -2,7 +2,7 @@
 
 import pytest
 
-from zyre.core.host import Closed, Lifecycle, identify, require_started, stop_times, why_ended, why_not
+from zyre.core.host import Closed, Lifecycle, identify, require_started, why_ended, why_not
 from zyre.errors import ForkedNodeError, InternalError, InvalidPeer, NodeNotStarted, NodeStopped
 from zyre.sim import World
 
@@ -27,10 +27,6 @@ def test_a_call_is_told_why_the_node_does_not_run(life, error):
 )
 def test_a_reader_is_told_why_the_events_have_ended(defect, error):
     assert type(why_ended(Closed(defect), "recv")) is error
-
-
-def test_only_a_given_timeout_lets_queued_messages_delay_the_end():
-    assert (stop_times(None), stop_times(5.0)) == ((2.0, 0.0), (5.0, 5.0))
 
 
 def test_a_name_stands_for_a_peer_and_never_for_the_node_itself():

@@ -10,7 +10,6 @@ import socket
 import threading
 import time
 from contextlib import suppress
-from unittest.mock import Mock
 
 import pytest
 import zmq
@@ -22,12 +21,9 @@ from tests.support.nodes import DeafPeer, drain, expect, in_threads, is_waited_f
 from tests.support.patience import PATIENCE, tolerance
 from tests.support.seeds import seeds
 from zyre import Enter, Exit, Gap, Join, Leave, Limits, NodeConfig, Shout, Timing, Whisper
-from zyre.core.host import Lifecycle
 from zyre.core.node import NodeMachine
-from zyre.core.timers import NEVER
 from zyre.endpoint import Endpoint
 from zyre.engine import factory, node_host
-from zyre.engine.background_thread import EngineAlarm
 from zyre.services.runtime import runtime_of
 from zyre.wire.bundle import MAX_BUNDLE_MESSAGES
 from zyre.wire.discovery.beacon import Beacon, encode_beacon
@@ -547,9 +543,7 @@ class TestStopping:
             assert arrived == list(range(20))
 
     @pytest.mark.parametrize("mode", ["best_effort", "reliable"])
-    def test_messages_arrive_although_the_program_drops_its_node(self, port, mode, monkeypatch):
-        monkeypatch.setattr("zyre.core.host._STOP_TIMEOUT", PATIENCE)
-
+    def test_messages_arrive_although_the_program_drops_its_node(self, port, mode):
         def visit():
             visitor = zyre.Node("visitor", port=port, interface="lo")
             visitor.start()
@@ -566,7 +560,7 @@ class TestStopping:
         with meeting("alice", "bob") as (alice, bob):
             alice.whisper(bob, bytes(100_000_000))
             alice.stop(0.0)
-        assert "messages to bob were cut off: stop(timeout=60) gives them more time" in caplog.text
+        assert "without finishing the whispers to bob" in caplog.text
 
     @pytest.mark.slow
     def test_a_node_that_was_never_started_leaves_nothing(self):
@@ -657,17 +651,6 @@ def test_messages_pass_in_bulk_unless_each_one_is_logged(level, caplog):
     caplog.set_level(level, "zyre")
     with meeting("alice") as alice:
         assert alice._host._driver._is_observed == (level == logging.DEBUG)
-
-
-@pytest.mark.parametrize(
-    ("until_time", "is_exiting", "does_stop"), [(101.0, False, False), (100.0, False, True), (100.0, True, False)]
-)
-def test_a_dropped_node_looks_for_unsent_messages_until_its_deadline(virtual, until_time, is_exiting, does_stop):
-    virtual(node_host)
-    host = Mock(lifecycle=Lifecycle.RUNNING, _dropped_until=until_time, _dropping=EngineAlarm(print))
-    host._is_exiting = is_exiting
-    node_host.NodeHost._stop_when_sent(host)
-    assert (host.stop.called, host._dropping.deadline) == (does_stop, NEVER if does_stop else 100.01)
 
 
 @pytest.mark.only_on_linux("has no rtnetlink")

@@ -231,7 +231,7 @@ def test_readers_end_with_their_node():
         log.append("one")
         reading = log.read()
         assert next(reading).text == "one"
-        alice.stop()
+        alice.stop(timeout=0)
         assert list(reading) == []
         until(lambda: list(log.read()) != [], "a reader of a stopped node still gets the records")
         for _ in range(2):  # the second call had returned a receipt
@@ -295,7 +295,7 @@ def test_a_reader_in_the_order_of_time_gets_the_last_records(lan, alice):
     program = lan.spawn(lambda node: [record.text for record in log.read(order="time")], alice)
     for number in range(5):
         log.append(f"{number}")
-    alice.stop()
+    alice.stop(timeout=0)
     lan.run_for(1)
     assert program.result == list("01234")
     assert [[record.text for record in log.read(2, order)] for order in ("writer", "time")] == [["3", "4"]] * 2

@@ -50,10 +50,17 @@ EXCEPTIONS = {
 }
 
 
+def cancelled_ticket(node, place):
+    (ticket := node.jobs("G").put("work")).cancel()  # or the dropped node would wait for a worker
+    return ticket
+
+
 def taken_job(node, place):
     jobs = node.jobs("G")
-    place.kept.append(place.peer.jobs("G").put("work"))
-    return jobs.get(PATIENCE)
+    place.kept.append(ticket := place.peer.jobs("G").put("work"))
+    job = jobs.get(PATIENCE)
+    ticket.cancel()  # or the end of the peer would wait for it
+    return job
 
 
 def assigned_map(node, place):
@@ -113,7 +120,7 @@ CASES = {
     "documents.SharedDoc by an assigned map": assigned_map,
     "jobs.Jobs": lambda node, place: node.jobs("G"),
     "jobs.Jobs as an iterator": lambda node, place: iter(node.jobs("G")),
-    "jobs.Ticket": lambda node, place: node.jobs("G").put("work"),
+    "jobs.Ticket": cancelled_ticket,
     "jobs.Job": taken_job,
     "clock.Clock": used_clock,
     "topics.Subscription": lambda node, place: node.subscribe("G"),

@@ -87,6 +87,7 @@ def test_the_sender_is_told_if_the_receiver_ends_before_its_decision(pair, repor
     until(lambda: laptop.files.offers)
     laptop.stop()
     until(lambda: "still paused: laptop cannot be reached" in caplog.text)
+    desk.stop(timeout=0)
 
 
 @pytest.mark.parametrize("loop", LOOPS)

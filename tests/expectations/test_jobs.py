@@ -282,6 +282,8 @@ def test_too_many_hung_calls_end_the_worker(new, release, monkeypatch):
     jobs.put("dead link"), jobs.put("dead link")
     with pytest.raises(zyre.ResourceError, match="2 calls of the function have not returned"):
         jobs.work(fetcher(release, []), limit=0.1)
+    for job in jobs.list():
+        jobs.cancel(job.id)
 
 
 def test_a_function_that_outlives_its_cancellation_is_named_to_all_issuers(new, release, caplog):

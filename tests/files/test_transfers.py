@@ -191,8 +191,9 @@ def test_a_node_that_stops_too_early_says_so(note, caplog):
     with meeting("a", "b") as (a, b):
         b.files.receive(note.with_name("in"))  # asks its program, which does not answer
         transfer = a.files.send("b", note)
+        a.stop(timeout=0.2)
     assert transfer.results == {"b": "gone"}
-    assert "files for b were not sent" in caplog.text
+    assert "without finishing the transfer of files to b" in caplog.text
 
 
 @pytest.mark.slow

@@ -39,7 +39,7 @@ PUBLIC = {
     "InvalidKey", "InvalidPayload", "PayloadError",
     "NodeNotStarted", "NodeStopped", "WouldBlock", "RecvTimeout", "NetworkError", "NoInterface", "AddressInUse",
     "IdentityInUse", "PeerTimeout", "BarrierBroken", "GroupTimeout", "LockTimeout", "DecodeError", "GossipClosed",
-    "InternalError", "ForkedNodeError", "ObjectClosed", "PlainPeer", "StoreError",
+    "Unfinished", "InternalError", "ForkedNodeError", "ObjectClosed", "PlainPeer", "StoreError",
     "CallError", "RequestTimeout", "PeerGone", "NoSuchService", "ServiceBusy", "ServiceError", "NoQuorum",
     "NoSuchFunction", "NotPaired", "InvalidArguments",
     "JobFailed", "JobCancelled", "JobTimeout", "StateError", "MapClosed", "NoMajority",

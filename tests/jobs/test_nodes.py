@@ -72,6 +72,8 @@ def test_higher_priority_first_then_the_oldest(pair):
         issuer.put(text, priority=priority)
     begun = [worker.get(PATIENCE) for _ in range(4)]
     assert [job.text for job in begun] == ["c", "a", "b", "d"]
+    for job in begun:
+        job.done()
 
 
 def test_an_exception_in_the_loop_gives_the_job_back(pair):
@@ -255,7 +257,8 @@ def test_a_node_that_stops_tells_which_jobs_are_lost(caplog, tmp_path):
         done, cancelled, lost = [jobs.put(text) for text in ("hall", "garden", "kitchen")]
         jobs.get(PATIENCE).done()
         cancelled.cancel()
-    assert "its unfinished jobs are lost (1)" in caplog.text
+        issuer.stop(timeout=0.2)
+    assert "without finishing 1 job of 'RENDER'" in caplog.text
     assert done.result(0).name == "issuer"
     with pytest.raises(zyre.NodeStopped):
         lost.result(PATIENCE)
@@ -293,6 +296,7 @@ def test_a_restarted_issuer_without_a_store_gets_no_results_of_its_former_jobs(t
         with new("issuer", identity=tmp_path / "identity") as issuer:
             issuer.jobs("RENDER").put("former")
             job = worker.get(PATIENCE)
+            issuer.stop(timeout=1)
         ticket = new("issuer", identity=tmp_path / "identity").jobs("RENDER").put("new")
         until(lambda: job.cancelled)
         assert not job.done("result of the former job")
@@ -318,13 +322,14 @@ def test_wrong_calls_are_refused(pair):
 
 def test_a_signal_still_ends_a_program_that_works(pair):
     issuer, worker = pair
-    issuer.put("kitchen")
+    ticket = issuer.put("kitchen")
     before = signal.signal(signal.SIGTERM, lambda *_: sys.exit(7))
     try:
         with pytest.raises(SystemExit, match="7"):
             worker.work(lambda job: signal.raise_signal(signal.SIGTERM))
     finally:
         signal.signal(signal.SIGTERM, before)
+    ticket.cancel()
 
 
 @pytest.mark.parametrize(
@@ -420,6 +425,8 @@ def test_a_loop_that_waits_for_its_own_jobs_is_an_error(pair, monkeypatch):
     in_background(_quietly, work)
     with pytest.raises(JobFailed, match=r"use jobs\.work\(function\)"):
         issuer.put("film").result(PATIENCE)
+    for frame in worker.list():
+        worker.cancel(frame.id)
 
 
 @pytest.mark.parametrize("loop", LOOPS)
@@ -437,6 +444,7 @@ def test_a_task_that_waits_for_its_own_jobs_is_an_error(loop, monkeypatch):
                 break
             with pytest.raises(JobFailed, match="waits for the job"):
                 await ticket
+            await node.stop(timeout=0)
 
     loop.run(main)
 

@@ -151,6 +151,8 @@ def test_no_result_is_removed_before_the_program_has_it(jobs, monkeypatch):
     for job in reversed(begun):
         job.done(bytes(200_000))
     assert [len(ticket.result(PATIENCE).content[0]) for ticket in tickets] == [200_000] * 5
+    for filler in jobs.list():
+        jobs.cancel(filler.id)
 
 
 def test_a_failed_job_can_be_tried_again(jobs):
@@ -228,6 +230,7 @@ def test_finished_jobs_of_one_group_leave_room_for_those_of_another_one(monkeypa
         other = node.jobs("PRINT")
         tickets = [other.put(bytes(60_000)) for _ in range(8)]
         assert len(tickets) == other.count("waiting") == 8
+        node.stop(timeout=0)
 
 
 def test_a_page_of_a_long_list_is_found_without_reading_all_jobs():

@@ -80,7 +80,7 @@ class TestAsking:
             async def stop():
                 while not running:
                     await loop.pause()
-                alice.stop()
+                alice.stop(timeout=0.5)
                 release.set()
 
             await loop.together(ask, stop)
@@ -203,7 +203,7 @@ class TestServing:
             if how == "gone":
                 alice.stop()
             if how == "stop":
-                await bob.stop()
+                await bob.stop(timeout=0.5)
             while len(ended) < 2 or thread.is_alive():
                 await loop.pause()
             while not bob.statistics().calls.get("cancelled"):
@@ -248,6 +248,7 @@ class TestServing:
                 threading.Thread(target=ask).start()
                 while not ended:
                     await loop.pause()
+                await bob.stop(timeout=0.5)
 
         loop.run(main)
         until(lambda: ended == ["begun", "gone"])

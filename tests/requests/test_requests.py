@@ -28,10 +28,9 @@ def refused(error, call):
 
 
 def notice_stop(monkeypatch):
-    """An event that is set as soon as a node that stops waits for its services. It waits as long as necessary."""
-    stopping, finish = threading.Event(), Calls.finish
-    monkeypatch.setattr("zyre.services.last_messages._MAX_DELAY_PER_SERVICE", PATIENCE)
-    monkeypatch.setattr(Calls, "finish", lambda self, timeout: stopping.set() or finish(self, timeout))
+    """An event that is set as soon as a node that stops waits for its services."""
+    stopping, finish = threading.Event(), Calls.refuse_all
+    monkeypatch.setattr(Calls, "refuse_all", lambda self, timeout: stopping.set() or finish(self, timeout))
     return stopping
 
 
@@ -220,7 +219,7 @@ class TestTime:
         task = lan.spawn(refused, zyre.PeerGone, lambda: alice.request(bob, "slow", timeout=1000))
         lan.run_for(1)
         began = lan.now
-        {"kill": lan.kill, "stop": lambda node: node.stop(), "partition": lambda node: lan.partition([alice], [bob])}[
+        {"kill": lan.kill, "stop": lambda node: node.stop(1), "partition": lambda node: lan.partition([alice], [bob])}[
             how
         ](bob)
         lan.run_until(lambda: task.finished)
@@ -338,7 +337,7 @@ class TestGroups:
 
     def test_one_that_dies_is_not_waited_for(self, lan):
         alice, crew = self.crew(lan, 3)
-        lan.spawn(lambda: (lan.sleep(0.5), crew[2].stop()))
+        lan.spawn(lambda: (lan.sleep(0.5), crew[2].stop(0.5)))
         began = lan.now
         answers = alice.ask("CREW", "load", timeout=100)
         assert len(answers.all()) == 2

@@ -40,6 +40,7 @@ def test_errors_name_the_refusal(room: tuple[zyre.Node, int], tmp_path: Path) ->
     for error in (no_peer, broken):
         (note,) = error.value.__notes__
         assert "It uses another secret than this node" in note
+    base.stop(timeout=0)  # the job has no worker
 
 
 @pytest.mark.full

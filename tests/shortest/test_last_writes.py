@@ -28,37 +28,37 @@ def test_a_member_that_is_held_up_for_three_seconds_gets_the_write(lan, kind, is
     assert (kind.read(kept), caplog.messages) == (23, [])
 
 
-def test_one_warning_names_the_writes_that_no_member_has_taken(lan, caplog):
+def test_one_error_names_the_writes_that_no_member_has_taken(lan):
     writer = lan.node("writer")
     with writer.state("CLOSED") as state:
         state["a"] = 1
     writer.eventlog("OPEN").append("record")
     writer.state("READ").setdefault("a", 1)
-    writer.stop()
-    (warning,) = caplog.messages
-    assert [word in warning for word in ("CLOSED", "OPEN", "store=", "READ")] == [True, True, True, False]
+    with pytest.raises(zyre.Unfinished) as raised:
+        writer.stop()
+    assert [word in str(raised.value) for word in ("CLOSED", "OPEN", "store=", "READ")] == [True, True, True, False]
 
 
-def test_a_write_into_a_broken_link_is_reported(lan, caplog):
+def test_a_write_into_a_broken_link_is_reported(lan):
     keeper, writer = lan.node("keeper"), lan.node("writer")
     _, state = keeper.state("G"), writer.state("G")
     lan.run_for(10)
     lan.partition(keeper, writer)
     state["a"] = 1
-    writer.stop()
-    assert "the state of 'G'" in caplog.text
+    with pytest.raises(zyre.Unfinished, match="the state of 'G'"):
+        writer.stop()
 
 
 @pytest.mark.parametrize("end", ["partition", "kill"])
-def test_a_member_that_breaks_off_has_taken_nothing(lan, kind, end, caplog):  # noqa: F811
+def test_a_member_that_breaks_off_has_taken_nothing(lan, kind, end):  # noqa: F811
     keeper, writer = lan.node("keeper"), lan.node("writer")
     _, shared = kind.open(keeper), kind.open(writer)
     lan.run_for(10)
     lan.partition(keeper, writer) if end == "partition" else lan.kill(keeper)
     kind.write(shared)
     lan.run_for(60)
-    writer.stop()
-    assert "has taken the last writes of 'writer'" in caplog.text
+    with pytest.raises(zyre.Unfinished, match="no other member has taken them"):
+        writer.stop()
 
 
 def test_two_short_programs_do_not_rely_on_each_other(lan, caplog):
@@ -110,7 +110,7 @@ def test_a_new_writer_searches_again_if_its_only_taker_has_ended(lan, kind):  # 
     assert kind.read(kept) == 23
 
 
-def test_a_member_that_is_given_up_during_the_wait_is_reported(lan, caplog):
+def test_a_member_that_is_given_up_during_the_wait_is_no_loss_if_another_has_the_writes(lan):
     near, far, writer = (lan.node(name) for name in ("near", "far", "writer"))
     states = [node.state("G") for node in (near, far, writer)]
     lan.run_for(10)
@@ -120,7 +120,7 @@ def test_a_member_that_is_given_up_during_the_wait_is_reported(lan, caplog):
     lan.stall(near, 3)
     states[-1]["a"] = 1
     writer.stop()
-    assert "has not confirmed" in caplog.text
+    assert states[0]["a"] == 1
 
 
 def test_writers_learn_that_a_later_member_has_their_writes_from_another(lan, kind, caplog):  # noqa: F811
@@ -147,15 +147,15 @@ def test_a_short_program_ends_at_once_beside_a_member_that_has_run_for_long(lan)
     assert dict(kept) == {"a": 1}
 
 
-def test_closing_one_object_does_not_end_the_wait_for_another(lan, caplog):
+def test_closing_one_object_does_not_end_the_wait_for_another(lan):
     writer = lan.node("writer")
     closed = writer.state("CLOSED")
     closed["a"] = 1
     lan.spawn(closed.close)
     lan.run_for(0.1)
     writer.state("OPEN")["a"] = 1
-    writer.stop()
-    assert "'OPEN'" in caplog.text
+    with pytest.raises(zyre.Unfinished, match="'OPEN'"):
+        writer.stop()
 
 
 def test_a_program_ends_at_once_if_a_member_runs_or_has_left_with_the_writes(lan, kind, caplog):  # noqa: F811
@@ -288,14 +288,22 @@ def test_an_idle_worker_does_not_miss_the_end_of_its_pool(port):
 
 @pytest.mark.parametrize("heals", [True, False])
 @pytest.mark.parametrize("is_stopping", [True, False])
-def test_a_new_connection_does_not_confirm_a_lost_write(lan, kind, is_stopping, heals, caplog):  # noqa: F811
+def test_a_new_connection_does_not_confirm_a_lost_write(lan, kind, is_stopping, heals):  # noqa: F811
     keeper, writer = lan.node("keeper"), lan.node("writer")
     kept, shared = kind.open(keeper), kind.open(writer)
     lan.run_for(10)
     lan.one_way(writer, keeper)
     kind.write(shared)
+    errors = []
+
+    def stop():
+        try:
+            writer.stop()
+        except zyre.Unfinished as error:
+            errors.append(error)
+
     if is_stopping:
-        lan.spawn(writer.stop, on=None)
+        lan.spawn(stop, on=None)
     lan.run_for(0.1)
     lan.reset(keeper, writer)
     record = writer._host.machine.directory.by_id[keeper.uuid]
@@ -303,9 +311,9 @@ def test_a_new_connection_does_not_confirm_a_lost_write(lan, kind, is_stopping, 
     if heals:
         lan.heal()
     if not is_stopping:
-        writer.stop()
+        stop()
     lan.run_for(20)
-    assert (kind.read(kept) == 23, "has taken the last writes of 'writer'" in caplog.text) == (heals, not heals)
+    assert (kind.read(kept) == 23, bool(errors)) == (heals, not heals)
 
 
 @pytest.mark.parametrize("end", ["stop", "close", "go on"])

@@ -2,6 +2,7 @@
 
 import pytest
 
+from zyre import Node
 from zyre.events import Gap, Whisper
 from zyre.sim import World, all_checkers
 from zyre.sim.conditions import Conditions, LongTail
@@ -94,7 +95,7 @@ def test_a_stop_during_the_move_loses_no_message(seed, delay):
     sender = pair.talk_until(pair.moving_ends)[0]
     pair.world.run_for(delay)
     sender.whisper(pair.other[sender].uuid, str(pair.sent[sender]))
-    sender.host.stop(timeout=2.0)  # like a program; ``sender.stop()`` gives queued messages no time
+    Node.on_host(sender.host, sender.host.profile.config).stop()  # ``sender.stop()`` would not wait
     pair.world.run_for(2.0)
     arrived = [event.text for event in pair.other[sender].events if type(event) is Whisper]
     assert arrived == list(map(str, range(pair.sent[sender] + 1)))

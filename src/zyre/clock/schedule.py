@@ -80,10 +80,9 @@ class Schedule:
             due.append(message)
         return due
 
-    @property
-    def has_own(self) -> bool:
-        """Whether messages that this node must send are waiting here. They are lost if the node stops."""
-        return any(message.is_ours for _, _, message in self._heap)
+    def own(self) -> list[Timed]:
+        """The messages that this node must send. They are lost if the node stops."""
+        return [message for _, _, message in self._heap if message.is_ours]
 
     def move(self, seconds: float, timescale: bytes) -> None:
         """Shift the delivery times after the clock has jumped by ``seconds`` to ``timescale``, so that the remaining

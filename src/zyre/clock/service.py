@@ -25,6 +25,7 @@ from zyre.engine.receiving.event_queue import EventQueue
 from zyre.engine.receiving.held_events import HeldEvents
 from zyre.errors import BarrierBroken, InvalidConfig, NodeStopped, RecvTimeout, UsageError
 from zyre.identity import PeerId
+from zyre.services.ending import PEER_TIMEOUT, End, Rest, Steps, Work, counted
 from zyre.services.feed import Feed
 from zyre.services.group_admission import is_admitted
 from zyre.services.group_limit import GroupLimit
@@ -37,7 +38,7 @@ from zyre.services.trust import advice_on_members, open_item, require_flag
 from zyre.support.deadline import deadline_of, seconds_until
 from zyre.valid_names import check_group, check_text
 from zyre.waiting.parkers import NewParker, blocking, run
-from zyre.waiting.waits import SILENCE, checkpoint, explain_wait, new_async_parker, take_in_task, take_in_thread
+from zyre.waiting.waits import SILENCE, checkpoint, explain_wait, new_async_parker, take_in_task
 
 if TYPE_CHECKING:
     from zyre.clock.system_time import SystemTime
@@ -64,6 +65,8 @@ _YEAR: Final = 366 * 86400.0
 #: Seconds between two comparisons with the clock of the operating system.
 _SYSTEM_CLOCK_POLL_INTERVAL: Final = 8.0
 
+#: Seconds for which an ending node waits for a receiver to adopt its timescale, before it hands over its messages.
+_TIMESCALE_TIMEOUT: Final = 0.5
 
 _log = logging.getLogger("zyre")
 
@@ -127,7 +130,7 @@ class Clock:
         self._places: list[_Place[Any]] = []
         """The threads and tasks that wait for the clock."""
         self._runner = Runner(host, self._machine, self._after)
-        runtime_of(node).last_messages.add(self._send_rest)
+        runtime_of(node).last_messages.add_work(Work.SCHEDULED_MESSAGES, self._rest)
         with self._runner.use() as machine:
             machine.open()
 
@@ -150,14 +153,24 @@ class Clock:
             peer = roster.get(peer.via)
         return peer is not None and is_unpaired(self._host, peer)
 
-    def _send_rest(self, timeout: float) -> None:
-        """Before the node stops, wait up to ``timeout`` seconds until its scheduled outgoing messages have been sent.
-        Then hand the remaining ones to the receivers that can hold them until they are due."""
-        schedule = self._machine.schedule
-        with suppress(RecvTimeout), self._place(lambda: not schedule.has_own or None) as place:
-            take_in_thread(place.get_nowait, place, self._host, timeout)
-        with self._runner.use() as machine:
-            machine.hand_over(is_ending=True)
+    def _rest(self, end: End) -> Steps:
+        """Wait until this node's scheduled messages are sent, or are with receivers that can hold them."""
+        began, last_moment = self._host.now(), None
+        while True:
+            with self._runner.use() as machine:
+                if not end.is_orderly or self._host.now() > began + _TIMESCALE_TIMEOUT:
+                    machine.hand_over(is_ending=True)
+                own = machine.schedule.own()
+            roster = self._host.roster
+            # A member that is gone needs no shouts.
+            own = [message for message in own if not message.group or roster.get(message.peer)]
+            if not own:
+                return
+            last_moment = last_moment or max(message.moment for message in own)
+            is_coming = self.now() < last_moment and any(roster.get(message.peer) for message in own)
+            names = ", ".join(sorted({message.name for message in own}))
+            what = f"{counted(len(own), 'message')} with at= for {names}"
+            yield Rest(what, self.now() if is_coming else None, PEER_TIMEOUT)
 
     def _after(self, now: float) -> None:
         """Called after each change of the state machine, in the thread that has changed it."""
@@ -310,7 +323,7 @@ class Clock:
         peers for which it was accepted.
 
         A peer that has not used ``node.clock``, or a plain 36/ZRE node, cannot hold a message until it is due. For such
-        a peer, this node holds the message and sends it at ``moment``. ``stop`` waits half a second for these messages.
+        a peer, this node holds the message and sends it at ``moment``. An orderly end waits for that.
         """
         self.check("at", moment)
         roster = self._host.roster

@@ -14,7 +14,6 @@ from typing import TYPE_CHECKING, Any, Protocol, TypeGuard
 
 from zyre.errors import ForkedNodeError, InternalError, InvalidPeer, NodeNotStarted, NodeStopped, ZyreError
 from zyre.identity import PeerId
-from zyre.support.deadline import require_seconds
 from zyre.support.haste import is_in_haste
 
 if TYPE_CHECKING:  # ``import zyre`` loads this module, but should not load the protocol itself
@@ -34,6 +33,7 @@ if TYPE_CHECKING:  # ``import zyre`` loads this module, but should not load the 
 __all__ = [
     "PEER_POLL_INTERVAL",
     "DISCOVERY_PERIOD",
+    "STOP_TIMEOUT",
     "Closed",
     "Empty",
     "EventReader",
@@ -52,7 +52,6 @@ __all__ = [
     "is_name",
     "wait_for_discovery",
     "require_started",
-    "stop_times",
     "why_ended",
     "why_not",
 ]
@@ -60,8 +59,8 @@ __all__ = [
 
 Waker = Callable[[], object]
 
-#: Default timeout of ``stop`` in seconds.
-_STOP_TIMEOUT = 2.0
+#: Seconds that a node gets for its goodbye and for closing its sockets and files, unless ``stop`` has a timeout.
+STOP_TIMEOUT = 2.0
 #: If a node has found no peer this many seconds after its start, it assumes that it is alone. It has sent four beacons
 #: by then.
 DISCOVERY_PERIOD = 0.8
@@ -141,16 +140,6 @@ def why_ended(closed: Closed, method: str, has_stop_call: bool = False) -> ZyreE
     if isinstance(closed.defect, SystemExit):  # the program is exiting: end the waiting thread silently
         return closed.defect
     return InternalError(f"a defect of zyre broke this node, please report it: {closed.defect!r}")
-
-
-def stop_times(timeout: float | None) -> tuple[float, float]:
-    """Convert the ``timeout`` that a program has passed to ``stop`` into the arguments ``timeout`` and ``drain`` of
-    ``Host.stop``. By default, ``drain`` is 0: queued messages must not delay the end of the program, because their
-    receiver may have crashed."""
-    if timeout is None:
-        return _STOP_TIMEOUT, 0.0
-    require_seconds(timeout)
-    return timeout, timeout
 
 
 # -- interfaces for receiving events -----------------------------------------------------------------------------------
@@ -326,6 +315,9 @@ class Sender(Protocol):
     def keep(self, peer: PeerId, group: str, content: tuple[bytes, ...], ttl: float, sink: Sink) -> Outcome:
         """Send a durable message to one peer. It is stored on disk for up to ``ttl`` seconds. Does not wait."""
 
+    def has_unsent(self) -> bool:
+        """Flush the batches, and return whether a message is still queued, or unconfirmed by a connected peer."""
+
     def start_dropping(self, peer: PeerId) -> None:
         """Drop messages to a peer from now on, because its queue has been full for too long."""
 
@@ -402,17 +394,14 @@ class Host(ABC):
     doubted_at: dict[PeerId, float]
     """For each present peer: the ``unadjusted_time`` at which services were last notified that messages from or to that
     peer may have been lost."""
-    fallen_silent: list[tuple[PeerId, float]]
-    """The last few peers that services have given up on although they may still be running, each with the
-    ``unadjusted_time`` at which that happened."""
-    before_exit: Callable[[float], object]
-    """Called if the program exits without stopping the node. The argument is the number of seconds that the call may
-    take."""
+    before_exit: Callable[[], bool]
+    """Finishes the node's work if the program exits or drops the node without stopping it. Returns False if the program
+    has failed, because some work was lost."""
     expects_peers: Callable[[str], bool]
     """Returns whether a node that has just started may still discover a running peer with the given name; see
     ``FirstPeers``."""
-    stop_with_services: Callable[[float, float], object]
-    """Stops the node and its services, like ``Node.stop``. It takes the same arguments as ``Host.stop``."""
+    stop_with_services: Callable[[], object]
+    """Stops the node and its services, like ``Node.stop``."""
 
     # -- start and stop of the node ------------------------------------------------------------------------------
 
@@ -455,8 +444,8 @@ class Host(ABC):
 
     @abstractmethod
     def stop(self, timeout: float, drain: float = 0.0) -> None:
-        """Stop the node within ``timeout`` seconds. Afterwards queued messages are still sent in the background, for up
-        to ``drain`` seconds."""
+        """Stop the node within ``timeout`` seconds. The caller has waited for the messages in the node's own queues.
+        Those in the sockets are still sent in the background, for up to ``drain`` seconds."""
 
     @abstractmethod
     def stop_soon(self) -> None:

@@ -171,6 +171,8 @@ class Documents:
         runtime_of(node).last_messages.add(self._send_last_edits)
         runtime_of(node).last_messages.add(self._warn_of_changed_copies)
         runtime_of(node).last_messages.after_stop.append(self._complete_files)
+        self.for_guests: set[str] = set()
+        """The documents that pages have opened. Their edits are useful even if no other node has them."""
         self._handover = handover_of(node)
         self._handover.sources.append(self._all_writes)
         self._mute: frozenset[PeerId] = frozenset()
@@ -200,7 +202,7 @@ class Documents:
         exchange, file = self._machine.groups.get(name), self._files.get(name)
         if exchange is None or not exchange.has_written or self._is_over.is_set():
             return []
-        is_kept = file is not None and not file.failure
+        is_kept = (file is not None and not file.failure) or name in self.for_guests
         return [Writes(f"the document {name!r}", partial(self._answers_after_sending, name), is_kept)]
 
     def _all_writes(self) -> list[Writes]:

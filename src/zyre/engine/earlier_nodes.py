@@ -14,7 +14,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, Protocol, cast
 
-from zyre.core.host import Host, stop_times
+from zyre.core.host import Host
 from zyre.engine.background_thread import shared_engine
 from zyre.engine.exit_and_fork import running_hosts
 from zyre.errors import InvalidPeer
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     class _RealNode(Protocol):
         machine: NodeMachine
         is_dropped: bool
-        stop_with_services: Callable[[float, float], object]
+        stop_with_services: Callable[[], object]
 
         @property
         def identity_path(self) -> str: ...
@@ -52,7 +52,7 @@ def stop_node(uuid: str) -> None:
     found = [host for host in _nodes() if uuid and host.machine.identity.startswith(str(uuid).upper())]
     if len(found) != 1:
         raise InvalidPeer(uuid, f"is the uuid of {len(found) or 'no'} running nodes of this process")
-    found[0].stop_with_services(*stop_times(None))
+    found[0].stop_with_services()
 
 
 def warn_of_namesake(new: _RealNode) -> None:

@@ -21,11 +21,11 @@ from zyre.process.forks import on_fork
 from zyre.process.switch import hooks_are_on
 from zyre.support.disk.file_threads import wait_for_file_threads
 from zyre.support.inherited import close_inherited
-from zyre.support.signals import was_told_to_end
+from zyre.support.signals import count_end_signals
 
 __all__ = ["has_run_several", "register", "running_hosts", "unregister"]
 
-#: Seconds for which each node may delay the end of the program, while it says goodbye to its peers.
+#: Seconds for which each node may delay the end of the program after its work, while it says goodbye to its peers.
 _STOP_TIMEOUT = 2.0
 #: Seconds to wait at exit until libzmq has closed its sockets. Until then, libzmq may still read message buffers, which
 #: the exiting interpreter would free. The sockets' linger time is usually shorter, so only an overloaded computer
@@ -79,7 +79,7 @@ def _end_readers() -> None:
     """
     # Find out whether Ctrl-C has ended the program. Our SIGINT handler normally records that, but it isn't installed if
     # the nodes were started outside the main thread. So also look for a KeyboardInterrupt in ``sys.last_value``.
-    is_interrupted = was_told_to_end() or isinstance(getattr(sys, "last_value", None), KeyboardInterrupt)
+    is_interrupted = count_end_signals() or isinstance(getattr(sys, "last_value", None), KeyboardInterrupt)
     if is_interrupted and hooks_are_on():
         for host in list(_running):
             host.stop_at_exit(_STOP_TIMEOUT)

@@ -16,7 +16,7 @@ import logging
 import threading
 import time
 from collections.abc import Callable, Sequence
-from contextlib import AbstractContextManager
+from contextlib import AbstractContextManager, suppress
 from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING
@@ -25,7 +25,7 @@ from zyre.config import SAME_UUID
 from zyre.core.circuits.effects import AddressRulesSet, PathWorks
 from zyre.core.driver import Driver
 from zyre.core.effects import FewDescriptors, LinkWritable, LocalityChanged, PeerRefused, Report
-from zyre.core.host import AT_ONCE, Host, Interceptor, Lifecycle, Parker, Place, stop_times, why_not
+from zyre.core.host import AT_ONCE, STOP_TIMEOUT, Host, Interceptor, Lifecycle, Parker, Place, why_not
 from zyre.core.newest.slots import Slots
 from zyre.core.node import NodeMachine
 from zyre.core.profile import NodeProfile
@@ -68,6 +68,7 @@ from zyre.engine.transport.replies import read_reply
 from zyre.engine.transport.transport import ZmqTransport
 from zyre.events import Event
 from zyre.identity import PeerId
+from zyre.process.exits import fail_at_exit
 from zyre.process.signals import delay_handlers_for
 from zyre.process.users import remove_user
 from zyre.roster import Peer, Roster
@@ -99,7 +100,7 @@ _FINAL_BEACON_DELAY = 0.02
 #: Seconds between attempts to close the sockets of a stopped node while another thread is still reading them.
 _CLOSE_RETRY_INTERVAL = 0.005
 
-#: Polling interval, in seconds, while a stopping node waits for crash checks or for its last messages to be sent.
+#: Polling interval, in seconds, while a stopping node waits for crash checks.
 _STOP_POLL_INTERVAL = 0.01
 
 #: If a peer may have crashed, the node finds out by opening two test connections to it. ``stop`` waits for the result
@@ -133,11 +134,10 @@ class NodeHost(Host):
     _intake: Intake
     is_dropped = False
     """Whether the program has dropped its last reference to the node. The node then stops in the background."""
-    _has_sent_last = False
+    _has_finished: bool | None = None
+    """The result of ``before_exit``, or None until it has returned."""
     _stopper = 0
     """The identifier of the thread that is stopping the node, or 0."""
-    _dropped_until = 0.0
-    """Time until which a node that the program has dropped may send its last messages."""
 
     def __init__(
         self,
@@ -163,11 +163,9 @@ class NodeHost(Host):
         self.seed_addresses = join
         """The addresses at which this node was told to find others (``join=``)."""
         self.doubted_at = {}
-        self.fallen_silent = []
         self._limits = self.config.limits
         self._crash_check_timeout = _CRASH_CHECK_TIMEOUT_FACTOR * self.config.timing.verify
         self._kept_identity = kept_identity
-        self._is_exiting = False
         self._lock = threading.Lock()
         self._before_exit_lock = threading.Lock()
         self._engine = shared_engine()
@@ -291,9 +289,8 @@ class NodeHost(Host):
         """Collect the timers of this node and its parts. ``start`` registers them with the engine."""
         self._closing = EngineAlarm(self._close)
         """Retries closing the sockets if a thread was still reading them."""
-        self._dropping = EngineAlarm(self._stop_when_sent)
         """Stops a node that the program has dropped, as soon as its last messages are sent."""
-        self._alarms = [self._alarm, self._closing, self._dropping, *self._alarms_of_parts()]
+        self._alarms = [self._alarm, self._closing, *self._alarms_of_parts()]
 
     def _alarms_of_parts(self) -> list[EngineAlarm]:
         timed = (self._backpressure, self.event_reader, self._beacon_reception, self.sending, self._redirects)
@@ -593,15 +590,14 @@ class NodeHost(Host):
         self._beacon_reception.open(self._engine, self.transport.beacons)
         self._network_watch.open(self._engine)
 
-    def stop(self, timeout: float, drain: float = 0.0, *, is_exit: bool = False) -> None:
+    def stop(self, timeout: float, drain: float = 0.0) -> None:
         """Say goodbye to all peers, close everything, and wake all waiting threads. Returns within ``timeout`` seconds.
-        Queued messages may still be sent for up to ``drain`` seconds. A second call does nothing.
+        Messages in the sockets may still be sent for up to ``drain`` seconds. A second call does nothing.
         """
         deadline = time.monotonic() + max(0.0, timeout)
         try:
             if self.lifecycle is Lifecycle.RUNNING:
                 self._store_link.finish(timeout)
-                deadline = self.sending.drain(drain, deadline, self._begin_overtime().is_granted if is_exit else None)
                 self._await_crash_checks(min(drain, deadline - time.monotonic()) / 2)
         finally:  # stop the node even if Ctrl-C has interrupted the wait
             self._stop(deadline, drain)
@@ -666,13 +662,16 @@ class NodeHost(Host):
 
         Daemon threads may still be waiting for events. They get SystemExit, which ends them without a traceback.
         """
-        self._is_exiting = True
-        self._send_last(timeout)
+        # A signal ends only the wait. The other nodes must still be stopped, and nobody could catch the exception.
+        with suppress(KeyboardInterrupt, SystemExit):
+            self._finish_work()
+        if not self._has_finished:
+            fail_at_exit()
         self.event_queue.close(SystemExit())
-        self.stop(timeout, is_exit=True)
+        self.stop(timeout)
 
     def new_overtime(self) -> Callable[[Sequence[PeerId] | None, Sequence[PeerId]], bool]:
-        overtime = self._begin_overtime()
+        overtime = Overtime(self._measure_progress, partial(is_far_and_alive, self.machine))
 
         def is_granted(peers: Sequence[PeerId] | None, busy: Sequence[PeerId]) -> bool:
             with self._lock:
@@ -682,22 +681,18 @@ class NodeHost(Host):
 
         return is_granted
 
-    def _begin_overtime(self) -> Overtime:
-        return Overtime(self._measure_progress, partial(is_far_and_alive, self.machine))
-
     def _measure_progress(self) -> Progress:
         return measure_progress(self.machine, self.transport.dealers.endpoints, self._direct)
 
-    def _send_last(self, timeout: float) -> None:
-        """Let the services send their last messages, by calling ``before_exit`` exactly once.
+    def _finish_work(self) -> None:
+        """Finish the work that the node has accepted, by calling ``before_exit`` exactly once.
 
         If the program drops the node at the end of ``main``, two threads get here: the one that stops dropped nodes,
         and the one that runs the exit handlers. The lock makes the second thread wait for the first.
         """
         with self._before_exit_lock:
-            if not self._has_sent_last:
-                self.before_exit(timeout)
-                self._has_sent_last = True
+            if self._has_finished is None:
+                self._has_finished = self.before_exit()
 
     def _close_files(self) -> None:
         """Close the node's journal, flight recorder and message store, and release its identity file for
@@ -753,27 +748,13 @@ class NodeHost(Host):
             self._engine.call_soon(partial(spawn, self._end_dropped))
 
     def _end_dropped(self) -> None:
-        """Let the services of a dropped node send their last messages, then stop the node. The services may block, so
-        this runs in a thread of its own.
-        """
-        seconds = stop_times(None)[0]
+        """Finish the work of a dropped node, and stop it. That may take long, so it runs in a thread of its own."""
         try:
-            self._send_last(seconds)
+            self._finish_work()
+            self._store_link.finish(STOP_TIMEOUT)
         finally:
-            self._dropped_until = clock.now() + seconds
-            self._engine.call_soon(self._stop_when_sent)
-
-    def _stop_when_sent(self) -> None:
-        """Stop a node that the program has dropped or, if it still has messages to send, check again later.
-
-        This runs in the engine's background thread. That thread also sends the queued messages, so it polls with a
-        timer instead of blocking.
-        """
-        in_time = self.lifecycle is Lifecycle.RUNNING and (clock.now() < self._dropped_until or self._is_exiting)
-        if in_time and (not self._store_link.finish(_STOP_POLL_INTERVAL) or self.sending.has_unsent()):
-            self._dropping.set(clock.now() + _STOP_POLL_INTERVAL)
-        else:
-            self.stop(0.0)
+            # This daemon thread would die if the program exited now. The exit handler waits for the engine's thread.
+            self._engine.call_soon(partial(self.stop, 0.0))
 
     @property
     def endpoints(self) -> tuple[list[str], list[str]]:

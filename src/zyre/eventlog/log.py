@@ -92,6 +92,8 @@ class EventLog(SharedData):
         self._max_batch_records = _INITIAL_BATCH_RECORDS
         self._mutex = ShieldedLock()
         self._number = 0
+        self._is_for_guests = False
+        """Whether pages read the log. Its records are then useful even if no other node has them."""
         self._sent = 0
         """Number of the last record that ``_flush`` has sent."""
         self._latest = 0
@@ -128,7 +130,7 @@ class EventLog(SharedData):
         The list is empty if the program has appended nothing. In an agreed log, records on the local disk don't count
         as safe, because only a majority of the voters makes them so.
         """
-        is_kept = isinstance(self._disk, Disk) and not self._disk.failure
+        is_kept = (isinstance(self._disk, Disk) and not self._disk.failure) or self._is_for_guests
         return [Writes(self._subject, self._last_answers, is_kept)] if self._number else []
 
     # -- appending -------------------------------------------------------------------------------------------------

@@ -8,7 +8,6 @@ nothing is sent.
 
 from __future__ import annotations
 
-import logging
 import threading
 import time
 from collections.abc import Iterable, Iterator
@@ -56,10 +55,9 @@ _MAX_DIGESTS_IN_REPLY: Final = 1000
 #: Maximum number of file names in an offer. The receiver shows them to its user.
 _MAX_NAMES_IN_OFFER: Final = 8
 _STOPPED: Final = "this node was stopped"
+_CANCELLED: Final = "cancelled by the sender"
 #: States of a receiver that still needs something from this node.
 _UNFINISHED: Final = ("running", "paused", "waiting")
-
-_log = logging.getLogger("zyre")
 
 
 @dataclass(slots=True)
@@ -172,7 +170,7 @@ class Outgoing(Tracked):
         """End the transfer for all receivers that have not finished, and tell them."""
         cancelled = [receiver for receiver in self._receivers if not _has_ended(receiver)]
         for receiver in cancelled:
-            self._end(receiver, "cancelled", "cancelled by the sender")
+            self._end(receiver, "cancelled", _CANCELLED)
         # wait for the notifications, because the program may exit right after this call
         deadline = time.monotonic() + _CANCEL_TIMEOUT
         threads = [threading.Thread(target=self._report_end, args=(one.peer,), daemon=True) for one in cancelled]
@@ -182,7 +180,7 @@ class Outgoing(Tracked):
             thread.join(max(0.0, deadline - time.monotonic()))
 
     def _report_end(self, peer: PeerId) -> None:
-        message = Message("end", self.transfer, status="cancelled", why="cancelled by the sender")
+        message = Message("end", self.transfer, status="cancelled", why=_CANCELLED)
         try:
             self._own_node.request(peer, message, _CANCEL_TIMEOUT)
         except CallError, NodeStopped:  # the receiver is gone
@@ -193,11 +191,22 @@ class Outgoing(Tracked):
         self._is_stopped = True
         for receiver in self._receivers:
             self._end(receiver, "gone", _STOPPED)
-        if missing := [receiver.name for receiver in self._receivers if receiver.why == _STOPPED]:
-            _log.warning(
-                "files for %s were not sent, because the node was stopped: call transfer.wait() first",
-                ", ".join(missing),
-            )
+
+    def describe_rest(self) -> str:
+        """Name the receivers that lack the files, with the reasons. Empty if there are none. A group may have members
+        that do not want files, so they count only if nobody has the files."""
+        is_taken = bool(self._group) and any(one.status == "done" for one in self._receivers)
+        lacking = [
+            f"{name} ({one.why or f'{one.have:,} of {one.size:,} bytes'})"
+            for name, one in self._by_name()
+            if one.status != "done" and one.why != _CANCELLED and not (is_taken and one.status == "refused")
+        ]
+        return f"the transfer of files to {', '.join(lacking)}" if lacking else ""
+
+    @property
+    def activity(self) -> object:
+        """A value that changes as long as a receiver fetches or compares files."""
+        return [(one.have, one.last_request_at if one.status == "running" else one.status) for one in self._receivers]
 
     def _state(self) -> tuple[int, str, str, bool]:
         receivers = self._receivers

@@ -28,9 +28,10 @@ from zyre.files.own_node import OwnNode
 from zyre.files.source import MAX_READ_BYTES, Source
 from zyre.files.undecided import UndecidedOffers
 from zyre.files.values import RECEIVES_NO_FILES, Begun, Offer
-from zyre.files.wire import ENDED, Message, decode
+from zyre.files.wire import ENDED, SERVICE, Message, decode
 from zyre.identity import PeerId
-from zyre.services.runtime import ServiceNode
+from zyre.services.ending import PEER_TIMEOUT, End, Rest, Steps, Work
+from zyre.services.runtime import ServiceNode, runtime_of
 from zyre.services.trust import require_flag
 from zyre.support.disk.drives import DriveFolder
 from zyre.support.disk.textfiles import user_path
@@ -58,6 +59,8 @@ _MAX_SEEDED_TRANSFERS: Final = 16
 #: Number of ended outgoing transfers that are remembered, so that a receiver that was disconnected can learn why its
 #: transfer has ended.
 _MAX_ENDED_TRANSFERS: Final = 16
+#: Seconds for which an ending node waits for a receiver that fetches nothing. A person may have to accept the offer.
+_STALL_TIMEOUT: Final = 30.0
 
 _log = logging.getLogger("zyre")
 
@@ -124,6 +127,25 @@ class Files:
             "relay": self._relay,
         }
         self.own_node.serve(self._serve)
+        self._runtime = runtime_of(node)
+        self._awaited: dict[Outgoing, None] = {}
+        """The transfers for which the end of the node has waited. The program cannot notice if they fail."""
+        self._runtime.last_messages.add_work(Work.TRANSFERS, self._rest_to_send)
+        self._runtime.last_messages.add_work(Work.TRANSFERS, self._rest_to_receive)
+
+    def _rest_to_send(self, end: End) -> Steps:
+        with self._guard:
+            self._awaited |= {one: None for one in self._outgoing.values() if not one.ended}
+        awaited = list(self._awaited)
+        while what := "; ".join(filter(None, (one.describe_rest() for one in awaited))):
+            is_over = all(one.ended for one in awaited)
+            yield Rest(what, [one.activity for one in awaited], 0.0 if is_over else _STALL_TIMEOUT)
+
+    def _rest_to_receive(self, end: End) -> Steps:
+        """Wait for the files that are arriving. If they stall, it is their sender that fails."""
+        awaited = list(self._incoming) if end.is_orderly and not end.is_closing else []
+        while running := [now for one in awaited if (now := one.progress).state == "running"]:
+            yield Rest("", [now.bytes for now in running], PEER_TIMEOUT)
 
     def _end(self) -> None:
         """End all transfers, because the node was stopped, so that programs do not wait for them any more."""
@@ -156,6 +178,7 @@ class Files:
         receivers, group = choose_receivers(self.own_node, target, open)
         source = Source(paths, links=links)
         transfer = secrets.token_hex(16)
+        self._runtime.calls.needed_to_end.add(SERVICE)
         # ``Outgoing`` sends its offers at once. The lock keeps a fast receiver's first request waiting until the
         # transfer is in the table; otherwise the reply would be that there is no such transfer.
         with self._guard:

@@ -221,7 +221,7 @@ class Offers:
         }
 
     def _before_stop(self, timeout: float) -> None:
-        """Called after ``Calls.finish``, so the node already refuses new calls."""
+        """Called after ``Calls.refuse_all``, so the node already refuses new calls."""
         now = self._host.now()
         if now < self._last_call_of_peer + _RECENT_CALL_SECONDS:
             self._host.remove_header(HEADER)

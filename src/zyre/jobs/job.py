@@ -139,6 +139,11 @@ class Job(Payload):
         return self._group
 
     @property
+    def task(self) -> Task:
+        """The worker's record of this job."""
+        return self._task
+
+    @property
     def refusal(self) -> UsageError | None:
         """Why ``done`` has refused the result, if it has."""
         return self._refusal

@@ -18,6 +18,7 @@ from zyre.identity import PeerId
 from zyre.jobs import wire
 from zyre.jobs.all_jobs import Survey
 from zyre.jobs.contacts import Contacts, Surroundings
+from zyre.jobs.follow_ups import FollowUps
 from zyre.jobs.issuer import Issuer
 from zyre.jobs.refusals import LARGE_MESSAGE_BYTES, Refusals
 from zyre.jobs.store import JobStore
@@ -92,7 +93,8 @@ class Section(NamedTuple):
 
 class JobsMachine(GroupMachine[Section]):
     """All jobs of one node. ``clock`` returns the time in seconds since 1970. ``address_of`` returns the address at
-    which the process of a peer can be checked, or None."""
+    which the process of a peer can be checked, or None. ``join`` opens the jobs of a group for a job that this node
+    adopts, and returns whether it could."""
 
     service = JOBS
     has_items = True
@@ -106,6 +108,7 @@ class JobsMachine(GroupMachine[Section]):
         clock: Callable[[], float],
         address_of: Callable[[PeerId], str | None] = lambda peer: None,
         node: Surroundings | None = None,
+        join: Callable[[str], bool] = lambda group: False,
     ) -> None:
         super().__init__()
         self.failure = ""
@@ -113,6 +116,8 @@ class JobsMachine(GroupMachine[Section]):
         self.silent: dict[PeerId, str] = {}
         """Silent workers that may still do jobs of this node, with the addresses of their processes. ``JobsService``
         checks the processes, and calls ``judge_silent``."""
+        self.follow_ups = FollowUps(own)
+        self._join = join
         self._address_of = address_of
         self._addresses: dict[PeerId, str | None] = {}
         self._node = node or Surroundings()
@@ -167,6 +172,16 @@ class JobsMachine(GroupMachine[Section]):
         section = self.groups[group]
         job = self._store(lambda: section.issuer.begin(number, self._own, now), now)
         return None if job is None else section.worker.begin(self._own, self._name, job, now)
+
+    def offer_follow_ups(self, interrupted: Collection[Task]) -> int:
+        """Ask other nodes to adopt this node's follow-up jobs, because it is ending. Returns how many were offered."""
+        offered = 0
+        for number, job in self.follow_ups.to_offer(interrupted):
+            if job.heir in self.peers and (stored := self._book.assignment(number)) is not None:
+                adoption = wire.Adoption(number, job.priority, job.tries, job.group, stored.content)
+                self._send(job.heir, wire.encode_adopt(job.heir_group, adoption))
+                offered += 1
+        return offered
 
     def _store[T](self, change: Callable[[], T], now: float) -> T:
         """Call ``change``, a function that modifies the stored jobs, commit the modification, and return the function's
@@ -363,6 +378,18 @@ class JobsMachine(GroupMachine[Section]):
             _to_worker(section.worker, peer, kind, cursor, contents, now)
         elif wire.LIST <= kind <= wire.TAKEN_BACK:
             section.survey.receive(peer, wire.SURVEY.decode(first))
+        elif kind == wire.ADOPT:
+            self._adopt(peer, group, wire.decode_adopt(cursor, contents), now)
+        elif kind == wire.ADOPTED:
+            for number in wire.numbers_of(cursor):
+                if (job := self.follow_ups.get(number)) is not None and job.heir == peer:
+                    self.groups[job.group].issuer.cancel([number])
+
+    def _adopt(self, peer: PeerId, group: str, job: wire.Adoption, now: float) -> None:
+        # The job will run with this node's rights, so it must not come from a peer with fewer.
+        if peer not in self.restricted and not self._book.is_full and self._join(job.group):
+            self.groups[job.group].issuer.put(job.content, job.priority, job.tries, now)
+            self._send(peer, (wire.begin(wire.ADOPTED, group, wire.pack_numbers([job.number])),))
 
     def _on_here(self, peer: PeerId, section: Section, flags: int, queue: bytes, now: float) -> None:
         name = self._names.get(peer, self._name)

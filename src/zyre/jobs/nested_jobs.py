@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from zyre.jobs.job import Job
     from zyre.jobs.ticket import Ticket
 
-__all__ = ["begun", "doing", "pieces"]
+__all__ = ["begun", "doing", "pieces", "running_job"]
 
 #: While a job waits for another one, it checks at this interval, in seconds, whether it can do that job itself. The
 #: other job may have been requeued after a failure.
@@ -37,6 +37,13 @@ begun: Final[ContextVar[ref[Job] | None]] = ContextVar("zyre_job", default=None)
 """The job that this thread or task has begun last."""
 doing: Final[ContextVar[Callable[[Job], object] | None]] = ContextVar("zyre_work", default=None)
 """In a thread that runs ``Jobs.work``, a function that does one job and reports its outcome. None elsewhere."""
+
+
+def running_job() -> Job | None:
+    """The job that this thread or task is doing."""
+    reference = begun.get()
+    job = None if reference is None else reference()
+    return None if job is None or job.ended else job
 
 
 def pieces(ticket: Ticket, timeout: float | None) -> Iterator[float | None]:

@@ -5,17 +5,20 @@ from __future__ import annotations
 import logging
 import time
 import weakref
+from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from itertools import islice
+from math import inf
 from typing import TYPE_CHECKING, Final
 
 from zyre.core.host import Lifecycle, why_not
 from zyre.engine.node_host import NodeHost
 from zyre.engine.transport.silent_processes import CHECK_INTERVAL, ProcessChecks
-from zyre.errors import NodeStopped, RecvTimeout, StoreError, WouldBlock
+from zyre.errors import NodeStopped, RecvTimeout, StoreError, WouldBlock, ZyreError
 from zyre.jobs.left_out import LeftOut
 from zyre.jobs.machine import JobsMachine, Section
+from zyre.jobs.nested_jobs import running_job
 from zyre.jobs.own_node import OwnNode
 from zyre.jobs.store import MAX_MEMORY_BYTES, JobStore, State, Syncing
 from zyre.jobs.tables import LOST
@@ -26,6 +29,7 @@ from zyre.jobs.waiting import wait_in_thread
 from zyre.jobs.wire import unpack_content
 from zyre.peer_versions import upgrade_advice
 from zyre.services.bell import Bell, BellWait
+from zyre.services.ending import PEER_TIMEOUT, End, Rest, Steps, Work, counted
 from zyre.services.feed import Feed
 from zyre.services.handles import Handle
 from zyre.services.meeting.absence import why_absent
@@ -52,6 +56,8 @@ _MAX_CHANGES_PER_READ: Final = 100
 #: A finished job is kept until all readers of ``changes()`` have seen it. A reader that has stopped reading would thus
 #: fill the disk, so we ignore readers that are behind by more than this many jobs.
 _MAX_UNREAD_CHANGES: Final = 1_000_000
+#: An ending node waits this many seconds for running jobs that neither finish nor report progress.
+_JOB_TIMEOUT: Final = 60.0
 
 
 class JobsService:
@@ -67,13 +73,17 @@ class JobsService:
         self.own = node.uuid
         self.book = JobStore(path)
         self._groups: dict[str, GroupJobs] = {}
-        self._is_closed = False
+        self._is_closed = self._is_ending = False
+        self._joinable = runtime_of(node).joinable
         self._repairs = self.book.repairs
         self._reported: set[str] = set()
         """The database errors that were already logged, so that each is logged only once."""
         self._is_checking = False
         """Whether a thread checks the processes of silent workers."""
-        self._machine = JobsMachine(node.uuid, node.name, self.book, time.time, self._address_of, OwnNode(node))
+        self._machine = JobsMachine(
+            node.uuid, node.name, self.book, time.time, self._address_of, OwnNode(node), self._join_to_adopt
+        )
+        self.follow_ups = self._machine.follow_ups
         try:
             self.runner = Runner(host, self._machine, self._after)
         except BaseException:  # the node has just stopped
@@ -81,35 +91,73 @@ class JobsService:
             raise
         self.left_out = LeftOut(runtime_of(node))
         self._syncing = None if path is None else Syncing(path)
+        self.changes = self.outside_puts = self.failures = 0
+        """How often jobs of this node have changed, were put by code that is not doing a job, and have failed for
+        good."""
+        self._failures_before_end: int | None = None
         self._last_messages = runtime_of(node).last_messages
         self._last_messages.add(self._report_unfinished)
         if path is None:
-            self._last_messages.add(self._warn)
+            self._last_messages.add_work(Work.JOBS, self._rest)
 
     def _report_unfinished(self, timeout: float) -> None:
-        """Before the node stops, report to the issuers why the program has not finished their jobs."""
+        """Before the node stops, report to the issuers why the program has not finished their jobs, and pass on the
+        jobs that it has put for them."""
+        self._is_ending = True
+        interrupted: list[Task] = []
         for group in list(self._groups.values()):
-            group.unreported.on_stop(group.end_work(), self._last_messages.reason)
+            interrupted += (running := group.end_work())
+            group.unreported.on_stop(running, self._last_messages.reason)
+        with self.runner.use() as machine:
+            self.changes += machine.offer_follow_ups(interrupted)
 
-    def _warn(self, timeout: float) -> None:
-        """Called when a node without a store stops. Logs a warning if it has unfinished jobs, because these exist only
-        in memory and are now lost."""
-        if lost := sum(count for (_, state), count in self.book.counts.items() if state < State.DONE):
-            _log.warning(
-                "the node was stopped, and its unfinished jobs are lost (%d): wait for ticket.result(), or give the "
-                "node a store",
-                lost,
-            )
+    def _join_to_adopt(self, group: str) -> bool:
+        """Open the jobs of a group, under the lock of the state machine. Returns False if that is not possible."""
+        if self._is_ending:
+            return False
+        try:
+            self.host.join(self._joinable(group), "jobs", item=("jobs", group))
+            self._open(group)
+        except ZyreError:
+            return False
+        return True
+
+    def _rest(self, end: End) -> Steps:
+        """Wait for the jobs that this node has put. It has no store, so they would be lost."""
+        if self._failures_before_end is None:
+            self._failures_before_end = self.failures
+        outside_puts, least = self.outside_puts, inf
+        while True:
+            with self.runner.use():
+                counts = +self.book.counts
+                failed = self.failures - self._failures_before_end
+            left = Counter[str]()
+            for (group, state), count in counts.items():
+                if state < State.DONE:
+                    left[group] += count
+            if not (left or failed):
+                return
+            parts = [self._groups[group].describe_rest(count) for group, count in left.items()]
+            if failed:  # the program can no longer learn of that from a ticket
+                parts.append(f"{counted(failed, 'job')} that failed in all tries")
+            least = min(least, left.total())
+            # If a thread keeps putting jobs, their changes would go on forever.
+            progress = self.changes if self.outside_puts == outside_puts else -least
+            is_running = any(state in (State.RUNNING, State.RETRYING) for _, state in counts)
+            patience = _JOB_TIMEOUT if is_running else PEER_TIMEOUT
+            yield Rest("; ".join(parts), progress, patience if left else 0.0)
 
     def open(self, group: str) -> GroupJobs:
         """Return the jobs of a group, which the node has joined."""
-        with self.runner.use() as machine:
-            found = self._groups.get(group)
-            if found is None:
-                section = machine.open(group, self.host.unadjusted_time())
-                found = self._groups[group] = GroupJobs(self, section)
+        with self.runner.use():
+            found = self._open(group)
         self.left_out.watch(group)
         return found
+
+    def _open(self, group: str) -> GroupJobs:
+        if group not in self._groups:
+            self._groups[group] = GroupJobs(self, self._machine.open(group, self.host.unadjusted_time()))
+        return self._groups[group]
 
     def _address_of(self, peer: PeerId) -> str | None:
         """The address of a peer's process. Simulated nodes have none."""
@@ -224,6 +272,12 @@ class GroupJobs:
             self._is_watched = self.service.watchdog.watch(self._check_stuck)
         changed, issuer.changed = issuer.changed, {}
         progress, issuer.progress = issuer.progress, {}
+        if changed:
+            self.service.changes += 1
+        for number, state in changed.items():
+            if state >= State.DONE:
+                self.service.failures += state == State.FAILED
+                self.service.follow_ups.remove(number)
         for number, state in changed.items() if self._tickets else ():
             if state >= State.DONE or number in progress:
                 ticket = self._tickets.get(number)
@@ -305,6 +359,10 @@ class GroupJobs:
                 )
             number = machine.put(self.group, content, priority, tries, self._host.unadjusted_time())
             ticket = self._tickets[number] = Ticket(self, number)
+            if (parent := running_job()) is None or parent.group.service is not self.service:
+                self.service.outside_puts += 1
+            elif self.service.book.path is None:
+                machine.follow_ups.add(number, self.group, priority, tries, parent.task, parent.group.group)
         return ticket
 
     def ticket(self, number: int) -> Ticket | None:
@@ -336,6 +394,11 @@ class GroupJobs:
         """Whether a member of the group takes jobs."""
         with self._use():
             return bool(self._section.issuer.workers or self._section.contacts.workers)
+
+    def describe_rest(self, count: int) -> str:
+        """Name the unfinished jobs at the end of a node without a store."""
+        why = "wait for ticket.result()" if self.has_workers else "no worker is running: start one"
+        return f"{counted(count, 'job')} of {self.group!r} ({why}, or give the node a store)"
 
     def why_unfinished(self, number: int) -> str:
         """Describe what a job waits for, and name the reason if no node takes jobs."""

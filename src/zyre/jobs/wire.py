@@ -19,6 +19,9 @@
     TAKE_BACK      request, 4 | queue, 5 | numbers, 8 each                              cancels jobs from another node
     TAKEN_BACK     request, 4 | queue, 5 | numbers, 8 each                              those that were cancelled
     STUCK          each job: queue, 5 | number, 8   then the line of its function: all cancelled jobs that still run
+    ADOPT          number, 8 | priority, 4 | tries, 2 | its group, string       then its content: an ending worker
+                                                                                passes on a job that it has put
+    ADOPTED        numbers, 8 each                  the receiver of ADOPT has put these jobs as its own
 
 An issuer is the node that has put a job. It gives its jobs increasing numbers. ``queue`` is the random id of the
 issuer's queue, which is stored with the jobs, so that a job keeps its identity after a restart. The content of each job
@@ -36,6 +39,8 @@ from zyre.wire.codec import Codec, Count, Number1, Number2, Number4, Number8, Sh
 from zyre.wire.fields import Cursor, pack_frames, pack_string
 
 __all__ = [
+    "ADOPT",
+    "ADOPTED",
     "AUDIT",
     "CANCEL",
     "CONFIRM",
@@ -57,6 +62,7 @@ __all__ = [
     "TO_ISSUER",
     "TO_WORKER",
     "WANT",
+    "Adoption",
     "Assignment",
     "Flag",
     "List",
@@ -70,9 +76,11 @@ __all__ = [
     "TakenBack",
     "batches",
     "begin",
+    "decode_adopt",
     "decode_done",
     "decode_jobs",
     "decode_stuck",
+    "encode_adopt",
     "encode_done",
     "encode_jobs",
     "encode_stuck",
@@ -101,6 +109,8 @@ TAKE_BACK: Final = 12
 TAKEN_BACK: Final = 13
 OFFER: Final = 14
 STUCK: Final = 15
+ADOPT: Final = 16
+ADOPTED: Final = 17
 
 TO_ISSUER: Final = frozenset((WANT, DONE, HELD, PROGRESS, STUCK))
 TO_WORKER: Final = frozenset((OFFER, JOBS, CONFIRM, CANCEL, AUDIT))
@@ -116,6 +126,7 @@ _MAX_JOB_NUMBER: Final = (1 << 63) - 1
 _JOB: Final = struct.Struct(">QH")
 _REPORT: Final = struct.Struct(">QHB")
 _STUCK_JOB: Final = struct.Struct(f">{QUEUE_BYTES}sQ")
+_ADOPTION: Final = struct.Struct(">QiH")
 _MAX_TRIES: Final = 0xFFFF
 
 
@@ -171,6 +182,16 @@ class Assignment(NamedTuple):
     number: int
     tries: int
     """Number of earlier tries."""
+    content: bytes
+
+
+class Adoption(NamedTuple):
+    """A job that an ending worker passes on. ``number`` is its number at that worker."""
+
+    number: int
+    priority: int
+    tries: int
+    group: str
     content: bytes
 
 
@@ -323,6 +344,20 @@ def decode_stuck(cursor: Cursor, places: Sequence[bytes]) -> list[StuckJob]:
     if any(not 0 < job.number <= _MAX_JOB_NUMBER for job in jobs):
         raise DecodeError("the number of a job is wrong")
     return jobs
+
+
+def encode_adopt(group: str, job: Adoption) -> Frames:
+    return begin(ADOPT, group, _ADOPTION.pack(*job[:3]) + pack_string(job.group)), job.content
+
+
+def decode_adopt(cursor: Cursor, contents: Sequence[bytes]) -> Adoption:
+    """Decode ADOPT. Raises DecodeError."""
+    number, priority, tries = _ADOPTION.unpack(cursor.raw(_ADOPTION.size, "job"))
+    group = cursor.string("group")
+    if len(contents) != 1 or not tries or not 0 < number <= _MAX_JOB_NUMBER:
+        raise DecodeError("the job to adopt is wrong")
+    unpack_content(contents[0])
+    return Adoption(number, priority, tries, group, contents[0])
 
 
 def _entries(cursor: Cursor, entry: struct.Struct, count: int) -> Iterable[tuple[int, ...]]:

@@ -7,7 +7,6 @@ thread wakes the loop once for each batch of events. Nothing polls, and nothing 
 
 from __future__ import annotations
 
-import sys
 from collections import deque
 from collections.abc import AsyncIterator, Callable, Coroutine
 from functools import partial
@@ -18,7 +17,7 @@ from typing import TYPE_CHECKING, Any, Self, overload
 import zyre.engine.discovery.join_addresses
 import zyre.engine.factory  # noqa: F401
 from zyre.config import NodeConfig, require_ttl
-from zyre.core.host import Host, require_started, stop_times
+from zyre.core.host import Host, require_started
 from zyre.core.messaging.outcome import Outcome
 from zyre.errors import NodeStopped, RecvTimeout, WouldBlock
 from zyre.events import Event
@@ -27,11 +26,12 @@ from zyre.node.async_bulk import AsyncBulk
 from zyre.node.base import BaseNode
 from zyre.node.calling import AsyncCaller
 from zyre.node.functions import AsyncFunctions
-from zyre.node.running import Run
+from zyre.node.running import Run, exit_from_loop
 from zyre.node.topics import AsyncTopics
 from zyre.payload import Codec, Frame
 from zyre.requests.async_services import new_runner
 from zyre.support.deadline import deadline_of, grace_after_pause, seconds_until
+from zyre.support.system.callers import current_task
 from zyre.valid_names import check_group
 from zyre.waiting.handlers import await_handlers, call_handlers
 from zyre.waiting.receipts import REFUSED, TAKEN, Receipt, Receipts, taken_by
@@ -90,17 +90,16 @@ class AsyncNode(BaseNode, AsyncBulk, AsyncCaller, AsyncTopics, AsyncFunctions):
         self._serve_in(runner)
 
     async def stop(self, timeout: float | None = None) -> None:
-        """Say goodbye and leave the network. Events that arrived before can still be read.
+        """Finish the node's work, say goodbye and leave the network; see ``Node.stop``. Raises Unfinished.
 
-        Returns within ``timeout`` seconds (default 2). Messages to slow peers are still sent during this time. If this
-        task is cancelled, the node finishes stopping in the background.
-
-        If no other node has this node's writes to shared data yet, the call can take longer; see ``Node.stop``.
+        If this task is cancelled, the node stops quickly in the background.
         """
-        seconds, drain = stop_times(timeout)
-        self._begin_stop()
-        self._node_runtime.last_messages.reason = sys.exc_info()[1]
-        await call_in_thread(lambda: self._node_runtime.last_messages.stop_node(seconds, drain))
+        end, wait = self._begin_stop(timeout)
+        end.caller = current_task()
+        try:
+            await call_in_thread(wait)
+        finally:
+            end.hurry()
 
     async def diagnose(  # type: ignore[override]
         self, seconds: float | str | PeerId = 2.0, *, peer: object = None
@@ -119,7 +118,7 @@ class AsyncNode(BaseNode, AsyncBulk, AsyncCaller, AsyncTopics, AsyncFunctions):
     async def __aexit__(
         self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
     ) -> None:
-        self._is_block_ending = True
+        self._is_block_ending, self._block_error = True, error
         await self.stop()
 
     # -- messages --------------------------------------------------------------------------------------------------
@@ -419,10 +418,21 @@ class AsyncNode(BaseNode, AsyncBulk, AsyncCaller, AsyncTopics, AsyncFunctions):
         Returns when the node is stopped, or after ``timeout`` seconds. Until then, the call reads the node's events,
         and passes them to the handlers that were registered with ``on``. Handlers that are coroutine functions are
         awaited in order before the next event is read. If something fails in the background, the call raises that
-        error.
+        error. After SIGTERM, it raises SystemExit; see ``Node.run``.
         """
         deadline, run = deadline_of(require_started(self._host, "run").now, timeout), Run(self._node_runtime)
-        while deadline is None or self._host.now() < deadline:
+        with run.catching_sigterm(is_real=self._is_real):
+            await self._dispatch_until(deadline, run)
+        if run.is_terminated:
+            # SystemExit from another task would cancel the task with the node's block, and the tasks of the callbacks.
+            if not self._is_starter():
+                await self.stop()
+                await exit_from_loop()
+            raise SystemExit
+        run.check()
+
+    async def _dispatch_until(self, deadline: float | None, run: Run) -> None:
+        while not run.is_terminated and (deadline is None or self._host.now() < deadline):
             run.check()
             self._turns += 1
             if self._turns % TURN == 0:
@@ -439,8 +449,7 @@ class AsyncNode(BaseNode, AsyncBulk, AsyncCaller, AsyncTopics, AsyncFunctions):
             except NodeStopped:
                 if not self._host.lifecycle.over:  # the exception came from a handler that used another, stopped node
                     raise
-                break
-        run.check()
+                return
 
 
 class _Events:

@@ -5,8 +5,10 @@ from __future__ import annotations
 import math
 import os
 import re
+import sys
 import weakref
 from collections.abc import Callable, Iterable, Iterator, Mapping
+from functools import partial
 from numbers import Real
 from typing import TYPE_CHECKING, Final, Literal, NoReturn, Self, cast
 
@@ -26,10 +28,12 @@ from zyre.node.headers import Headers
 from zyre.node.sending import Sends
 from zyre.node.services import Services
 from zyre.roster import Peer, Roster
+from zyre.services.ending import End
 from zyre.services.runtime import Runtime
 from zyre.statistics import Statistics
 from zyre.support.environment import with_trigger_mark
 from zyre.support.plain_text import safe
+from zyre.support.system.callers import current_caller
 from zyre.valid_names import check_collection, check_group
 from zyre.waiting.handlers import Handlers, Registering
 
@@ -198,6 +202,8 @@ class BaseNode(Offering, Registering, Sends, Services):
         self._prepare_on_demand()
         self._choose_modes(config)
         self._handlers = Handlers()
+        self._starter = 0
+        self._block_error: BaseException | None = None
         for group in sorted(host.machine.own_groups):
             self._check_wildcard(group)
         self._finalizer = weakref.finalize(self, host.stop_soon)
@@ -216,8 +222,13 @@ class BaseNode(Offering, Registering, Sends, Services):
         stand_in._host, stand_in._node_runtime = self._host, self._node_runtime
         return stand_in
 
-    def _begin_stop(self) -> None:
-        """The part of ``stop`` that never waits, and is thus the same for threads and tasks."""
+    def _begin_stop(self, timeout: float | None) -> tuple[End, Callable[[], None]]:
+        """The part of ``stop`` that never waits, and is thus the same for threads and tasks. Returns the end, and
+        the function that waits for it."""
+        last_messages = self._node_runtime.last_messages
+        # A block inside an ``except`` clause can end in order, although an exception is being handled.
+        error, self._block_error = self._block_error if self._is_block_ending else sys.exception(), None
+        end = last_messages.begin(timeout, error)
         self._finalizer.detach()
         if not self._is_block_ending and not self._host.lifecycle.over:
             self._host.sending.has_stop_call = True
@@ -226,6 +237,11 @@ class BaseNode(Offering, Registering, Sends, Services):
         self._finish_reading()
         if self._host.roster:
             self._handlers.warn_if_unused(self.name)
+        return end, partial(last_messages.stop_node, end, is_starter=self._is_starter())
+
+    def _is_starter(self) -> bool:
+        """Whether the calling thread or task has started the node. A simulation has started its nodes itself."""
+        return self._starter in (0, id(current_caller()))
 
     def _watch_handlers(self) -> None:
         if self._host.lifecycle is not Lifecycle.RUNNING:
@@ -275,6 +291,7 @@ class BaseNode(Offering, Registering, Sends, Services):
                 self.join(group)
             self.headers.update(headers)
         self._host.start()
+        self._starter = id(current_caller())
         if self._handlers.registered:
             self._watch_handlers()
 

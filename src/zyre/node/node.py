@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Final, Self, overload
 
-from zyre.core.host import Closed, Empty, Lifecycle, identify, require_started, stop_times, why_ended
+from zyre.core.host import Closed, Empty, Lifecycle, identify, require_started, why_ended
 from zyre.errors import NodeNotStarted, NodeStopped, RecvTimeout
 from zyre.events import Event
 from zyre.identity import NOBODY, PeerId
@@ -125,21 +125,21 @@ class Node(BaseNode, Bulk, Caller, Topics, Functions):
         self._start()
 
     def stop(self, timeout: float | None = None) -> None:
-        """Tell the peers that this node is leaving, and stop it. The end of a ``with`` block calls this for you.
+        """Finish the node's work, tell the peers that it is leaving, and stop it. The end of a ``with`` block calls
+        this for you. A second call does nothing.
+
+        The call waits for messages, callbacks, running calls, transfers, jobs without a store, scheduled messages, and
+        writes to shared data, as long as they make progress. With a ``timeout``, it returns within that many seconds.
+        After Ctrl-C, or while an exception is being handled, it waits only briefly. In these cases, a warning names
+        the work that is left.
 
         You can still read the events that arrived before the call. After the last one, ``recv`` raises NodeStopped.
 
-        Returns after at most ``timeout`` seconds, by default 2. During this time, queued messages are still sent to
-        slow peers. If you give no ``timeout``, small best-effort messages get only half a second. Afterwards, libzmq
-        keeps sending the messages in its own buffers in the background, for at most the same time again, and an exiting
-        process waits for that. A second call does nothing.
-
-        If you give no ``timeout`` and no other member has this node's writes to shared data yet, the call first waits
-        up to 4 s for a member to take them. While the writes are crossing a slow link, it waits up to two minutes.
+        Raises:
+            Unfinished: if some work cannot be finished. The node is stopped nevertheless.
         """
-        seconds, drain = stop_times(timeout)
-        self._begin_stop()
-        self._node_runtime.last_messages.stop_node(seconds, drain)
+        _, wait = self._begin_stop(timeout)
+        wait()
 
     def __enter__(self) -> Self:
         self._start()
@@ -148,7 +148,7 @@ class Node(BaseNode, Bulk, Caller, Topics, Functions):
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
     ) -> None:
-        self._is_block_ending = True
+        self._is_block_ending, self._block_error = True, error
         self.stop()
 
     # -- messages --------------------------------------------------------------------------------------------------
@@ -415,11 +415,20 @@ class Node(BaseNode, Bulk, Caller, Topics, Functions):
         Returns when the node is stopped, or after ``timeout`` seconds. Until then, the call reads the node's events,
         and passes them to the handlers that were registered with ``on``. If something fails in the background, for
         example because a callback cannot get its messages, the call raises that error.
+
+        If SIGTERM arrives while the main thread is in this call, and the program has no handler for it, the call
+        raises SystemExit. The node then finishes its work, and the program ends with status 0.
         """
-        host = require_started(self._host, "run")
-        deadline, run = deadline_of(host.now, timeout), Run(self._node_runtime)
-        dispatch = self._handlers.dispatch
-        while deadline is None or host.now() < deadline:
+        deadline, run = deadline_of(require_started(self._host, "run").now, timeout), Run(self._node_runtime)
+        with run.catching_sigterm(is_real=self._is_real):
+            self._dispatch_until(deadline, run)
+        if run.is_terminated:
+            raise SystemExit
+        run.check()
+
+    def _dispatch_until(self, deadline: float | None, run: Run) -> None:
+        host, dispatch = self._host, self._handlers.dispatch
+        while not run.is_terminated and (deadline is None or host.now() < deadline):
             run.check()
             try:
                 if (event := self._next("run")) is None:
@@ -433,5 +442,4 @@ class Node(BaseNode, Bulk, Caller, Topics, Functions):
             except NodeStopped:
                 if not host.lifecycle.over:  # the exception came from a handler that used another, stopped node
                     raise
-                break
-        run.check()
+                return

@@ -6,13 +6,19 @@ from __future__ import annotations
 
 import atexit
 import os
+import sys
 import threading
 from collections.abc import Callable
+from contextlib import suppress
+from typing import Final
 
 from zyre.process.switch import hooks_are_on
 from zyre.support.event_loop import ask_if_loaded
 
-__all__ = ["FinalHook", "at_exit", "cancel_at_exit"]
+__all__ = ["FinalHook", "at_exit", "cancel_at_exit", "fail_at_exit"]
+
+#: The ids of the processes that must exit with an error. A forked child does not inherit its parent's failure.
+_failed: Final[set[int]] = set()
 
 
 def at_exit(function: Callable[[], object]) -> None:
@@ -24,6 +30,30 @@ def at_exit(function: Callable[[], object]) -> None:
 def cancel_at_exit(function: Callable[[], object]) -> None:
     """Undo ``at_exit``. An unknown function is ignored."""
     atexit.unregister(function)
+
+
+def fail_at_exit() -> None:
+    """Make the exiting process end with status 1. Python ignores the exceptions of exit functions, even SystemExit."""
+    _failed.add(os.getpid())
+
+
+def _set_failed_status() -> None:
+    """End the process with status 1, as late as possible, so that other exit functions run and files are flushed."""
+    from zyre.process.native import replace_exit_status
+
+    if _is_forked_child():
+        from multiprocessing.util import Finalize
+
+        Finalize(None, _exit_with_error, exitpriority=-100)  # after the child's queues have sent their items
+    elif not replace_exit_status(1):
+        _exit_with_error()
+
+
+def _exit_with_error() -> None:
+    for stream in (sys.stdout, sys.stderr):
+        with suppress(AttributeError, OSError, ValueError):  # the stream is missing or closed
+            stream.flush()
+    os._exit(1)
 
 
 class FinalHook:
@@ -93,6 +123,8 @@ class FinalHook:
             lock.release()
             if self._afterwards is not None:
                 self._afterwards()
+        if os.getpid() in _failed:
+            _set_failed_status()
 
 
 def _is_forked_child() -> bool:

@@ -13,7 +13,7 @@ from ctypes import PYFUNCTYPE, c_int, c_void_p, py_object
 from functools import cache
 from typing import Any, Final
 
-__all__ = ["call_in_main_thread", "has_native_handler", "save_native_handler"]
+__all__ = ["call_in_main_thread", "has_native_handler", "replace_exit_status", "save_native_handler"]
 
 #: Size of the buffer for a ``struct sigaction``, which takes 152 bytes with glibc. The layout differs between systems,
 #: so we never interpret the bytes, and only pass them back to ``sigaction``.
@@ -69,6 +69,21 @@ def save_native_handler(number: int) -> Callable[[], object]:
     if functions.sigaction(number, None, action) != 0:
         return lambda: None
     return lambda: functions.sigaction(number, action, None)
+
+
+def replace_exit_status(status: int) -> bool:
+    """Make the process exit with ``status`` after Python has shut down. Returns False if the C library cannot do that,
+    as on Windows.
+    """
+    if sys.platform == "win32":
+        return False
+    try:
+        library = ctypes.CDLL(None)
+        # Unlike ``atexit``, this function passes an argument to the handler.
+        register = PYFUNCTYPE(c_int, c_void_p, c_void_p, c_void_p)(("__cxa_atexit", library))
+        return not register(ctypes.cast(library["_exit"], c_void_p), status, None)
+    except AttributeError, OSError:
+        return False
 
 
 class _PendingCall:

@@ -3,8 +3,7 @@
 The signal handlers stay installed after the worker's last node has stopped, because that node's last messages may still
 be in flight.
 
-zyre installs a SIGTERM handler only in pool workers. In other programs, a Python handler would keep ``terminate()``
-from ending a process that is busy or blocked in C code, and pygame would no longer get the signal.
+Other programs get a SIGTERM handler only while they wait in ``run``; see ``termination``.
 
 If the worker is in a long call to C code when SIGTERM arrives, it ends only when that call returns.
 """
@@ -21,7 +20,6 @@ from contextlib import suppress
 from typing import Final
 
 from zyre.process.native import has_native_handler, save_native_handler
-from zyre.support.signals import forget_signal
 
 __all__ = ["delay_termination"]
 
@@ -43,8 +41,6 @@ def delay_termination(end_before: Callable[[Callable[[], object]], object]) -> N
         worker = os.getpid()
         signal.signal(number, signal.SIG_DFL)
         restore_native_handler()
-        # For a worker, SIGTERM is a normal exit, so do not shorten the wait for unsent data on a slow link.
-        forget_signal(number)
         end_before(lambda: os.kill(worker, number))
 
     with suppress(ValueError):  # only the main thread may set a handler

@@ -78,14 +78,9 @@ __all__ = ["Calls", "require_count"]
 
 #: Time in seconds after which an idle worker thread ends.
 _WORKER_IDLE_TIMEOUT = 5.0
-#: Seconds between two checks whether the services of a stopping node have replied.
-_DRAIN_POLL_INTERVAL = 0.005
 #: An event loop gets requests faster if it reads the sockets itself, but taking them over from the node's thread costs
 #: time. So it does that only while requests arrive at most this many seconds apart.
 _MAX_BURST_INTERVAL: Final = 0.005
-#: When the node stops, its outgoing streams get this many seconds to finish before they are aborted. The time is short,
-#: because a stream may be endless.
-_STREAM_GRACE_PERIOD: Final = 0.25
 
 #: Exponential backoff for a request that a peer has refused as busy, in seconds: the first retry delay, which doubles
 #: with each attempt, and the maximum delay.
@@ -147,6 +142,8 @@ class Calls:
         self._is_watched = False
         self._received_at_check = 0
         self._is_finishing = False
+        self.needed_to_end: set[str] = set()
+        """The services that an ending node still offers, because it needs them to finish its own work."""
         """Whether the node is about to stop, so that it accepts no more requests."""
         self._stopped = False
         self._defect: BaseException | None = None
@@ -481,7 +478,8 @@ class Calls:
         If the node is stopping or stuck calls block the request, remove it from its queue instead, and return the error
         for its caller. Called with the lock held.
         """
-        why = _STOPPING if self._is_finishing else self._stuck.why_blocked(job) if job.queue.stuck else ""
+        is_refused = self._is_finishing and job.service.name not in self.needed_to_end
+        why = _STOPPING if is_refused else self._stuck.why_blocked(job) if job.queue.stuck else ""
         if why:
             self._serving.done(job)
             return Fault(job.id, Reason.BUSY, text=why)
@@ -550,32 +548,22 @@ class Calls:
             if job.cancel is not None:
                 job.cancel()
 
-    def finish(self, timeout: float) -> None:
-        """Drain the services before the node stops.
-
-        Requests that have not begun are refused, so that their callers know that they were not executed. Running calls
-        get up to ``timeout`` seconds to send their replies. A service that is itself stopping the node is not waited
-        for.
-        """
-        deadline, own = self.host.now() + timeout, threading.get_ident()
+    def refuse_all(self, timeout: float) -> None:
+        """Refuse the requests that have not begun, and all later ones, because the node is ending. Their callers then
+        know that they were not executed."""
         with self._mutex:
             self._is_finishing = True
-            waiting = self._serving.take_waiting()
+            waiting = [job for job in self._serving.waiting if job.service.name not in self.needed_to_end]
+            for job in waiting:
+                self._serving.done(job)
             self.counts["refused"] += len(waiting)
             self._refusals += [(job.request.peer, Fault(job.id, Reason.BUSY, text=_STOPPING)) for job in waiting]
         self._refuse()
-        streams_end_at = self.host.now() + min(_STREAM_GRACE_PERIOD, timeout / 2)
-        while self._is_serving(own) and self.host.now() < deadline:
-            if self.host.now() >= streams_end_at:
-                self.streams.end_outgoing()
-            self.host.new_parker().park(_DRAIN_POLL_INTERVAL)
 
-    def _is_serving(self, own: int) -> bool:
-        """Whether any task, or any thread other than ``own``, is executing a request or sending its reply."""
+    def running(self) -> set[Job]:
+        """The requests that are being executed, or whose replies are being sent."""
         with self._mutex:
-            running = self._serving.running
-        replying = dict(self.replying)
-        return not running <= replying.keys() or any(thread != own for thread in replying.values())
+            return self._serving.running | self.replying.copy().keys()
 
     def ended(self, defect: BaseException | None) -> None:
         """Called when the node has stopped: ends all requests. ``defect`` is the exception that broke the node, if

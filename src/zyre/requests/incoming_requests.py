@@ -284,13 +284,6 @@ class Serving:
         """The requests that have not begun, in the order of their arrival."""
         return [job for job in self._jobs.values() if not job.running]
 
-    def take_waiting(self) -> list[Job]:
-        """Remove all requests that wait, and return them."""
-        waiting = self.waiting
-        for job in waiting:
-            self.done(job)
-        return waiting
-
     def stop(self) -> list[Job]:
         """Cancel all requests because the node has stopped. Running requests are returned, and the caller must stop
         them."""

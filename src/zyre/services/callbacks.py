@@ -13,8 +13,9 @@ from itertools import count
 from types import CoroutineType
 from typing import Any, Final
 
-from zyre.core.host import PEER_POLL_INTERVAL, ThreadKilled, Waker
+from zyre.core.host import ThreadKilled, Waker
 from zyre.errors import InvalidType, NodeStopped, ResourceError, UsageError, WouldBlock, ZyreError
+from zyre.services.ending import FUNCTION_TIMEOUT, End, Rest, Steps, Work
 from zyre.services.feed import Feed
 from zyre.services.runtime import Runtime
 from zyre.support.event_loop import checkpoint, running_trio
@@ -26,6 +27,8 @@ from zyre.waiting.waits import TURN, new_async_parker
 
 __all__ = ["Callback"]
 
+#: For this many seconds, an ending node waits even for items that have arrived after its end began.
+_GRACE_PERIOD: Final = 0.25
 
 _NEEDS_LOOP: Final = "{} is a coroutine function, which needs a zyre.AsyncNode; with a zyre.Node, leave out 'async'"
 _NO_THREAD: Final = (
@@ -41,9 +44,9 @@ class Callback[T]:
     items in log messages, as in ``"the messages of 'climate/*'"``. Raises InvalidType or UsageError if ``function`` is
     unsuitable.
 
-    The thread or task starts only when the first item arrives, so a callback can be created before the node runs. When
-    the node stops, it waits briefly for the function to process the remaining items. A callback does not keep its node
-    alive, unless the function or the feed refers to the node.
+    The thread or task starts only when the first item arrives, so a callback can be created before the node runs. The
+    end of the node waits for the function to process the remaining items. A callback does not keep its node alive,
+    unless the function or the feed refers to the node.
     """
 
     def __init__(self, runtime: Runtime, feed: Feed[T], function: Callable[[T], object], what: str) -> None:
@@ -58,12 +61,13 @@ class Callback[T]:
         self.before_stop: Callable[[], object] = lambda: None
         """Called when the node is about to stop, unless the callback was closed."""
         self._runtime, self._host, self._feed, self._what = runtime, runtime.host, feed, what
-        self._is_closed = self._is_busy = self._is_known_as_stuck = False
+        self._is_closed = self._is_busy = self._is_known_as_stuck = self._lacks_thread = False
         self._thread = 0
         self._task: object = None
         self._called_at: float | None = None
         """The time at which the running call of the function began, or None between calls."""
-        runtime.last_messages.add(self._finish)
+        self._handled = 0
+        runtime.last_messages.add_work(Work.CALLBACKS, self._rest)
         self._is_armed = False
         """Whether the thread or task is running, or is set to start when the next item arrives."""
         runtime.on_loop.append(self._arm)
@@ -83,7 +87,7 @@ class Callback[T]:
     def close(self) -> None:
         """Stop calling the function, and close the feed. A call that is already running is not interrupted."""
         self._is_closed = True
-        self._runtime.last_messages.remove(self._finish)
+        self._runtime.last_messages.remove_work(self._rest)
         self._runtime.on_loop = [known for known in self._runtime.on_loop if known != self._arm]
         self._feed.close()
 
@@ -106,7 +110,7 @@ class Callback[T]:
         tasks = self._runtime.tasks
         if tasks is None:
             if not self._host.spawn(self._run_in_thread):
-                self._is_busy = False
+                self._is_busy, self._lacks_thread = False, True
                 self._runtime.report_failure(ResourceError(_NO_THREAD.format(self.definition, self._what)))
         elif not tasks.start(self._run_in_task, f"zyre-callback {self.definition}"):
             self._is_busy = self._is_armed = False
@@ -195,6 +199,7 @@ class Callback[T]:
             # Catch SystemExit too: it would silently end this thread, but not the program.
             self._report(error)
         self._called_at = None
+        self._handled += 1
 
     async def _call_in_task(self, item: T) -> None:
         self._called_at = self._host.now()
@@ -206,6 +211,7 @@ class Callback[T]:
                 raise
             self._report(error)
         self._called_at = None
+        self._handled += 1
 
     def _report(self, error: BaseException) -> None:
         # NodeStopped is expected while the program is ending, so don't log it.
@@ -214,22 +220,39 @@ class Callback[T]:
         advice = ". To end the program, call node.stop()" if isinstance(error, SystemExit) else ""
         _log.error("the callback %s for %s has failed%s", self.definition, self._what, advice, exc_info=error)
 
-    def _finish(self, timeout: float) -> None:
-        """Before the node stops, wait up to ``timeout`` seconds for the function to process the remaining items."""
-        self.before_stop()
-        # If the function itself is stopping the node, waiting for it would be a deadlock.
-        if self._thread == threading.get_ident():
-            self.close()
-            return
-        deadline = self._host.now() + timeout
-        while (self._is_busy or len(self._feed)) and not self._is_closed and self._host.now() < deadline:
-            self._host.new_parker().park(PEER_POLL_INTERVAL)
-        if self._called_at is not None and self._host.now() >= deadline:
-            place = self._place()
-            self.close()
-            if len(self._feed):
-                text = "the node stops, so the callback %s does not get the rest of %s. It stands in %s"
-                _log.warning(text, self.definition, self._what, place)
+    def _rest(self, end: End) -> Steps:
+        """Wait for the function to process the items that have arrived. A closing node then closes the callback."""
+        if end.is_closing:
+            self.before_stop()
+        try:
+            # A feed may create its items only when they are read, so its length may be too low.
+            wanted, grace_ends = self._handled + len(self._feed) + 1, self._host.now() + _GRACE_PERIOD
+            while self._has_work and (self._handled < wanted or self._host.now() < grace_ends):
+                yield self._describe_rest()
+        finally:
+            if end.is_closing:
+                self.close()
+        while end.is_closing and self._called_at is not None and not self._is_stopping_node:
+            yield self._describe_rest()
+
+    @property
+    def _has_work(self) -> bool:
+        return (self._is_busy or len(self._feed) > 0) and not self._is_closed and not self._is_stopping_node
+
+    @property
+    def _is_stopping_node(self) -> bool:
+        return self._runtime.last_messages.is_stopping(self._task or self._thread)
+
+    def _describe_rest(self) -> Rest:
+        what = f"the callback {self.definition} for {self._what}, with {len(self._feed):,} more waiting"
+        if (called_at := self._called_at) is not None and self._host.now() > called_at + _GRACE_PERIOD:
+            what += f" (it stands in {self._place()})"
+        return Rest(what, self._handled, FUNCTION_TIMEOUT if self._can_run else 0.0)
+
+    @property
+    def _can_run(self) -> bool:
+        """False if the thread could not start, or if the event loop has ended."""
+        return self._is_armed and not self._lacks_thread
 
 
 def _ends_task(error: BaseException, task: Any) -> bool:

@@ -26,12 +26,14 @@ class Feed[T]:
     node stops, or after ``close``. If several threads or tasks read, each item goes to one of them.
 
     A service can produce items lazily by passing the function ``more``. It is called whenever a reader finds the queue
-    empty, and returns any number of new items.
+    empty, and returns any number of new items. ``count_more`` returns how many items it has in store.
     """
 
-    def __init__(self, host: Host, more: Callable[[], Iterable[T]] | None = None) -> None:
+    def __init__(
+        self, host: Host, more: Callable[[], Iterable[T]] | None = None, count_more: Callable[[], int] = int
+    ) -> None:
         self._host = host
-        self._more = more
+        self._more, self._count_more = more, count_more
         self._mutex = ShieldedLock()
         self._items: deque[T] = deque()
         self._refilling = ShieldedLock()
@@ -62,7 +64,7 @@ class Feed[T]:
             waker()
 
     def __len__(self) -> int:
-        return len(self._items)
+        return len(self._items) + self._count_more()
 
     def close(self, why: Callable[[], NodeStopped] = _node_stopped) -> None:
         """Add no more items. When the reader has got the items in the queue, the iteration ends, and ``get`` raises the

@@ -1,19 +1,22 @@
-"""Lets the services of a node send their last messages before the node says goodbye. It also warns if the program has
-probably sent or looked for peers too early, before the node had discovered any."""
+"""Ends a node: finishes its work, lets its services send their last messages, and says goodbye. It also warns if the
+program has probably sent or looked for peers too early, before the node had discovered any."""
 
 from __future__ import annotations
 
 import logging
-import math
 import sys
+import time
 from collections.abc import Callable, Container
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from zyre.core.host import Host, Lifecycle
-from zyre.errors import NodeStopped
+from zyre.core.host import STOP_TIMEOUT, Host, Lifecycle
+from zyre.errors import NodeStopped, Unfinished
 from zyre.process.users import DelayedUndo
 from zyre.roster import Roster
+from zyre.services.ending import End, Source, Work
 from zyre.services.failures import Failures
+from zyre.support.deadline import require_seconds
 
 if TYPE_CHECKING:
     from zyre.services.meeting.first_messages import FirstMessages
@@ -23,31 +26,30 @@ __all__ = ["LastMessages"]
 #: Maximum time in seconds by which one service may delay the stop of its node. It is long enough for newly discovered
 #: peers to reply and get the program's last data.
 _MAX_DELAY_PER_SERVICE: Final = 0.5
-#: If the program passes a timeout to ``stop``, we wait up to this fraction of it for another member to acknowledge the
-#: program's last writes. The rest is reserved for the goodbye.
-_HANDOVER_SHARE: Final = 0.8
-#: If the program was interrupted, for example by Ctrl-C, we wait at most this many seconds for another member to
-#: acknowledge its last writes.
-_INTERRUPTED_HANDOVER_TIMEOUT: Final = 4.0
+#: The work that an end finishes while the node still serves its peers, because this work may need them: the worker of a
+#: job may call our functions. After that, the node accepts no more work, and goes through all kinds in the order of
+#: ``Work``. Earlier kinds can cause later ones, as when a callback puts a job.
+_WHILE_SERVING: Final = (Work.CALLBACKS, Work.TRANSFERS, Work.JOBS)
 
 _log = logging.getLogger("zyre")
 
 
 class LastMessages:
-    """The shutdown hooks of one node's services. Each hook is called with the number of seconds that it may take."""
+    """The work and the shutdown hooks of one node's services."""
 
     def __init__(self, host: Host) -> None:
         self._host = host
         self._functions: list[Callable[[float], object]] = []
         self.failures = Failures()
-        self.hand_over: Callable[[float], object] = lambda timeout: None
-        """Waits until another member has the program's writes to shared data; see ``Handover``."""
+        self._sources: dict[Source, Work] = {}
+        self._ends: list[End] = []
+        """The ends that are in progress. Several threads or tasks may stop a node at once."""
+        self._created_at = time.monotonic()
         self.after_stop: list[Callable[[float], object]] = []
         """Hooks that finish writing files after the node has stopped. Each is called with the number of seconds that it
         may take."""
         self.reason: BaseException | None = None
-        """The exception that makes the program stop the node, if any. An ``AsyncNode`` sets it, because it calls
-        ``send`` in another thread, where ``sys.exc_info()`` does not show the exception."""
+        """While the node is ending: the exception that makes the program stop it, if any."""
         self._found_no_peers: set[tuple[str, int]] = set()
         """The places in the program (file and line) that last found the list of peers empty while the node was new."""
         self._group_without_receivers: str | None = ""
@@ -62,10 +64,12 @@ class LastMessages:
         self.topics: Container[str] = ()
         """The groups to which the program has sent with ``publish``. A warning about them speaks of subscribers instead
         of members."""
-        # Import this module when the first node is created. At module level, the import would make ``import zyre`` load
+        # Import these modules when the first node is created. At module level, they would make ``import zyre`` load
         # the whole core. On first use, it would delay the program's first shout.
         from zyre.services.meeting.first_messages import FirstMessages
+        from zyre.services.unsent import unsent_messages
 
+        self.add_work(Work.MESSAGES, partial(unsent_messages, host))
         self._first = FirstMessages(host)
         self._is_first_used = False
         host.expects_peers = self._expects_peers
@@ -88,12 +92,23 @@ class LastMessages:
         return first is not None and first.peers.expects_more(name=name)
 
     def add(self, function: Callable[[float], object]) -> None:
-        """Call a function before the node stops, or when the program ends without ``stop``."""
+        """Call a function when the ending node stops accepting work, with the number of seconds that it may take."""
         self._functions.append(function)
 
     def remove(self, function: Callable[[float], object]) -> None:
         """Undo ``add``. The node keeps no reference to the function."""
         self._functions = [known for known in self._functions if known != function]
+
+    def add_work(self, kind: Work, source: Source) -> None:
+        """Make the end of the node wait for the work that ``source`` describes."""
+        self._sources[source] = kind
+
+    def remove_work(self, source: Source) -> None:
+        self._sources.pop(source, None)
+
+    def is_stopping(self, caller: object) -> bool:
+        """Whether a thread, given by its id, or a task is inside ``stop``. Waiting for it would be a deadlock."""
+        return any(end.caller == caller for end in tuple(self._ends))
 
     def count_receivers(self, group: str, receivers: int) -> None:
         """Remember whether a message to a group had receivers."""
@@ -164,59 +179,94 @@ class LastMessages:
                 self._host.machine.name,
             )
 
-    def stop_node(self, timeout: float, drain: float) -> None:
-        """Send the last messages, stop the node, and finish writing its files, all within ``timeout`` seconds.
+    def begin(self, timeout: float | None, error: BaseException | None) -> End:
+        """Begin an end, for ``stop_node``. ``error`` is the exception that causes it. Raises for a wrong timeout."""
+        if timeout is not None:
+            require_seconds(timeout)
+        self.reason = error
+        return End(self._host, timeout, error, self._created_at)
 
-        ``drain`` is how long queued messages are still sent afterwards. It equals ``timeout`` only if the program has
-        given a timeout. Otherwise the wait for another member to acknowledge the program's writes does not count
-        towards ``timeout``.
+    def stop_node(self, end: End | None = None, *, is_starter: bool = True) -> None:
+        """Finish the node's work, stop the node, and complete its files.
+
+        An orderly end raises the node's failure or Unfinished. Any other end logs a warning. If the caller has not
+        started the node, the one that has gets the error too, from ``run`` or at the end of its block.
         """
-        left, is_orderly = 0.0, timeout != drain and (self.reason or sys.exception()) is None
+        end = end or self.begin(None, None)
+        host, was_running = self._host, self._host.lifecycle is Lifecycle.RUNNING
         # zyre's signal wrappers are normally removed when the last node stops. Keep them until the ``after_stop`` hooks
         # have run, because signal handlers must not run while these hooks hold locks.
         with DelayedUndo():
             try:
-                left = self.send(timeout, is_strict=timeout == drain)
+                self._finish(end)
             finally:  # stop the node even if Ctrl-C has interrupted the wait
-                deadline = self._host.unadjusted_time() + left
-                self._host.stop(left, drain)
+                failure = self._settle(end, keeps=not is_starter) if was_running or is_starter else None
+                left = STOP_TIMEOUT if end.timeout is None else max(0.0, end.began + end.timeout - host.now())
+                deadline = host.unadjusted_time() + left
+                host.stop(left, end.timeout or 0.0)
             for function in self.after_stop:
-                function(max(0.0, deadline - self._host.unadjusted_time()))
-        if (failure := self.failures.take()) is not None:
-            if is_orderly:
-                raise failure
-            _log.warning("%s", failure)
+                function(max(0.0, deadline - host.unadjusted_time()))
+        if failure is not None:
+            raise failure
 
-    def send(self, timeout: float, *, is_strict: bool = False) -> float:
-        """Call all hooks, and return how many of the ``timeout`` seconds are left. If a hook fails, for example because
-        the disk is full, the others are still called."""
-        began = self._host.now()
-        if self._host.lifecycle is not Lifecycle.RUNNING:
-            return timeout
-        self._first.finish(timeout / 2)
-        self._warn()
-        self.reason = self.reason or sys.exc_info()[1]
+    def finish_alone(self) -> bool:
+        """Finish the work of a node that the program has not stopped. Nobody could catch an exception, so log it, and
+        return False."""
+        end = self.begin(None, None)
+        if hasattr(sys, "last_exc"):  # an exception has ended the program
+            end.hurry()
+        try:
+            self._finish(end)
+        finally:
+            failure = self._settle(end, keeps=False)
+        if failure is not None:
+            _log.error("zyre.%s: %s", type(failure).__name__, failure)
+        return failure is None
+
+    def _finish(self, end: End) -> None:
+        self._ends.append(end)
+        try:
+            if self._host.lifecycle is Lifecycle.RUNNING:
+                self._first.finish((STOP_TIMEOUT if end.timeout is None else end.timeout) / 2)
+                for kind in () if end.is_quick else _WHILE_SERVING:
+                    self._wait(end, kind)
+                self._warn()
+                end.is_closing = True
+                self._call_hooks(end)
+                for kind in Work:
+                    self._wait(end, kind)
+        except BaseException:
+            end.hurry()
+            raise
+        finally:
+            self._ends.remove(end)
+            self.reason = None  # its traceback would keep the program's objects in memory
+
+    def _wait(self, end: End, kind: Work) -> None:
+        end.wait(kind, [source for source, its_kind in self._sources.copy().items() if its_kind is kind])
+
+    def _call_hooks(self, end: End) -> None:
+        """Call all hooks. If one fails, for example because the disk is full, the others are still called."""
+        now = self._host.now
+        deadline = now() + STOP_TIMEOUT / 2 if end.timeout is None else end.began + end.timeout / 2
         for function in self._functions:
             try:
-                function(min(_MAX_DELAY_PER_SERVICE, max(0.0, began + timeout / 2 - self._host.now())))
-            except NodeStopped:
-                # Another thread has stopped the node.
+                function(min(_MAX_DELAY_PER_SERVICE, max(0.0, deadline - now())))
+            except NodeStopped:  # another thread has stopped the node
                 break
             except Exception:
                 _log.exception("the last messages of a service were not sent")
-        # Normally we wait for another member to receive the program's writes as long as the transfer makes progress.
-        # After Ctrl-C or the cancellation of a task, the user wants a quick exit, so limit the wait even if a slow link
-        # needs longer.
-        handover_timeout = (
-            math.inf
-            if isinstance(self.reason, Exception | SystemExit | GeneratorExit | None)
-            else _INTERRUPTED_HANDOVER_TIMEOUT
-        )
-        # Drop the exception, because its traceback would keep the program's objects in memory.
-        self.reason = None
-        before = self._host.now()
-        try:
-            self.hand_over(max(0.0, began + timeout * _HANDOVER_SHARE - before) if is_strict else handover_timeout)
-        except Exception:
-            _log.exception("the last writes may not have reached another member")
-        return max(0.0, began + timeout - (self._host.now() if is_strict else before))
+
+    def _settle(self, end: End, *, keeps: bool) -> Exception | None:
+        """Return the error that an orderly end raises. With ``keeps``, it stays for another caller."""
+        unfinished = Unfinished(self._host.machine.name, end.unfinished) if end.unfinished else None
+        earlier = self.failures.take()
+        if not end.is_orderly:
+            for error in filter(None, (earlier, unfinished)):
+                _log.warning("%s", error)
+            return None
+        if earlier is not None and unfinished is not None:
+            earlier.add_note(str(unfinished))
+        if (failure := earlier or unfinished) is not None and keeps:
+            self.failures.report(failure)
+        return failure

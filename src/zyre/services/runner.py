@@ -35,9 +35,8 @@ from zyre.wire.services import MARK, is_service_message
 __all__ = ["Runner"]
 
 
-#: The reasons of Exit events which mean that a peer has timed out and may still be running, and the maximum number of
-#: such peers that a node remembers.
-_TIMEOUT_EXIT_REASONS, _MAX_REMEMBERED_TIMEOUTS = ("expired", "unreachable"), 256
+#: The reasons of Exit events which mean that a peer has timed out and may still be running.
+_TIMEOUT_EXIT_REASONS: Final = ("expired", "unreachable")
 #: Retry delay in seconds for messages to a peer with a full queue.
 _RETRY_DELAY: Final = 0.05
 #: Maximum number of bytes that we buffer for a peer with a full send queue. Beyond that, the whole backlog is dropped,
@@ -145,19 +144,13 @@ class Runner[M: ServiceMachine]:
                 now = self._host.unadjusted_time()
                 self._arrived.append((now, event))
                 if isinstance(event, Exit):
-                    self._note_exit(event, now)
+                    self._host.doubted_at.pop(event.peer, None)
                 elif isinstance(event, MessagesLost) and event.peer in self._node.directory.by_id:
                     self._host.doubted_at[event.peer] = now
         if users:
             self._arrived.append((self._host.unadjusted_time(), users))
         if len(self._arrived) != before:
             self._announce()
-
-    def _note_exit(self, event: Exit, now: float) -> None:
-        self._host.doubted_at.pop(event.peer, None)
-        if event.reason in _TIMEOUT_EXIT_REASONS:
-            self._host.fallen_silent.append((event.peer, now))
-            del self._host.fallen_silent[:-_MAX_REMEMBERED_TIMEOUTS]
 
     def _announce(self) -> None:
         """Wake a thread that processes the new events and messages."""

@@ -8,11 +8,13 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable, Mapping
+from functools import partial
 from typing import TYPE_CHECKING, Any, Protocol, cast
 
 from zyre.config import PRIVATE, NodeConfig, require_hello_fits
 from zyre.core.host import Host, require_own_process
 from zyre.errors import UsageError
+from zyre.services.ending import Work
 from zyre.services.last_messages import LastMessages
 from zyre.valid_names import check_group
 from zyre.waiting.watchdog import Watchdog
@@ -58,7 +60,7 @@ class Runtime:
         """Functions that are called whenever ``tasks`` has been set."""
         self._calls_guard = threading.Lock()
         self._services_guard = threading.RLock()  # reentrant, because a new service may create another one
-        host.before_exit = self.last_messages.send
+        host.before_exit = self.last_messages.finish_alone
         host.stop_with_services = self.last_messages.stop_node
 
     @property
@@ -68,12 +70,14 @@ class Runtime:
         calls = self.made_calls
         if calls is None:
             from zyre.requests.dispatcher import Calls  # imported here because most programs make no requests
+            from zyre.services.running_calls import running_calls
 
             with self._calls_guard:
                 calls = self.made_calls
                 if calls is None:
                     calls = Calls(self.host, self.limits, self.watchdog, self.runner)
-                    self.last_messages.add(calls.finish)
+                    self.last_messages.add(calls.refuse_all)
+                    self.last_messages.add_work(Work.CALLS, partial(running_calls, calls, self.last_messages))
                     self.made_calls = calls
         return calls
 

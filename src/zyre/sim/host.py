@@ -55,7 +55,7 @@ class SimHost(Host):
 
     __slots__ = (
         "_alarm_missed", "_error", "_files", "_on_events", "_scheduler", "before_exit", "box", "doubted_at", "driver",
-        "endpoint", "event_queue", "event_reader", "expects_peers", "fallen_silent", "lifecycle", "machine", "name",
+        "endpoint", "event_queue", "event_reader", "expects_peers", "lifecycle", "machine", "name",
         "owner", "profile", "ready", "resumed_at", "sending", "stalled", "started_at", "stop_with_services",
         "stopped_at", "store", "transport",
     )  # fmt: skip
@@ -95,7 +95,7 @@ class SimHost(Host):
         """The exception that the node's methods raise after the node has ended: NodeStopped, or NodeKilled after a
         kill."""
         self._files: list[WeakMethod[Callable[[], None]]] = []
-        self.doubted_at, self.fallen_silent = {}, []
+        self.doubted_at = {}
         self.event_queue = self.event_reader = SimEventQueue(
             config.limits, scheduler.agenda.now, scheduler.new_parker, self._on_backpressure, self._on_taken
         )
@@ -155,10 +155,8 @@ class SimHost(Host):
             self.endpoint = self.machine.endpoint
 
     def stop(self, timeout: float = 0.0, drain: float = 0.0) -> None:
-        """Stop the node. It sends its queued messages, and says goodbye to its peers."""
+        """Stop the node, which says goodbye to its peers."""
         if self.lifecycle is Lifecycle.RUNNING:
-            self.sending.drain(drain, timeout)
-        if self.lifecycle is Lifecycle.RUNNING:  # the node may have ended during the wait
             if self.store is not None:
                 self.store.flush()
             self.lifecycle, self.stopped_at = Lifecycle.STOPPED, self.unadjusted_time()
@@ -325,7 +323,7 @@ class SimHost(Host):
         return self._scheduler.new_parker()
 
     def _require_running(self, verb: str) -> None:
-        if self.lifecycle is not Lifecycle.RUNNING or self.sending.is_closing:
+        if self.lifecycle is not Lifecycle.RUNNING:
             raise (NodeNotStarted if self.lifecycle is Lifecycle.NEW else self._error)(verb)
 
     @contextmanager

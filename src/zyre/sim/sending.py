@@ -18,8 +18,6 @@ from zyre.wire.bundle import Content
 
 __all__ = ["SimSending"]
 
-#: Minimum time, in seconds, that a stopping node waits for its send queues to drain. The engine does the same.
-_MIN_DRAIN_TIME: Final = 0.5
 #: Outcomes after which a program may try to send a message again, because the failed attempt had no effect.
 _NOT_SENT: Final = frozenset({Outcome.BLOCKED, Outcome.UNABLE, Outcome.BROKEN})
 
@@ -31,7 +29,7 @@ class SimSending:
     """
 
     __slots__ = (
-        "_scheduler", "_driver", "_require_running", "_wakers", "given", "group_batches", "is_closing", "send_timeout",
+        "_scheduler", "_driver", "_require_running", "_wakers", "given", "group_batches", "send_timeout",
         "has_stop_call", "on_blocked", "peer_batches",
     )  # fmt: skip
 
@@ -46,7 +44,6 @@ class SimSending:
         """Number of messages that the program has handed to the node, counted once for each receiver. Checkers compare
         this number with the node's own statistics.
         """
-        self.is_closing = False
         """Whether the node is about to stop, and accepts no more messages of its program."""
         self.on_blocked: Callable[[PeerId], object] = lambda peer: None
         """Called with the peer when a best-effort message cannot be sent because the queue to that peer is full."""
@@ -147,23 +144,9 @@ class SimSending:
                 return Outcome.ABSENT
         return outcome
 
-    def drain(self, seconds: float, timeout: float) -> None:
-        """Wait until the queued messages are sent, before the node stops.
-
-        Large, reliable and durable messages get up to ``timeout`` seconds. Other messages get up to ``seconds``, but at
-        least ``_MIN_DRAIN_TIME``, within the same ``timeout``.
-        """
-        self.is_closing = True
-        self.wake_waiting()
-        now, machine = self._scheduler.agenda.now, self._driver.machine
-        latest = now() + timeout
-        earliest = min(latest, now() + max(seconds, _MIN_DRAIN_TIME))
-        while (unfinished := bool(machine.receivers()) or machine.durable.has_unsent) or machine.has_queued:
-            self._driver.ask_for_last_reports()
-            end = latest if unfinished else earliest
-            if now() >= end:
-                return
-            self._wait_for_capacity(end - now())
+    def has_unsent(self) -> bool:
+        machine = self._driver.machine
+        return bool(machine.receivers()) or machine.durable.has_unsent or machine.has_queued
 
     def _wait_for_capacity(self, timeout: float | None) -> None:
         parker = self._scheduler.new_parker()

@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from functools import partial
 from itertools import islice
+from operator import length_hint
 from typing import TYPE_CHECKING, Any, Final, Protocol
 from weakref import WeakSet
 
@@ -68,7 +69,7 @@ class Watch[T]:
         """The last change of each key that the reader has not taken yet. For a counter, the result of ``convert`` is
         stored instead, because the counter's value may change before the reader takes it."""
         self._taken: Iterator[Any] = iter(())
-        self.feed: Feed[T] = Feed(host, self._take)
+        self.feed: Feed[T] = Feed(host, self._take, lambda: len(self._waiting) + length_hint(self._taken))
         self.callback: Callback[T] | None = None
 
     def add(self, updates: Iterable[Update]) -> None:

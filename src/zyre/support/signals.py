@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import signal
 import threading
+import time
 from collections.abc import Callable
 from types import FrameType
 from typing import Any, Final
@@ -23,14 +24,13 @@ __all__ = [
     "count_end_signals",
     "ends_program",
     "first_piece",
-    "forget_signal",
+    "interrupted_at",
     "interruptible",
     "is_from_handler",
     "is_inside",
     "last_piece",
     "next_piece",
     "run_handler",
-    "was_told_to_end",
 ]
 
 
@@ -46,6 +46,7 @@ _INSIDE: Final = (
     "zyre.engine.sending.",
     "zyre.engine.transport.",
     "zyre.process.users",
+    "zyre.services.unsent",
     "zyre.sockets.handle",
 )
 #: Modules that call the program's functions. A signal handler may interrupt the program's function, but not the code of
@@ -56,6 +57,7 @@ _BETWEEN: Final = (
     "zyre.gossip",
     "zyre.groups.",
     "zyre.node.",
+    "zyre.services.ending",
     "zyre.services.last_messages",
     "zyre.services.runtime",
     "zyre.sockets.async_io",
@@ -178,25 +180,23 @@ def is_inside(frame: FrameType | None) -> bool:
     return False
 
 
-#: The signals for which ``run_handler`` was called.
-_received: Final[set[int]] = set()
 _end_signals = 0
+_interrupted_at = float("-inf")
 
 
 def run_handler(handler: Callable[[int, FrameType | None], object], number: int, frame: FrameType | None) -> None:
     """Call a signal handler of the program. ``is_from_handler`` looks for this function in tracebacks."""
-    global _end_signals
-    _received.add(number)
+    global _end_signals, _interrupted_at
     if number in (signal.SIGINT, signal.SIGTERM):
         _end_signals += 1
+    if number == signal.SIGINT:
+        _interrupted_at = time.monotonic()
     handler(number, frame)
 
 
-def was_told_to_end() -> bool:
-    """Whether the program has received Ctrl-C or SIGTERM while it had a node. Signals that an event loop's own handler
-    takes are not counted.
-    """
-    return signal.SIGINT in _received or signal.SIGTERM in _received
+def interrupted_at() -> float:
+    """The ``time.monotonic`` of the last Ctrl-C that the program has received while it had a node."""
+    return _interrupted_at
 
 
 def count_end_signals() -> int:
@@ -204,11 +204,6 @@ def count_end_signals() -> int:
     afterwards, as a notebook does. Signals that an event loop's own handler takes are not counted.
     """
     return _end_signals
-
-
-def forget_signal(number: int) -> None:
-    """Remove a received signal from the record, so that ``was_told_to_end`` ignores it."""
-    _received.discard(number)
 
 
 def ends_program(error: BaseException) -> bool:

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import math
-from contextlib import suppress
 from typing import Final, Self
 
 from zyre.clock import Clock
 from zyre.clock.service import clock_of
 from zyre.core.host import why_not
-from zyre.errors import InvalidConfig, RecvTimeout, UsageError
+from zyre.errors import InvalidConfig, UsageError
+from zyre.services.ending import PEER_TIMEOUT, End, Rest, Steps, Work
 from zyre.services.group_limit import CLUSTER
 from zyre.services.meeting.answers import SyncProgress
 from zyre.services.meeting.handover import Writes, handover_of
@@ -46,7 +46,7 @@ class Timelines:
         self._machine.require_opening(CLUSTER)
         self._runner = Runner(host, self._machine)
         self._runner.other_versions.watch(CLUSTER, "a timeline")
-        runtime_of(node).last_messages.add(self._send_rest)
+        runtime_of(node).last_messages.add_work(Work.TIMELINE_COMMANDS, self._rest)
         self.initial_sync = InitialSync(host, "a timeline", "node.timeline(name)", self._answers)
         self._is_player = False
         """Whether the program reads positions. If so, its commands are useful even if no other node receives them."""
@@ -67,13 +67,14 @@ class Timelines:
     def _writes(self) -> list[Writes]:
         return [Writes("a timeline", self._last_answers, self._is_player)] if self._commanded else []
 
-    def _send_rest(self, timeout: float) -> None:
-        """If commands wait for the common time, wait up to ``timeout`` seconds for it, and then send them."""
-        if self._machine.copy.has_undelivered(self._local()):
-            with suppress(RecvTimeout):
-                self.clock.wait(timeout)
+    def _rest(self, end: End) -> Steps:
+        """If commands wait for the common time, wait for it, and then send them."""
+        while True:
             with self._runner.use() as machine:
                 machine.copy.send_early(self._local())
+                if not machine.copy.has_undelivered(self._local()):
+                    return
+            yield Rest("the commands to a timeline, which wait for the common time", None, PEER_TIMEOUT)
 
     def plan(self, name: str) -> Plan:
         """The current plan of a timeline, for a program that reads it."""

@@ -1,7 +1,4 @@
-"""Turns a subscription into calls of a user's function, and warns of programs that end before it can be called.
-
-When the node stops, each callback gets half a second for the messages that are still queued.
-"""
+"""Turns a subscription into calls of a user's function, and warns of programs that end before it can be called."""
 
 from __future__ import annotations
 

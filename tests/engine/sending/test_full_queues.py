@@ -14,7 +14,6 @@ from zyre.core.driver import Driver
 from zyre.core.effects import LinkWritable
 from zyre.core.host import Lifecycle
 from zyre.core.messaging.outcome import Outcome
-from zyre.core.node import NodeMachine
 from zyre.engine.sending import batching, sending
 from zyre.engine.sending.waiting_senders import FullLinks
 from zyre.wire import zre
@@ -109,16 +108,6 @@ def test_a_stopping_node_counts_the_shouts_that_a_member_has_not_taken(desk):
 def test_a_shout_waits_for_a_full_queue_as_long_as_the_patience(desk):
     desk.block()
     assert (desk.shout(), desk.time.at) == (1, 101.0)
-
-
-@pytest.mark.parametrize(("receivers", "seconds", "end"), [([], 0.0, 100.5), ([], 2.0, 102.0), (["peer1"], 0.0, 104.9)])
-def test_a_stopping_node_waits_longer_for_reliable_messages_than_for_queued_ones(
-    desk, receivers, seconds, end, monkeypatch
-):
-    monkeypatch.setattr(NodeMachine, "receivers", lambda machine: receivers)
-    desk.block()
-    desk.sending.drain(seconds, 105.0)
-    assert desk.time.at == pytest.approx(end)
 
 
 @pytest.mark.parametrize("end", [FullLinks.on_maybe_writable, FullLinks.on_closed])

@@ -15,7 +15,6 @@ from zyre.engine.sending import overtime
 def test_the_wait_ends_with_the_progress(monkeypatch, rate, moves_until, ends_at):
     now = 0.0
     monkeypatch.setattr(overtime, "time", SimpleNamespace(monotonic=lambda: now))
-    monkeypatch.setattr(overtime, "was_told_to_end", lambda: False)
     wait = overtime.Overtime(
         lambda: overtime.Progress({"awaited": rate * min(now, moves_until), "other": 1e6 * now}), lambda peer: True
     )
@@ -28,7 +27,6 @@ def test_the_wait_ends_with_the_progress(monkeypatch, rate, moves_until, ends_at
 def test_a_connection_that_others_push_aside_is_waited_for_while_its_peer_lives(monkeypatch, lives_until, ends_at):
     now = 0.0
     monkeypatch.setattr(overtime, "time", SimpleNamespace(monotonic=lambda: now))
-    monkeypatch.setattr(overtime, "was_told_to_end", lambda: False)
     wait = overtime.Overtime(lambda: overtime.Progress({"awaited": 0}, {"awaited"}), lambda peer: now < lives_until)
     while wait.is_granted(["awaited"]) and now < 999:
         now += 0.125
@@ -39,7 +37,6 @@ def test_a_connection_that_others_push_aside_is_waited_for_while_its_peer_lives(
 def test_a_peer_that_is_busy_with_others_is_waited_for(monkeypatch, turn_at, ends_at):
     now = 0.0
     monkeypatch.setattr(overtime, "time", SimpleNamespace(monotonic=lambda: now))
-    monkeypatch.setattr(overtime, "was_told_to_end", lambda: False)
     wait = overtime.Overtime(lambda: overtime.Progress({"awaited": 0}), lambda peer: True)
     while wait.is_granted(["awaited"], awaits_turn=now < turn_at) and now < 999:
         now += 0.125

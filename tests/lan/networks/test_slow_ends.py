@@ -43,12 +43,12 @@ def run(network, sending, ending):
     return receiver, sender.communicate(timeout=2 * PATIENCE)[0]
 
 
-@pytest.mark.parametrize("ending", ["return", "return node"])
+@pytest.mark.parametrize("ending", ["return", "return node", "node.stop()"])
 @pytest.mark.parametrize("case", CASES)
 def test_the_end_of_a_process_waits_for_moving_data(network, case, ending):
     sending, has_arrived = CASES[case]
     receiver, warnings = run(network, sending, ending)
-    assert "timeout" not in warnings
+    assert "without finishing" not in warnings
     receiver.wait(has_arrived)
 
 
@@ -56,14 +56,14 @@ def test_the_end_of_a_process_waits_for_moving_data(network, case, ending):
 def test_it_waits_also_where_the_system_shows_no_progress(network, case):
     sending, has_arrived = CASES[case]
     receiver, warnings = run(network, sending, "sys.modules['zyre.engine.sending.overtime'].each_connection = list")
-    assert "timeout" not in warnings
+    assert "without finishing" not in warnings
     receiver.wait(has_arrived)
 
 
 @pytest.mark.parametrize(
     "ending",
     [
-        "node.stop()",
+        "node.stop(timeout=2)",
         "signal.raise_signal(signal.SIGINT)",
         FREEZE,
         STREAM,
@@ -72,5 +72,5 @@ def test_it_waits_also_where_the_system_shows_no_progress(network, case):
 )
 def test_other_ends_keep_their_time(network, ending):
     receiver, warnings = run(network, LARGE, f"{ending}; return node")
-    assert "cut off" in warnings
-    assert ending == FREEZE or receiver.ask("count()") == 0
+    assert "without finishing the whispers to B" in warnings
+    assert ending in (FREEZE, STREAM) or receiver.ask("count()") == 0

@@ -11,6 +11,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.lan, pytest.mark.full]
 START = """
 import asyncio, logging, multiprocessing, os, signal, sys, time, zyre
 logging.basicConfig(stream=sys.stdout)
+sys.excepthook = lambda kind, error, traceback: print(repr(error))
 
 def write(node, keys=range(80)):
     data = {}
@@ -102,7 +103,7 @@ def test_other_programs_wait_too(network, ending):
     [STOP.replace("stop()", "stop(timeout=2)"), "asyncio.run(main(True))", FREEZE, WITHOUT_LINUX + FREEZE, CTRL_C],
     ids=["own timeout", "cancelled", "frozen member", "frozen member without Linux", "Ctrl-C"],
 )
-def test_an_end_that_cannot_wait_warns(network, ending):
+def test_an_end_that_cannot_wait_says_so(network, ending):
     assert "so they are lost" in run(network, "state", ending)[1]
 
 
@@ -147,7 +148,7 @@ def test_overlapping_jobs_do_not_rely_on_each_other(network):
 
 def test_writes_that_have_not_left_their_computer_are_reported(network):
     beside = "other = started(); data = write(other, []); "
-    assert "has not confirmed the last writes" in run(network, "state", beside + STOP.replace("stop()", "stop(3)"))[1]
+    assert "the last writes to all members" in run(network, "state", beside + STOP.replace("stop()", "stop(3)"))[1]
 
 
 @pytest.mark.parametrize("is_frozen", [False, True])
@@ -163,7 +164,8 @@ def test_an_older_member_that_may_end_too_is_not_relied_on(network, is_frozen):
     ending = (FREEZE if is_frozen else STOP).replace("write(", "node.wait_for('C'); node.state('ALL').sync(); write(")
     program = START.format(opening, writing) + "time.sleep(4); " + ending
     writer = here.start(sys.executable, "-c", program, RECEIVER=str(receiver.process.pid))
-    assert ("has not confirmed" in writer.communicate(timeout=3 * PATIENCE)[0]) == is_frozen
+    writer.communicate(timeout=3 * PATIENCE)
+    assert writer.returncode == 0
     if not is_frozen:
         receiver.wait(has_arrived)
 

@@ -1,17 +1,9 @@
-"""Extends the shutdown timeout of a node ("overtime") as long as its last data are still crossing a slow link.
-
-``stop`` promises to return within its timeout, so ordinary messages get overtime only when the process exits. Writes
-to shared data also get it in ``close``, and in ``stop`` without a timeout, because their only copy would be lost.
+"""Tells the end of a node whether its last data are still crossing a slow link, so that it waits longer ("overtime").
 
 A peer acknowledges only whole messages or chunks, and on a slow link each can take many seconds. So we measure progress
 by the bytes that TCP has acknowledged. That works only on Linux, and not through relays; otherwise a live peer is
 assumed to make progress. We assume the same for a while if our bytes are queued for a congested link, because other
 connections can starve ours for many seconds.
-
-Ctrl-C or SIGTERM ends the overtime, even if the signal arrived earlier, unless it was handled through
-``loop.add_signal_handler``. A worker of a ``multiprocessing.Pool`` needs a second SIGTERM, because the first is its
-normal way to end. The wait for writes also ends if the node stops because its task was cancelled. The wait for
-messages ends if a daemon thread keeps sending reliable or large messages.
 """
 
 from __future__ import annotations
@@ -32,13 +24,12 @@ from zyre.engine.network.dns_lookup import without_mapping
 from zyre.engine.transport.black_holes import TcpState
 from zyre.engine.transport.tcp_options import each_connection, inode_of
 from zyre.identity import PeerId
-from zyre.support.signals import was_told_to_end
 
 __all__ = ["Overtime", "Progress", "is_alive", "is_far_and_alive", "measure_progress"]
 
 #: Maximum overtime in seconds. This is enough to send 15 MB at 1 Mbit/s.
 _MAX_OVERTIME_SECONDS: Final = 120.0
-#: Overtime ends after this many seconds without progress. It equals the default timeout of ``stop``.
+#: Overtime ends after this many seconds without progress.
 _NO_PROGRESS_TIMEOUT: Final = 2.0
 #: A stopping node normally gives up on a peer when its data make no progress. If our bytes are queued for a congested
 #: link, it waits this many seconds longer. That covers five TCP retransmissions; after that, we consider the path
@@ -73,14 +64,11 @@ class Overtime:
         self._until: dict[PeerId, float] = {}
 
     def is_granted(self, peers: Iterable[PeerId], *, awaits_turn: bool = False) -> bool:
-        """Whether to keep waiting, because data are still flowing to one of ``peers`` and no signal has ended the
-        process.
+        """Whether to keep waiting, because data are still flowing to one of ``peers``.
 
         Pass ``awaits_turn`` if a peer is downloading from other nodes first. We can't measure that, so it counts as
         progress.
         """
-        if was_told_to_end():
-            return False
         if (now := time.monotonic()) >= self._measure_at:
             self._update_progress(now)
         return now < self._began + _MAX_OVERTIME_SECONDS and (

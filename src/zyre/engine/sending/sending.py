@@ -6,7 +6,6 @@ before it receives messages that were sent earlier.
 
 from __future__ import annotations
 
-import logging
 import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
@@ -31,19 +30,12 @@ from zyre.wire.bundle import Content
 
 __all__ = ["Calling", "Sending"]
 
-_log = logging.getLogger("zyre")
-
 # Enum members are cached in globals, because looking them up for each message takes measurable time.
 _RUNNING: Final = Lifecycle.RUNNING
 _SENT: Final = Outcome.SENT
 _BLOCKED: Final = Outcome.BLOCKED
 
-#: Seconds for which a stopping node may wait for its send queues to drain, even if the caller has asked for less.
-_MIN_DRAIN_TIMEOUT: Final = 0.5
-#: ``stop`` gives up waiting for queued messages this many seconds before its timeout, so that it has time left to say
-#: goodbye to the peers and to close the sockets.
-_STOP_RESERVE_SECONDS: Final = 0.1
-#: Polling interval, in seconds, while a stopping node drains its queues, or a sender reads acknowledgements.
+#: Polling interval, in seconds, while an exiting process flushes its queues, or a sender reads acknowledgements.
 _POLL_INTERVAL: Final = 0.01
 
 #: The result of a shout: the number of members that got it, and the members that didn't because their queue is full.
@@ -374,40 +366,9 @@ class Sending:
 
     # -- waiting for full queues ---------------------------------------------------------------------------------
 
-    def drain(self, seconds: float, deadline: float, overtime: Callable[[list[PeerId]], bool] | None = None) -> float:
-        """Wait for outstanding messages before the node stops. Returns the deadline, which ``overtime`` may have
-        extended.
-
-        For queued best-effort messages, we wait up to ``seconds``, but allow at least ``_MIN_DRAIN_TIMEOUT``. For
-        reliable, durable and chunked messages, we wait until the peers have received them, or until ``deadline``.
-
-        The deadline is extended as long as ``overtime`` returns True for the receivers of reliable and chunked
-        messages. The extension ends if another thread sends more of them, because that could go on forever.
-        """
-        machine = self._driver.machine
-        latest = deadline - _STOP_RESERVE_SECONDS
-        earliest = min(latest, time.monotonic() + max(seconds, _MIN_DRAIN_TIMEOUT))
-        with self.in_order():
-            ledger = machine.counters.ledger
-            posted = ledger.posted
-            while (receivers := machine.receivers()) or machine.durable.has_unsent or self._has_queued():
-                awaited = machine.transfers.waiting() + machine.reliable.waiting()
-                if overtime is not None and ledger.posted <= posted and overtime(awaited):
-                    latest = max(latest, time.monotonic() + _STOP_RESERVE_SECONDS)
-                left = (latest if receivers or machine.durable.has_unsent else earliest) - time.monotonic()
-                if left <= 0:
-                    break
-                self._driver.ask_for_last_reports()
-                # Poll, because libzmq doesn't signal when a queue becomes empty.
-                self.full_links.wait(min(left, _POLL_INTERVAL))
-        if receivers:
-            names = ", ".join(receivers)
-            _log.warning("messages to %s were cut off: stop(timeout=60) gives them more time", names)
-        return latest + _STOP_RESERVE_SECONDS
-
     def flush_until(self, deadline: float) -> None:
-        """Flush the batches, and wait until the send queues are empty. Unlike ``drain``, this returns by ``deadline``
-        even if another thread never releases the lock.
+        """Flush the batches, and wait until the send queues are empty. This returns by ``deadline`` even if another
+        thread never releases the lock.
         """
         while (
             self.lifecycle is _RUNNING
@@ -424,10 +385,12 @@ class Sending:
             time.sleep(_POLL_INTERVAL)
 
     def has_unsent(self) -> bool:
-        """Whether any message is still queued or undelivered, so that ``drain`` would have to wait."""
         machine = self._driver.machine
         with self.in_order():
-            return bool(machine.receivers()) or machine.durable.has_unsent or self._has_queued()
+            has_unsent = bool(machine.receivers()) or machine.durable.has_unsent or self._has_queued()
+            if has_unsent:
+                self.full_links.on_wait()  # so that some thread reads the acknowledgements
+            return has_unsent
 
     def _has_queued(self) -> bool:
         unsent = self._direct_links is not None and self._direct_links.has_unsent()

@@ -1,32 +1,34 @@
-"""Graceful shutdown: hands over a program's last writes to another member before the program ends, and warns if that
-fails.
+"""Hands over a program's last writes to another member before the program ends.
 
 Without this, a short program could write to shared data and exit before any other node has the write. The wait applies
 to ``with``, ``stop()``, ``close()``, a return from ``main``, ``sys.exit`` and the children of ``multiprocessing``. If a
 member is running, it takes one round trip, or up to half a second if the node has just discovered other peers.
 ``WriteWait`` decides for each object whether to wait longer.
 
-The node does not wait for a default that ``setdefault`` has written. It does not warn about commands to a timeline that
-the program also plays.
+The node does not wait for a default that ``setdefault`` has written. Commands to a timeline that the program also
+plays do not count as lost.
 """
 
 from __future__ import annotations
 
-import logging
-from collections.abc import Callable, Iterable, Sequence
-from math import inf
+import sys
+import time
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from functools import partial
+from itertools import islice
 from typing import Final
 
 from zyre.core.host import Host
 from zyre.identity import PeerId
+from zyre.services.ending import End, Rest, Steps, Work
 from zyre.services.machine import REPLY_TIMEOUT
-from zyre.services.meeting.search import STALL_TIMEOUT, poll_interval
+from zyre.services.meeting.search import STALL_TIMEOUT
 from zyre.services.meeting.write_wait import Writes, WriteWait
 from zyre.services.runtime import ServiceNode, runtime_of, service_of
 
 __all__ = ["Handover", "Writes", "handover_of"]
 
-#: Maximum number of objects that the warning about lost writes lists by name.
+#: Maximum number of objects with lost writes that are named.
 _MAX_NAMED_OBJECTS: Final = 5
 #: After waiting this many seconds for an acknowledgement, we begin to check whether bytes are still moving, which would
 #: extend the wait. We don't check earlier because that inspects all sockets, and most waits are short.
@@ -35,9 +37,9 @@ _PROGRESS_CHECK_DELAY: Final = STALL_TIMEOUT / 2
 #: that after this many seconds.
 _LAG_CHECK_DELAY: Final = 0.25
 
-_HasOvertime = Callable[[Sequence[PeerId] | None, Sequence[PeerId]], bool]
+_NOT_EVERYWHERE: Final = "the last writes to all members (one has them, and must run until it has passed them on)"
 
-_log = logging.getLogger("zyre")
+_HasOvertime = Callable[[Sequence[PeerId] | None, Sequence[PeerId]], bool]
 
 
 class Handover:
@@ -47,35 +49,50 @@ class Handover:
         self._host = host
         self.sources: list[Callable[[], Iterable[Writes]]] = []
         """For each service, a function that returns the writes to its open objects."""
-        self._lost, self._unconfirmed = _Subjects(), _Subjects()
-        self._has_warned = False
+        self._lost: dict[str, None] = {}
+        """The objects that were closed although no other member had their last writes."""
+        self._created_at = time.monotonic()
 
-    def wait(self, all_writes: Iterable[Writes], timeout: float = inf) -> None:
-        """Wait until a member has acknowledged each of the writes, or until no member can be expected to. Losses are
-        recorded here, and ``finish`` reports them.
+    def wait(self, all_writes: Iterable[Writes]) -> None:
+        """Wait for the writes to an object that is closed. If they are lost, the end of the node reports that."""
+        end = End(self._host, None, sys.exception(), self._created_at)
+        end.wait(Work.WRITES, [partial(self._hand_over, all_writes)])
+
+    def rest(self, end: End) -> Steps:
+        """Wait for the writes to all open objects, and name all that were lost during this run."""
+        yield from self._hand_over([writes for source in self.sources for writes in source()], end)
+        while self._lost:
+            yield Rest(_describe(self._lost), None, 0.0)
+
+    def _hand_over(self, all_writes: Iterable[Writes], end: End) -> Steps:
+        """Wait until a member has acknowledged each of the writes, or until no member can be expected to.
 
         If a member is stalled, we wait up to ``STALL_TIMEOUT`` seconds, or one second if another member has the writes.
         We wait longer as long as bytes are moving on a slow link.
         """
-        deadline = self._host.unadjusted_time() + timeout
         waits = [WriteWait(self._host, writes) for writes in all_writes]
         has_overtime = self._host.new_overtime()
-        try:
-            self._wait_for_first_member(waits, has_overtime, timeout)
-            self._wait_for_slow_members(waits, has_overtime, deadline)
-        finally:
-            # Record the losses even if Ctrl-C has interrupted the wait.
-            for wait in waits:
-                if wait.is_sent and timeout < REPLY_TIMEOUT:
-                    # The timeout was too short for an acknowledgement. The writes were sent and have probably arrived,
-                    # so don't warn.
-                    continue
-                if wait.is_at_risk or wait.is_stranded:
-                    self._lost.add(wait.writes.subject)
-                elif wait.is_unconfirmed:
-                    self._unconfirmed.add(wait.writes.subject)
+        # If the timeout is too short for an acknowledgement, writes that were sent have probably arrived.
+        trusts_sent = end.timeout is not None and end.timeout < REPLY_TIMEOUT
 
-    def _wait_for_first_member(self, waits: list[WriteWait], has_overtime: _HasOvertime, timeout: float) -> None:
+        def lost() -> dict[str, None]:
+            if self._host.is_hidden and not self._host.roster:  # the program has chosen to be alone
+                return self._lost
+            at_risk = (wait for wait in waits if wait.is_at_risk or wait.is_stranded)
+            return self._lost | {wait.writes.subject: None for wait in at_risk if not (trusts_sent and wait.is_sent)}
+
+        try:
+            # These loops decide themselves when the writes have stalled, so each step counts as progress.
+            for now in self._wait_for_first_member(waits, has_overtime, has_timeout=end.timeout is not None):
+                yield Rest(_describe(lost()), now, STALL_TIMEOUT)
+            for now in self._wait_for_slow_members(waits, has_overtime):
+                yield Rest(_describe(lost()) or ("" if trusts_sent else _NOT_EVERYWHERE), now, STALL_TIMEOUT)
+        finally:  # record the losses even if Ctrl-C has interrupted the wait
+            self._lost = dict.fromkeys(islice(lost(), _MAX_NAMED_OBJECTS + 1))
+
+    def _wait_for_first_member(
+        self, waits: list[WriteWait], has_overtime: _HasOvertime, *, has_timeout: bool
+    ) -> Iterator[float]:
         began = self._host.unadjusted_time()
         until = began + STALL_TIMEOUT
         while True:
@@ -84,20 +101,20 @@ class Handover:
             # Wait longer than ``STALL_TIMEOUT`` only while writes are being transferred. A long timeout from the
             # program allows for a slow link, and is no reason to keep searching if there is no member.
             if now >= began + _PROGRESS_CHECK_DELAY and any(
-                (wait.is_in_flight and timeout < inf) or has_overtime(wait.receivers(now), wait.busy_members(now))
+                (wait.is_in_flight and has_timeout) or has_overtime(wait.receivers(now), wait.busy_members(now))
                 for wait in waits
                 if wait.is_at_risk
             ):
                 until = max(until, *(now + wait.idle_timeout() for wait in waits))
-            if now >= min(began + timeout, until) or not any(should_wait):
+            if now >= until or not any(should_wait):
                 return
-            self._host.new_parker().park(poll_interval(self._host, began))
+            yield now
 
-    def _wait_for_slow_members(self, waits: list[WriteWait], has_overtime: _HasOvertime, deadline: float) -> None:
+    def _wait_for_slow_members(self, waits: list[WriteWait], has_overtime: _HasOvertime) -> Iterator[float]:
         """Keep waiting while the writes are still moving to other members. One member has them already, but it may exit
         too before it can forward them."""
         began = now = moved_at = self._host.unadjusted_time()
-        while (slow := [peer for wait in waits for peer in wait.slow_members(now)]) and now < deadline:
+        while slow := [peer for wait in waits for peer in wait.slow_members(now)]:
             if now >= began + _LAG_CHECK_DELAY:
                 if has_overtime(slow, ()):
                     moved_at = now
@@ -107,53 +124,20 @@ class Handover:
                     moved_at = now
             if now >= moved_at + max(wait.idle_timeout() for wait in waits):
                 return
-            self._host.new_parker().park(poll_interval(self._host, began))
+            yield now
             now = self._host.unadjusted_time()
 
-    def finish(self, timeout: float) -> None:
-        """Wait for the writes to all open objects, and warn once if any were lost during this run."""
-        try:
-            self.wait([writes for source in self.sources for writes in source()], timeout)
-        finally:
-            if not self._has_warned:
-                self._warn()
 
-    def _warn(self) -> None:
-        self._has_warned = bool(self._lost or self._unconfirmed)
-        if self._lost:
-            _log.warning(
-                "no other member has taken the last writes of %r to %s, so they are lost. Let a program that uses the "
-                "same data run beside it; on a slow link, end with stop(timeout=60). A state, a document or an event "
-                "log can also be kept in a file, with store=",
-                self._host.machine.name,
-                str(self._lost),
-            )
-        if self._unconfirmed:
-            _log.warning(
-                "a member has not confirmed the last writes of %r to %s. Another member has them, and must run until "
-                "it has passed them on",
-                self._host.machine.name,
-                str(self._unconfirmed),
-            )
-
-
-class _Subjects:
-    """The objects that a warning names."""
-
-    def __init__(self) -> None:
-        self._named: dict[str, None] = {}
-        self._has_more = False
-
-    def add(self, subject: str) -> None:
-        if len(self._named) < _MAX_NAMED_OBJECTS:
-            self._named[subject] = None
-        self._has_more |= subject not in self._named
-
-    def __bool__(self) -> bool:
-        return bool(self._named)
-
-    def __str__(self) -> str:
-        return ", ".join(self._named) + (" and more" if self._has_more else "")
+def _describe(subjects: Collection[str]) -> str:
+    if not subjects:
+        return ""
+    names = ", ".join(islice(subjects, _MAX_NAMED_OBJECTS)) + (
+        " and more" if len(subjects) > _MAX_NAMED_OBJECTS else ""
+    )
+    return (
+        f"the last writes to {names}: no other member has taken them, so they are lost (let a program that uses the "
+        "same data run beside this one, or keep the data in a file with store=)"
+    )
 
 
 def handover_of(node: ServiceNode) -> Handover:
@@ -163,5 +147,5 @@ def handover_of(node: ServiceNode) -> Handover:
 
 def _new_handover(node: ServiceNode) -> Handover:
     handover = Handover(runtime_of(node).host)
-    runtime_of(node).last_messages.hand_over = handover.finish
+    runtime_of(node).last_messages.add_work(Work.WRITES, handover.rest)
     return handover

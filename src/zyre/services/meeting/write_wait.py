@@ -6,10 +6,9 @@ programs that start and end together must not rely on each other. So the wait ca
 - If all members have just started too, the node waits for more of them until half a second after its start.
 - If no member is known, the node searches until 4 s after its start, because a member may be stalled. A node with a
   store does not search.
-- If all takers have exited, the node searches in the same way, unless the program runs several nodes. It normally does
-  not warn, because the takers may have used the data.
-- On a slow link, the node waits for all members on other computers. A warning names the objects that such a member has
-  not acknowledged in time.
+- If all takers have exited, the node searches in the same way, unless the program runs several nodes. The writes
+  normally do not count as lost, because the takers may have used the data.
+- On a slow link, the node waits for all members on other computers.
 - Unless a long-lived member has the writes, a new node also waits for a peer that is still connecting over a busy link.
   In groups of up to nine, it searches until 4 s after its start for a member that only others know.
 - A member that is catching up downloads from one writer at a time. A writer waits for its turn while that member is
@@ -72,11 +71,7 @@ class WriteWait:
         self._answers = SyncProgress()
         self._takers_before: set[PeerId] | None = None
         """While we search for a missing member, the takers that we had without it. None if we are not searching."""
-        self._lacking: set[PeerId] = set()
-        self._undecided: set[PeerId] = set()
         self._dialled: set[PeerId] = set()
-        self._owed: set[PeerId] = set()
-        """All members that have not acknowledged the writes, including those that have gone since the wait began."""
         self._confirmed: Sequence[PeerId] = ()
         self._unserved_veterans: Sequence[PeerId] = ()
         self._reply_search, self._ack_search = Search(host), Search(host)
@@ -107,13 +102,6 @@ class WriteWait:
         """Whether the writes are being sent to a member, but none has acknowledged them yet."""
         return self.is_at_risk and (self.is_sent or self._answers.is_serving)
 
-    @property
-    def is_unconfirmed(self) -> bool:
-        """Whether a slow or busy member may still lack the writes, as of the last call of ``slow_members``."""
-        is_unmet = bool(self._undecided) and self._expects_member
-        was_given_up = any(at >= self._began and peer in self._owed for peer, at in self._host.fallen_silent.copy())
-        return bool(self._lacking) or is_unmet or (was_given_up and not (self.writes.is_kept or self._is_closed))
-
     def busy_members(self, now: float) -> Sequence[PeerId]:
         """The members that are busy fetching from other writers, and may ask for our writes afterwards."""
         if self.is_at_risk:
@@ -133,18 +121,17 @@ class WriteWait:
     def slow_members(self, now: float) -> set[PeerId]:
         """After one member has acknowledged the writes, return the peers that we should still wait for: those on other
         computers, and those that are busy fetching from other writers."""
-        self._lacking, self._undecided, self._unserved_veterans = set(), set(), ()
-        if self._is_taken and not self.writes.is_kept:
-            # Called only to refresh ``_answers``.
-            self.should_wait(now)
-            if not self._is_closed:
-                far = self._host.ask(far_peers)
-                unserved = self._answers.unserved or (far if self._answers.is_serving else ())
-                self._lacking = far.intersection([*self._answers.takers, *unserved]).difference(self._confirmed)
-                self._unserved_veterans = self._find_unserved_veterans()
-                self._lacking.update(self._unserved_veterans)
-                self._undecided = self._undecided_peers(now)
-        return self._lacking | self._undecided
+        self._unserved_veterans = ()
+        if not self._is_taken or self.writes.is_kept:
+            return set()
+        self.should_wait(now)  # called only to refresh ``_answers``
+        if self._is_closed:
+            return set()
+        far = self._host.ask(far_peers)
+        unserved = self._answers.unserved or (far if self._answers.is_serving else ())
+        lacking = far.intersection([*self._answers.takers, *unserved]).difference(self._confirmed)
+        self._unserved_veterans = self._find_unserved_veterans()
+        return {*lacking, *self._unserved_veterans, *self._undecided_peers(now)}
 
     def _find_unserved_veterans(self) -> list[PeerId]:
         """Return the members that lack the writes, and had run for a few seconds when this wait began.
@@ -257,7 +244,6 @@ class WriteWait:
         # delivery report can acknowledge messages and reveal a loss.
         confirmed = self._trusted(self._ack_search.confirmed(self._trusted(answers.takers, now), now), now)
         self._confirmed = confirmed
-        self._owed = self._owed.union(answers.takers, answers.unserved).difference(confirmed)
         self._is_taken |= answers.was_taken or bool(confirmed)
         if answers.is_spreading:
             return True

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any, Final
 from starlette.websockets import WebSocket, WebSocketDisconnect
 
 from zyre.errors import DecodeError, ObjectClosed, ZyreError
+from zyre.services.runtime import runtime_of
 from zyre.web.access.gate import NOT_ADMITTED, entry_of
 from zyre.web.access.link_validity import NotAdmitted
 from zyre.web.connection.gateway import PROTOCOL_ERROR, Gateway
@@ -179,6 +180,7 @@ class Documents:
             await asyncio.sleep(_REFUSAL_DELAY)
             await close_socket(websocket, NOT_ADMITTED, str(error))
             return
+        runtime_of(self._gateway.node).services["documents"].for_guests.add(name)
         page = _Page(invitation, self._gateway.limits.waiting)
         with self._room(name, document, page) as room:
             writer = asyncio.create_task(page.write(websocket))

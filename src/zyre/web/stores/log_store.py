@@ -70,6 +70,7 @@ class LogStore(Store):
         """Pass the records of the log to the pages."""
         await asyncio.to_thread(note_opening, self._node, self._group)
         log = await asyncio.to_thread(lambda: self._node.eventlog(self._group, keep_seconds=self._keep))
+        log._is_for_guests = True
         await log.wait_complete_async(_CATCH_UP_TIMEOUT)
         reading = log.read()
         try:

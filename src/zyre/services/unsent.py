@@ -1,0 +1,94 @@
+"""Tells the end of a node which messages have not arrived yet. No other part of the end looks into the core."""
+
+from __future__ import annotations
+
+from math import inf
+from typing import Final, NamedTuple
+
+from zyre.core.host import Host
+from zyre.core.newest.wire import is_skippable
+from zyre.core.node import NodeMachine
+from zyre.fates import Fate
+from zyre.identity import PeerId
+from zyre.services.ending import PEER_TIMEOUT, End, Rest, Steps
+from zyre.wire import zre
+
+__all__ = ["unsent_messages"]
+
+#: Seconds for which an end waits for subscribers and members that take nothing. What they miss is their loss.
+_SUBSCRIBER_TIMEOUT: Final = 2.0
+#: The head of a large whisper.
+_WHISPER: Final = bytes([zre.WHISPER])
+
+
+class _Unsent(NamedTuple):
+    """What the core has not delivered at one moment."""
+
+    peers: list[PeerId]
+    """The peers for which messages wait."""
+    chosen: dict[PeerId, str]
+    """Those of them that lack a whisper of the program, with their names."""
+    amount: int
+    """Falls when a message or a piece of one arrives."""
+    accepted: int
+    """Grows when the program sends a message that must be acknowledged."""
+    lost: int
+    """Grows when the core gives up such a message."""
+
+
+def unsent_messages(host: Host, end: End) -> Steps:
+    """Wait until the peers have this node's messages. Only missing whispers make the program fail."""
+    if not (host.sending.has_unsent() or host.ask(_chosen_receivers)):
+        return
+    first = before = _look(host)
+    least, moves, gone = inf, 0, dict[PeerId, str]()
+    is_moving = host.new_overtime()
+    while True:
+        now = _look(host)
+        # The core forgets the name of a peer that is gone.
+        now.chosen.update({peer: name for peer, name in before.chosen.items() if peer in now.chosen})
+        if now.lost > before.lost:
+            gone |= {peer: name for peer, name in before.chosen.items() if peer not in now.chosen}
+        before = now
+        # Count only a new minimum as progress, or a thread that keeps sending would keep the node from ending.
+        if now.amount < least:
+            least, moves, is_moving = now.amount, moves + 1, host.new_overtime()
+        elif now.accepted <= first.accepted and is_moving(now.peers, ()):  # a slow link needs long for one message
+            moves += 1
+        patience = PEER_TIMEOUT if now.chosen else _SUBSCRIBER_TIMEOUT if host.sending.has_unsent() else 0.0
+        if not (patience or gone):
+            return
+        names = ", ".join(sorted((gone | now.chosen).values()))
+        yield Rest(names and f"the whispers to {names}", moves, patience)
+
+
+def _look(host: Host) -> _Unsent:
+    with host.calling("stop") as driver:
+        driver.ask_for_last_reports()
+        machine = driver.machine
+        ledger, names = machine.counters.ledger, set(machine.receivers())
+        records = [*machine.directory.by_id.values()]
+        large = [queue for queue in machine.transfers._queues.values() if queue.queue]
+        return _Unsent(
+            [record.peer for record in records if record.queue or record.name in names],
+            _chosen_receivers(machine),
+            ledger.fates(records).in_flight + sum(queue.size_bytes - queue.queue[0].acked for queue in large),
+            ledger.posted,
+            ledger.ends[Fate.LOST] + ledger.ends[Fate.UNKNOWN],
+        )
+
+
+def _chosen_receivers(machine: NodeMachine) -> dict[PeerId, str]:
+    """The peers, present or not, that have not acknowledged a whisper of the program, with their names."""
+    peers = [
+        peer
+        for peer in machine.reliable.waiting()
+        if any(not one.group and is_skippable(one.content) for one in machine.reliable._outgoing[peer].unacked)
+    ]
+    peers += [
+        peer
+        for peer in machine.transfers.waiting()
+        if any(one.head == _WHISPER and is_skippable(one.frames) for one in machine.transfers._queues[peer].queue)
+    ]
+    known = machine.directory.by_id
+    return {peer: known[peer].name if peer in known else peer.short for peer in peers}
