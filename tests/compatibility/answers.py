@@ -84,7 +84,7 @@ def services():
     with zyre.Node("ben", groups=["SHOW"]) as ben, zyre.Gossip() as hub:
         ben.state("SHOW")["title"] = "Hamlet"
         ben.eventlog("SHOW").append("first")
-        ben.jobs("RENDER").put("kitchen")
+        ticket = ben.jobs("RENDER").put("kitchen")
         ben.clock.now()
         hub.bind("tcp://127.0.0.1:5660")
         hub.publish("colour", "blue")
@@ -94,6 +94,7 @@ def services():
             ben.wait_for("hall", timeout=PATIENCE)
             yield ask("send plan.txt hall")
             yield "zyre receive", {f"exit {receive.end()[0]}": list(map(json.loads, receive.lines))}
+        ticket.cancel()  # no worker will come
 
 
 def topics_and_functions():
