@@ -178,3 +178,23 @@ def test_a_child_that_is_forked_during_run_can_be_terminated():
     """
     with Program(code) as program:
         assert (program.end(), program.output.strip()) == (0, str(-signal.SIGTERM))
+
+
+def test_a_handler_does_not_run_while_its_thread_holds_the_import_lock():
+    """A pool worker got SIGTERM there, and waited for a node whose other thread was importing a module."""
+    code = """
+        import signal
+        class Finder:
+            def find_spec(self, name, path, target):
+                if name == "colorsys": signal.raise_signal(signal.SIGTERM)
+        held = []
+        with node():
+            signal.signal(signal.SIGTERM, lambda *_: held.append(sys._getframe(3).f_code.co_name))
+            sys.meta_path.insert(0, Finder())
+            import colorsys
+            while not held: time.sleep(0.01)
+        say(held[0])
+    """
+    with Program(code) as program:
+        assert program.end() == 0
+        assert program.output.strip() not in ("find_spec", "_find_spec")

@@ -430,6 +430,17 @@ def test_the_end_finishes_a_transfer(film, tmp_path):
         assert (tmp_path / "inbox" / "film.bin").read_bytes() == film.read_bytes()
 
 
+def test_the_end_of_a_receiver_finishes_the_files_that_are_arriving(film, tmp_path):
+    with meeting("desk", "archive") as (desk, archive):
+        inbox = archive.files.receive(tmp_path / "inbox", accept="always")
+        desk.files.send("archive", film)
+        incoming = inbox.next(PATIENCE)
+        until(lambda: incoming.progress.state != "waiting")
+        archive.stop()
+        assert (tmp_path / "inbox" / "film.bin").exists()
+        desk.stop(timeout=0)
+
+
 def test_the_end_finishes_a_transfer_that_a_running_call_begins(film, tmp_path):
     with meeting("desk", "archive") as (desk, archive):
         archive.files.receive(tmp_path / "inbox", accept="always")

@@ -65,6 +65,9 @@ _BETWEEN: Final = (
     "zyre.streams.",
     "zyre.waiting.",
 )
+#: The functions of importlib that hold Python's global import lock. A handler that needs a node's lock could wait there
+#: forever, because the thread with that lock may be importing a module.
+_IMPORTING: Final = ("_get_module_lock", "_find_spec", "cb")
 #: The modules that handle a signal. If a second signal interrupts them, ``is_inside`` skips their stack frames and
 #: examines the code that the first signal interrupted.
 _DECIDING: Final = (__name__, "zyre.process.repeated_signals", "zyre.process.signals")
@@ -169,6 +172,8 @@ def is_inside(frame: FrameType | None) -> bool:
     while frame is not None:
         if frame.f_code is interruptible.__code__:
             return False
+        if frame.f_code.co_name in _IMPORTING and frame.f_code.co_filename == "<frozen importlib._bootstrap>":
+            return True
         module = frame.f_globals.get("__name__") or ""
         if module not in _DECIDING:
             if module.startswith(_INSIDE):
