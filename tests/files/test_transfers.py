@@ -145,6 +145,7 @@ def test_a_loop_over_an_inbox_ends_with_the_node(folder, tmp_path):
         thread.start()
         assert a.files.send("b", folder).wait(PATIENCE)
         unanswered = a.files.send("b", folder)
+        a.stop(timeout=0)
     thread.join(PATIENCE)
     assert not thread.is_alive()
     assert names[0] == "a"

@@ -1,5 +1,6 @@
 """Real nodes of different users, which all find each other on the loopback interface."""
 
+from contextlib import ExitStack
 from itertools import count
 
 import pytest
@@ -19,8 +20,15 @@ def without_devices_and_bridges(tmp_path_factory, monkeypatch):
 def computer(tmp_path_factory, port):
     """``computer()`` returns a new ``Computer`` that is paired with nobody. Its nodes use the fixture ``port``."""
     folder, numbers = tmp_path_factory.mktemp("pairings"), count()
-    with maker(port=port, interface="lo") as make:
-        yield lambda: Computer(folder / str(next(numbers)), make)
+    with maker(port=port, interface="lo") as make, ExitStack() as ends:
+
+        def start(name, **options):
+            node = make(name, **options)
+            # Data and jobs that strangers don't get are never taken, so an orderly end would raise Unfinished.
+            ends.callback(node.stop, timeout=0.5)
+            return node
+
+        yield lambda: Computer(folder / str(next(numbers)), start)
 
 
 @pytest.fixture
