@@ -145,6 +145,7 @@ def test_a_loop_over_an_inbox_ends_with_the_node(folder, tmp_path):
         thread.start()
         assert a.files.send("b", folder).wait(PATIENCE)
         unanswered = a.files.send("b", folder)
+        a.stop(timeout=0)
     thread.join(PATIENCE)
     assert not thread.is_alive()
     assert names[0] == "a"
@@ -191,8 +192,9 @@ def test_a_node_that_stops_too_early_says_so(note, caplog):
     with meeting("a", "b") as (a, b):
         b.files.receive(note.with_name("in"))  # asks its program, which does not answer
         transfer = a.files.send("b", note)
+        a.stop(timeout=0.2)
     assert transfer.results == {"b": "gone"}
-    assert "files for b were not sent" in caplog.text
+    assert "without finishing the transfer of files to b" in caplog.text
 
 
 @pytest.mark.slow
