@@ -28,15 +28,15 @@ def test_a_member_that_is_held_up_for_three_seconds_gets_the_write(lan, kind, is
     assert (kind.read(kept), caplog.messages) == (23, [])
 
 
-def test_one_error_names_the_writes_that_no_member_has_taken(lan):
+def test_one_warning_names_the_writes_of_a_program_that_is_alone(lan, caplog):
     writer = lan.node("writer")
     with writer.state("CLOSED") as state:
         state["a"] = 1
     writer.eventlog("OPEN").append("record")
     writer.state("READ").setdefault("a", 1)
-    with pytest.raises(zyre.Unfinished) as raised:
-        writer.stop()
-    assert [word in str(raised.value) for word in ("CLOSED", "OPEN", "store=", "READ")] == [True, True, True, False]
+    writer.stop()
+    (warning,) = caplog.messages
+    assert [word in warning for word in ("CLOSED", "OPEN", "store=", "READ")] == [True, True, True, False]
 
 
 def test_a_write_into_a_broken_link_is_reported(lan):
@@ -147,15 +147,15 @@ def test_a_short_program_ends_at_once_beside_a_member_that_has_run_for_long(lan)
     assert dict(kept) == {"a": 1}
 
 
-def test_closing_one_object_does_not_end_the_wait_for_another(lan):
+def test_closing_one_object_does_not_end_the_wait_for_another(lan, caplog):
     writer = lan.node("writer")
     closed = writer.state("CLOSED")
     closed["a"] = 1
     lan.spawn(closed.close)
     lan.run_for(0.1)
     writer.state("OPEN")["a"] = 1
-    with pytest.raises(zyre.Unfinished, match="'OPEN'"):
-        writer.stop()
+    writer.stop()
+    assert "'OPEN'" in caplog.text
 
 
 def test_a_program_ends_at_once_if_a_member_runs_or_has_left_with_the_writes(lan, kind, caplog):  # noqa: F811

@@ -205,6 +205,8 @@ class Plans(ReplicaProtocol):
         self._compare(peer, True)
 
     def doubt(self, peer: PeerId) -> None:
+        if peer in self._users:
+            self._last_gone = peer
         self._users.pop(peer, None)
 
     def leave(self, peer: PeerId, now: float) -> None:

@@ -6,16 +6,18 @@ member is running, it takes one round trip, or up to half a second if the node h
 ``WriteWait`` decides for each object whether to wait longer.
 
 The node does not wait for a default that ``setdefault`` has written. Commands to a timeline that the program also
-plays do not count as lost.
+plays do not count as lost. If the data had no other member, the program gets a warning and does not fail, as for a
+shout to an empty group.
 """
 
 from __future__ import annotations
 
+import logging
 import sys
 import time
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from functools import partial
-from itertools import islice
+from itertools import chain, islice
 from typing import Final
 
 from zyre.core.host import Host
@@ -41,6 +43,8 @@ _NOT_EVERYWHERE: Final = "the last writes to all members (one has them, and must
 
 _HasOvertime = Callable[[Sequence[PeerId] | None, Sequence[PeerId]], bool]
 
+_log = logging.getLogger("zyre")
+
 
 class Handover:
     """Waits until another member has the writes of a node that stops, or of an object that is closed."""
@@ -51,6 +55,8 @@ class Handover:
         """For each service, a function that returns the writes to its open objects."""
         self._lost: dict[str, None] = {}
         """The objects that were closed although no other member had their last writes."""
+        self._unshared: dict[str, None] = {}
+        """The objects with writes that had no other member at all."""
         self._created_at = time.monotonic()
 
     def wait(self, all_writes: Iterable[Writes]) -> None:
@@ -60,7 +66,12 @@ class Handover:
 
     def rest(self, end: End) -> Steps:
         """Wait for the writes to all open objects, and name all that were lost during this run."""
-        yield from self._hand_over([writes for source in self.sources for writes in source()], end)
+        try:
+            yield from self._hand_over([writes for source in self.sources for writes in source()], end)
+        finally:
+            if self._unshared:
+                _log.warning("%r has ended without handing over %s", self._host.machine.name, _describe(self._unshared))
+                self._unshared = {}
         while self._lost:
             yield Rest(_describe(self._lost), None, 0.0)
 
@@ -76,9 +87,7 @@ class Handover:
         trusts_sent = end.timeout is not None and end.timeout < REPLY_TIMEOUT
 
         def lost() -> dict[str, None]:
-            if self._host.is_hidden and not self._host.roster:  # the program has chosen to be alone
-                return self._lost
-            at_risk = (wait for wait in waits if wait.is_at_risk or wait.is_stranded)
+            at_risk = (wait for wait in waits if (wait.is_at_risk and not wait.is_alone) or wait.is_stranded)
             return self._lost | {wait.writes.subject: None for wait in at_risk if not (trusts_sent and wait.is_sent)}
 
         try:
@@ -89,6 +98,8 @@ class Handover:
                 yield Rest(_describe(lost()) or ("" if trusts_sent else _NOT_EVERYWHERE), now, STALL_TIMEOUT)
         finally:  # record the losses even if Ctrl-C has interrupted the wait
             self._lost = dict.fromkeys(islice(lost(), _MAX_NAMED_OBJECTS + 1))
+            alone = (wait.writes.subject for wait in waits if wait.is_at_risk and wait.is_alone)
+            self._unshared = dict.fromkeys(islice(chain(self._unshared, alone), _MAX_NAMED_OBJECTS + 1))
 
     def _wait_for_first_member(
         self, waits: list[WriteWait], has_overtime: _HasOvertime, *, has_timeout: bool

@@ -89,6 +89,13 @@ class WriteWait:
         return not (self._is_taken or self._is_closed or self.writes.is_kept)
 
     @property
+    def is_alone(self) -> bool:
+        """Whether this node knows of no other member, present or past, that the writes could have been meant for."""
+        answers = self._answers
+        is_awaited = answers.is_serving or answers.unserved or self.has_slow_link
+        return not (self._had_takers or is_awaited or answers.last_gone is not None)
+
+    @property
     def is_stranded(self) -> bool:
         """Whether the writes are probably lost, although they were delivered: the members that received them have
         exited, and the remaining peer is on a slow link and has not replied in time."""
