@@ -141,10 +141,12 @@ def test_the_command_prints_totals(tmp_path):
 
 @pytest.mark.full
 def test_several_processes_give_the_same_outcomes():
-    from zyre.sim.scenarios.parallel_runs import outcomes
-
-    alone = list(outcomes(range(4)))
-    assert list(outcomes(range(4), jobs=2)) == alone
+    """In a program of its own, because the server of ``multiprocessing`` runs until its program ends."""
+    program = (
+        "from zyre.sim.scenarios.parallel_runs import outcomes\n"
+        "assert list(outcomes(range(4), jobs=2)) == list(outcomes(range(4)))"
+    )
+    assert subprocess.run([sys.executable, "-c", program], timeout=10 * PATIENCE, check=False).returncode == 0
 
 
 def test_every_world_gets_new_checkers():
