@@ -67,10 +67,10 @@ def test_plain_peers_are_refused_with_a_remedy():
 
 @pytest.mark.parametrize("wrong", ["fast", "", 1])
 def test_unknown_mode_is_refused(wrong):
-    with pytest.raises(zyre.InvalidConfig, match="choose from: best_effort, reliable"):
+    with pytest.raises(zyre.InvalidConfig, match="choose from: lossless, best_effort, reliable"):
         NodeConfig(mode=wrong)
     node = zyre.Node("alice")
-    with pytest.raises(zyre.InvalidConfig, match="choose from: best_effort, reliable"):
+    with pytest.raises(zyre.InvalidConfig, match="choose from: lossless, best_effort, reliable"):
         node.whisper("0" * 32, "x", mode=wrong)
 
 

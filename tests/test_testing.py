@@ -245,7 +245,7 @@ def test_stop_ends_a_call_that_waits_for_room(lan, alice, bob):
     task = lan.spawn(flood, alice)
     lan.run_for(1)
     assert not task.finished
-    alice.stop()
+    alice.stop(timeout=1)
     lan.run_for(1)
     assert task.result
 

@@ -241,7 +241,9 @@ class Timing:
     order to retransmit the others. The timeout doubles with each attempt.
     """
     keep: float = 60.0
-    """How long the node keeps undelivered reliable messages for a peer that is gone, in case the peer returns."""
+    """How long the receipt of a reliable message waits for a peer that is gone. Also how long the node keeps messages
+    for a peer that seems to have crashed.
+    """
     ttl: float = 86_400.0
     """How long an undelivered durable message is kept if you pass no ``ttl=``. The default is one day. So a computer
     that is switched off overnight gets its messages in the morning.
@@ -250,6 +252,8 @@ class Timing:
     """How long the node waits after a failed disk write before it tries the disk again. Sending a durable message in
     that time raises StoreError.
     """
+    stall: float = 5.0
+    """If a reader takes no message for this long, or a peer acknowledges none, its senders stop waiting for it."""
 
     def __post_init__(self) -> None:
         for name in self.__slots__:
@@ -374,16 +378,15 @@ class Limits:
     that peer blocks.
     """
     kept_bytes: int = 16 << 20
-    """Maximum total size of the reliable messages that one peer has not acknowledged yet, in bytes. A single message
-    may be larger.
+    """Maximum total size of the lossless and reliable messages that one peer has not acknowledged yet, in bytes. When
+    it is reached, sending to that peer blocks. A single message may be larger.
     """
     window_messages: int = 4096
-    """Maximum number of reliable messages that one peer may send ahead of what your program has read (the receive
+    """Maximum number of durable messages that one peer may send ahead of what your program has read (the receive
     window). Further messages wait at the peer.
     """
     window_bytes: int = 4 << 20
-    """Maximum total size in bytes of the reliable messages that one peer may send ahead of what your program has read.
-    All peers together get at most a tenth of the event queue.
+    """Maximum total size in bytes of the durable messages that one peer may send ahead of what your program has read.
     """
     chunk_bytes: int = 256 << 10
     """Size in bytes of the chunks in which a large message is sent. Other messages wait behind a few chunks at most."""
@@ -443,6 +446,11 @@ class Limits:
     messages go through a socket instead. The default holds ten frames of a 4K camera. Received messages occupy at most
     half as much of the senders' shared memory; further ones are copied.
     """
+    buffer_bytes: int = 64 << 20
+    """Maximum memory of the messages that the node keeps for absent and stalled peers, in bytes. A message counts
+    once, however many peers wait for it, with its size plus 200 bytes. Beyond this limit, the oldest messages are lost,
+    and their receivers are told.
+    """
 
     def __post_init__(self) -> None:
         for name in self.__slots__:
@@ -475,6 +483,7 @@ class Limits:
             unfinished_bytes=quarter,
             link_bytes=each_peer,
             kept_bytes=each_peer,
+            buffer_bytes=quarter // 2,
             durable_bytes=quarter // 4,
             service_bytes=quarter // 4,  # the last eighth is for work in progress
             shared_bytes=quarter // 4,
@@ -642,9 +651,9 @@ class NodeConfig:
     behind a NAT. libzyre sets this with ``set_advertised_endpoint``.
     """
 
-    mode: str = "best_effort"
-    """The delivery mode of messages that you send without ``mode=``: ``best_effort``, ``reliable`` or ``durable``.
-    Other implementations, such as libzyre, support only ``best_effort``.
+    mode: str = "lossless"
+    """The delivery mode of messages that you send without ``mode=``: ``lossless``, ``best_effort``, ``reliable`` or
+    ``durable``. Other implementations, such as libzyre, get a lossless message once, and support no other mode.
     """
     group_modes: Mapping[str, str] = field(default_factory=dict)
     """Overrides ``mode`` for messages to certain groups, as in ``{"ORDERS": "reliable"}``."""
@@ -655,9 +664,9 @@ class NodeConfig:
     """
 
     when_full: str = "block"
-    """What happens to incoming best-effort messages when the event queue is full. ``block`` makes senders wait for
-    ``Limits.mailbox_patience`` before dropping new messages; ``drop_newest`` and ``drop_oldest`` drop messages at once.
-    Reliable messages, and events about peers and groups, are never dropped.
+    """What happens to incoming messages when the event queue is full. ``block`` makes their senders wait while your
+    program keeps reading; ``drop_newest`` and ``drop_oldest`` drop messages at once. Reliable messages, and events
+    about peers and groups, are never dropped.
     """
 
     clock: str = "cluster"

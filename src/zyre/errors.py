@@ -33,6 +33,7 @@
     │   ├── PlainPeer                              the peer does not support the requested mode
     │   ├── PayloadError            (ValueError)   a received frame is not valid for the codec; raised by ``decode``
     │   └── DecodeError             (ValueError)   a peer sent bytes that are not a message; counted, not raised
+    ├── MessagesLost                a subscription has lost messages at this place, and can be read on
     ├── ResourceError               (OSError)      the network or the disk cannot be used
     │   ├── NetworkError                           the network or the operating system refused
     │   │   ├── NoInterface                        no usable network interface
@@ -46,8 +47,9 @@
     ├── Unfinished                  the node has ended without finishing work that it had accepted
     └── InternalError               a bug in this package: please report it
 
-A peer cannot raise an exception in the application, except in a call that decodes its payload: protocol violations are
-counted in ``node.statistics()``. Every exception has its details as attributes and can be pickled.
+A peer cannot raise an exception in the application, except in a call that decodes its payload, and by losing messages
+of a subscription: protocol violations are counted in ``node.statistics()``. Every exception has its details as
+attributes and can be pickled.
 """
 
 from __future__ import annotations
@@ -76,6 +78,7 @@ __all__ = [
     "ObjectClosed",
     "GossipClosed",
     "WouldBlock",
+    "MessagesLost",
     "PlainPeer",
     "RecvTimeout",
     "PeerTimeout",
@@ -329,6 +332,26 @@ class GossipClosed(Closed):
 
     def __str__(self) -> str:
         return f"gossip.{self.verb}() was called after gossip.close(); a service runs only once: create a new Gossip"
+
+
+class MessagesLost(ZyreError):
+    """A subscription has lost messages of one publisher at this place. You can read on.
+
+    ``sender`` is the publisher's name, and ``peer`` its identity. ``count`` is exact for lossless and reliable messages
+    of zyre nodes. For other senders it is an estimate, or None if it is unknown.
+    """
+
+    def __init__(self, pattern: str, sender: str, peer: str, count: int | None) -> None:
+        super().__init__(pattern, sender, peer, count)
+        self.pattern, self.sender, self.peer, self.count = pattern, sender, peer, count
+
+    def __str__(self) -> str:
+        lost = "may have lost messages" if self.count is None else f"has lost {self.count:,} of the messages"
+        return (
+            f"the subscription to {self.pattern!r} {lost} of {self.sender!r}, because this program has read too slowly "
+            "or was cut off for too long. Catch zyre.MessagesLost to read on, or subscribe with newest=True if only "
+            "the latest value counts"
+        )
 
 
 class WouldBlock(Timeout):

@@ -299,6 +299,9 @@ class Gap(FromPeer):
     peer: PeerId
     name: str
     missed: int
+    groups: tuple[tuple[str, int], ...] = field(default=(), compare=False, repr=False)
+    """If the sender has reported the loss: each group with its number of lost shouts. The group ``""`` stands for
+    whispers, and ``"*"`` for groups that the sender could not list."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -7,9 +7,10 @@ from enum import StrEnum
 
 __all__ = ["Fate", "Fates", "MODES"]
 
-#: Sending modes. A best-effort message is sent once. A reliable message is kept in memory until the peer's node has
-#: received it. A durable message is kept on disk until the peer's program has processed it.
-MODES = ("best_effort", "reliable", "durable")
+#: Sending modes. A lossless message is kept in memory until the peer's node has received it, and a reliable one also
+#: has a receipt. A best-effort message is sent once. A durable message is kept on disk until the peer's program has
+#: processed it.
+MODES = ("lossless", "best_effort", "reliable", "durable")
 
 
 class Fate(StrEnum):

@@ -61,6 +61,7 @@ BREAKS = [
     Break("names", "Page.strangers is gone", "The ties of sites are gone"),
     Break("names", "ties is gone", "The ties of sites are gone"),
     Break("names", "(returned).Standing is gone", "The ties of sites are gone"),
+    Break("names", "mode was 'best_effort' if not given", "A sender waits for a slow reader"),
     Break("names", "--ask-again", "`--ask-again` is gone"),
     Break("javascript names", "Room partners is gone", "The ties of sites are gone"),
     Break("fields of site", "(welcome).partners", "The ties of sites are gone"),

@@ -34,7 +34,7 @@ def test_the_first_field_of_link_messages_is_the_link():
         "Dropped",
         "FewDescriptors",
         "HelloFrom",
-        "Intercepted",
+        "SubscriptionsFull",
         "ItemOpened",
         "Keep",
         "KeysChanged",

@@ -10,7 +10,6 @@ from tests.core.rig import OWN, Rig, peer_id
 from tests.support.seeds import seeds
 from zyre.config import SUPPORTED_EXTENSIONS
 from zyre.wire import (
-    batch,
     chunk,
     delivery_reports,
     direct,
@@ -18,7 +17,7 @@ from zyre.wire import (
     gaps,
     incarnations,
     indirect_probe,
-    reliable,
+    lossless,
     state_sync,
     zre,
 )
@@ -38,8 +37,9 @@ FIELDS = {
     leases.CLAIM: "ss844", leases.VOTE: "ss8418", leases.HELD: "ss844", leases.RELEASE: "ss8",
     terms.TERM: "s8", terms.SEEN: "s8", indirect_probe.ENQUIRE: "u", indirect_probe.SEEN: "u4",
     introductions.ROLL_CALL: "s", introductions.ROLL: "s2uss",
-    introductions.ASK: "", introductions.INTRODUCE: "2us", reliable.OPEN: "888", reliable.ACK: "188888",
-    batch.BATCH: "1884", delivery_reports.TALLY: "48", delivery_reports.TALLIED: "4888", chunk.CHUNK: "88",
+    introductions.ASK: "", introductions.INTRODUCE: "2us", lossless.PROBE: "148", lossless.ACK: "1148",
+    lossless.NUMBERED: "111248s", lossless.HOLD: "14s",
+    delivery_reports.TALLY: "48", delivery_reports.TALLIED: "4888", chunk.CHUNK: "88",
     chunk.CHUNKED: "188", durable.OFFER: "1888", durable.LETTERS: "1884", durable.HAVE: "188848",
     revocations.NOTICE: "8", revocations.NOTED: "8", key_rotation.PAUSE: "4", key_rotation.PAUSED: "4",
     key_rotation.PARK: "", key_rotation.PARKED: "", direct.LINK: "14x", gaps.TOTAL: "u8888", gaps.TOTAL_OK: "8",

@@ -200,7 +200,18 @@ def test_a_publisher_does_not_fail_because_of_a_subscriber(lan, nodes, fault):
     began = lan.now
     with node:
         node.publish("rows", 1, mode="reliable")
-    assert lan.now - began < 3
+    assert lan.now - began < 6
+
+
+def test_the_end_of_a_publisher_waits_for_a_subscriber_that_pauses(lan, nodes):
+    node, peer = nodes
+    rows = peer.subscribe("rows")
+    lan.run_for(1)
+    lan.stall(peer, 4)
+    with node:
+        for _ in range(100):
+            node.publish("rows", bytes(100_000))
+    assert all(rows.get(timeout=5) for _ in range(100))
 
 
 def test_a_whisper_fails_if_its_receiver_dies_during_the_end(lan, nodes):
@@ -209,6 +220,24 @@ def test_a_whisper_fails_if_its_receiver_dies_during_the_end(lan, nodes):
     lan.spawn(lambda: (lan.sleep(1), lan.kill(peer)), on=None)
     with pytest.raises(zyre.Unfinished, match="the whispers to"):
         node.stop()
+
+
+def test_a_lossless_whisper_to_a_paused_receiver_is_named(lan, nodes):
+    node, peer = nodes
+    lan.stall(peer, FOREVER)
+    node.whisper(peer.uuid, "stop")
+    with pytest.raises(zyre.Unfinished, match="the whispers to peer"):
+        node.stop()
+
+
+@pytest.mark.parametrize("end", ["crashes", "ends"])
+def test_a_lossless_whisper_is_not_owed_to_a_receiver_that_no_longer_runs(lan, nodes, end):
+    node, peer = nodes
+    lan.kill(peer) if end == "crashes" else lan.spawn(peer.stop, on=None)
+    assert node.whisper(peer.uuid, "bye")
+    began = lan.now
+    node.stop()
+    assert lan.now - began < 3
 
 
 # -- callbacks ---------------------------------------------------------------------------------------------------------

@@ -64,6 +64,9 @@ class VirtualTime:
 
     monotonic = time = now
 
+    def thread_time(self):
+        return 0.0
+
     def sleep(self, seconds):
         self.at += seconds
 

@@ -13,7 +13,7 @@ MEBI = 1 << 20
 def test_sixty_four_mebibytes_arrive_and_small_ones_do_not_wait(alice, bob, mode):
     content = b"0123456789abcdef" * (4 * MEBI)
     assert alice.whisper(bob, content, mode=mode)
-    assert alice.whisper(bob, b"small")
+    assert alice.whisper(bob, b"small", mode="best_effort")
     first, second = (expect(bob, zyre.Whisper) for _ in range(2))
     assert (first.content, second.content == (content,)) == ((b"small",), True)
     until(lambda: alice.statistics().fates.delivered == 2)

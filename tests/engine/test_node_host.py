@@ -168,7 +168,7 @@ class TestSlowReader:
 class TestSlowPeer:
     """A suspended peer process, so that even the buffers of its kernel fill."""
 
-    CONFIG = NodeConfig(timing=Timing(send_patience=0.3), limits=Limits(link_messages=100))
+    CONFIG = NodeConfig(timing=Timing(send_patience=0.3), limits=Limits(link_messages=100), mode="best_effort")
     PATIENT = NodeConfig(timing=Timing(send_patience=1000), limits=Limits(link_messages=10))
 
     @pytest.mark.full

@@ -113,6 +113,7 @@ def farm():
     port = unused_port()
     with zyre.Node("issuer", port=port, interface="lo") as node:
         yield Farm(node, port)
+        node.stop(timeout=0)  # most tests leave a job that has no worker
 
 
 def test_all_ways_to_take_a_job_are_tried():

@@ -81,7 +81,7 @@ async def error_of(function, duration, examples):
 
 @pytest.mark.slow
 def test_each_duration_as_text_is_a_usage_error(port, tmp_path):
-    async def errors(keep):
+    async def errors(keep, at_end):
         node = keep(zyre.Node("a", port=port, interface="lo", store=tmp_path / "store"))
         async with zyre.AsyncNode("b", port=port, interface="lo", groups=["G"]) as other, zyre.AsyncGossip() as gossip:
             node.wait_for("b", timeout=PATIENCE)
@@ -96,6 +96,7 @@ def test_each_duration_as_text_is_a_usage_error(port, tmp_path):
             for one in (gossip, *objects_of(node, other, keep, tmp_path)):
                 functions += [getattr(one, name) for name in methods_of(type(one))]
             functions += [MethodType(web.Page.every, object()), zyre.config.require_ttl]
+            at_end(node.stop, timeout=0)  # its transfer is never accepted
             return {
                 (function.__qualname__, duration): await error_of(function, duration, examples)
                 for function in functions
@@ -104,6 +105,6 @@ def test_each_duration_as_text_is_a_usage_error(port, tmp_path):
 
     (tmp_path / "shared").mkdir()
     with ExitStack() as stack:
-        raised = asyncio.run(errors(stack.enter_context))
+        raised = asyncio.run(errors(stack.enter_context, stack.callback))
     assert {one.__qualname__ for one in public_functions() if durations_of(one)} - {name for name, _ in raised} == set()
     assert {call: e for call, e in raised.items() if not isinstance(e, zyre.UsageError) or "'1'" not in str(e)} == {}

@@ -167,7 +167,7 @@ class TestCredit:
         for _ in range(150):
             robot.whisper(desk, "unread")
         lan.run_for(5)
-        assert desk._host.machine.reliable.has_backpressure
+        assert desk._host.event_queue.has_backpressure
         offer(robot, lambda: (bytes(size) for _ in range(count)))
         task = lan.spawn(lambda: len(list(read(desk, robot))), on=desk)
         lan.run_for(30)

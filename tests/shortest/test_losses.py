@@ -66,7 +66,7 @@ def test_a_paused_reader_gets_a_gap_for_what_the_sender_has_given_up(lan):
     reader = lan.node("reader", groups=["G"])
     lan.run_for(3)
     lan.stall(reader, 4)
-    taken = sum(sender.shout("G", bytes(50_000)) for _ in range(1000))
+    taken = sum(sender.shout("G", bytes(50_000), mode="best_effort") for _ in range(1000))
     lan.run_for(10)
     events = drain(reader)
     assert sum(isinstance(event, zyre.Shout) for event in events) == taken < 1000
@@ -116,8 +116,8 @@ def test_a_simulated_queue_tells_both_sides(lan, when_full):
     assert told_of(drain(reader)) == (fates.delivered, fates.lost) == (8, 22)
 
 
-@pytest.mark.parametrize(("away", "is_whole"), [(45, True), (100, False)])
-def test_reliable_shouts_wait_for_a_member_that_is_cut_off(lan, away, is_whole):
+@pytest.mark.parametrize("away", [45, 100])
+def test_reliable_shouts_wait_for_a_member_that_is_cut_off(lan, away):
     sender, reader = lan.node("sender"), lan.node("reader", groups=["G"])
     lan.run_for(3)
     lan.partition(sender, reader)
@@ -129,9 +129,8 @@ def test_reliable_shouts_wait_for_a_member_that_is_cut_off(lan, away, is_whole):
     lan.run_for(10)
     events = drain(reader)
     numbers = [int(event.text) for event in events if isinstance(event, zyre.Shout)]
-    assert (numbers == list(range(away))) == is_whole
-    assert bool(sender.statistics().fates.expired) != is_whole
-    assert not (is_whole and any(isinstance(event, zyre.Gap) for event in events))
+    assert numbers == list(range(away))
+    assert not any(isinstance(event, zyre.Gap) for event in events)
 
 
 def test_a_lease_ends_by_the_clock_before_any_timer_runs(lan):
@@ -170,8 +169,8 @@ def test_after_a_pause_a_simulated_program_runs_before_or_after_the_timers(lan):
 def shout_through_a_cut(lan, sender, reader, seconds):
     lan.partition(sender, reader)
     for _ in range(seconds):
-        sender.shout("G", "text")
-        sender.shout("others", "text")
+        sender.shout("G", "text", mode="best_effort")
+        sender.shout("others", "text", mode="best_effort")
         lan.run_for(1)
     lan.heal()
     lan.run_for(40)
@@ -211,7 +210,7 @@ def test_a_reader_that_has_forgotten_the_sender_gets_no_gap_for_messages_that_it
     assert told_of(drain(reader)) == (1, 0)
 
 
-def test_durable_shouts_are_no_gap_when_a_reliable_whisper_has_expired(lan):
+def test_an_expired_reliable_whisper_is_a_gap_and_a_durable_shout_is_not(lan):
     sender, reader = lan.node("sender", store=True), lan.node("reader", groups=["G"], store=True)
     lan.run_for(3)
     lan.unplug(reader, 100)
@@ -221,4 +220,4 @@ def test_durable_shouts_are_no_gap_when_a_reliable_whisper_has_expired(lan):
     lan.run_for(100)
     events = drain(reader)
     assert sum(isinstance(event, zyre.Shout) for event in events) == 1
-    assert told_of(events) == (0, 0)
+    assert told_of(events) == (0, 1)

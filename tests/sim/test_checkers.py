@@ -164,7 +164,7 @@ def check_fates_fails(world):
 
 
 def _report_sent_without_sending(patch):
-    patch.setattr(Outgoing, "whisper", lambda outgoing, peer, content: Outcome.SENT)
+    patch.setattr(Outgoing, "whisper", lambda outgoing, peer, content, care: Outcome.SENT)
 
 
 def _skip_the_last_receiver(patch):
@@ -175,8 +175,8 @@ def _skip_the_last_receiver(patch):
 
 
 def _send_to_another_peer(patch):
-    def whisper(outgoing, peer, content):
-        return real(outgoing, next(other for other in outgoing._directory.by_id if other != peer), content)
+    def whisper(outgoing, peer, content, care):
+        return real(outgoing, next(other for other in outgoing._directory.by_id if other != peer), content, care)
 
     real = Outgoing.whisper
     patch.setattr(Outgoing, "whisper", whisper)
@@ -184,7 +184,7 @@ def _send_to_another_peer(patch):
 
 def _drop_all_but_the_first_frame(patch):
     real = Outgoing.whisper
-    patch.setattr(Outgoing, "whisper", lambda out, peer, content: real(out, peer, content[:1]))
+    patch.setattr(Outgoing, "whisper", lambda out, peer, content, care: real(out, peer, content[:1], care))
 
 
 @pytest.mark.parametrize(

@@ -6,10 +6,10 @@ import pytest
 
 from zyre.config import Limits, NodeConfig
 from zyre.core.effects import Discard
+from zyre.core.lossless.stream import OutgoingStream
 from zyre.core.messaging.durable_receiver import DurableReceiver
 from zyre.core.messaging.durable_sender import DurableSender
 from zyre.core.messaging.durable_stream import DurableOutbox
-from zyre.core.messaging.reliable import Reliable
 from zyre.events import DurableWhisper, ReliableWhisper, Whisper
 from zyre.fates import Fate
 from zyre.sim import CheckFailed, World, all_checkers
@@ -191,11 +191,11 @@ def test_a_defect_of_durable_messages_is_detected(defect, why, monkeypatch):
     ],
 )
 def test_a_false_receipt_is_detected(fate, said, why, monkeypatch):
-    def settle(reliable, kept, found):
-        real(reliable, kept, said if found is fate else found)
+    def settle(stream, entry, found):
+        real(stream, entry, said if found is fate else found)
 
-    real = Reliable._settle
-    monkeypatch.setattr(Reliable, "_settle", settle)
+    real = OutgoingStream._settle
+    monkeypatch.setattr(OutgoingStream, "_settle", settle)
     world = World(seed=1, checkers=[TrueReceipts()])
     a, b = world.node("a"), world.node("b")
     world.run_until(lambda: len(a.peers) == len(b.peers) == 1, 5)
@@ -212,7 +212,7 @@ def test_a_missing_receipt_is_detected(monkeypatch):
     a.post(b, *message(1))
     world.run_for(2)
     check_receipts(world)
-    monkeypatch.setattr(Reliable, "_settle", lambda reliable, kept, fate: None)
+    monkeypatch.setattr(OutgoingStream, "_settle", lambda stream, entry, fate: None)
     a.post(b, *message(2))
     world.run_for(2)
     with pytest.raises(CheckFailed, match="a never learned the fate of"):

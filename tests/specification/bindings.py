@@ -39,8 +39,8 @@ from zyre.wire import (
     guests,
     incarnations,
     indirect_probe,
+    lossless,
     relay,
-    reliable,
     roster,
     services,
     state_sync,
@@ -169,7 +169,7 @@ def make_batch(f):
     if f.flags & batch.MIXED:
         shapes = [(["", *f.groups][shape.group], shape.frames) for shape in f.table]
     parcels = [(group, tuple(islice(frames, count))) for group, count in shapes]
-    return batch.Batch(f.stream, f.first, parcels, bool(f.flags & batch.PROMPT))
+    return batch.Batch(f.stream, f.first, parcels)
 
 
 def make_bundle(f):
@@ -332,18 +332,27 @@ BINDINGS = {
     "POLL-OUTCOME": polling(leases.POLLING, polls.Outcome),
     "LEADER-POLL": polling(terms.POLLING, polls.Poll),
     # wire-delivery.md
-    "OPEN": command(
-        reliable.OPEN, lambda f: (f.stream, f.base, f.bytes), spread(reliable.encode_open), reliable.decode_open
+    "NUMBERED": with_content(
+        command(
+            lossless.NUMBERED,
+            lambda f: ((f.flags, f.kind, f.attempt, f.messages, f.stream, f.number), f.fields),
+            lambda value: lossless.STAMP.pack(*value[0]) + value[1],
+            lambda first: (
+                lossless.STAMP.unpack_from(first, zre.HEADER_SIZE),
+                first[zre.HEADER_SIZE + lossless.STAMP.size :],
+            ),
+        )
     ),
-    "ACK": command(reliable.ACK, of(reliable.Ack), reliable.encode_ack, reliable.decode_ack),
-    "BATCH": carrier(batch.BATCH, make_batch, spread(batch.encode_batch), batch.decode_batch),
-    "MIXED-BATCH": carrier(batch.BATCH, make_batch, spread(batch.encode_batch), batch.decode_batch),
+    "PROBE": extension(lossless.PROBE, lossless.Probe),
+    "ACK": extension(lossless.ACK, lossless.Ack),
+    "HOLD": extension(lossless.HOLD, lossless.Hold),
     "OFFER": extension(durable.OFFER, durable.Offer),
     "LETTERS": carrier(durable.LETTERS, make_batch, spread(batch.encode_batch), batch.decode_batch),
+    "MIXED-LETTERS": carrier(durable.LETTERS, make_batch, spread(batch.encode_batch), batch.decode_batch),
     "HAVE": extension(durable.HAVE, durable.Have),
     "TALLY": command(
         delivery_reports.TALLY,
-        lambda f: (f.link, f.sent),
+        lambda f: (f.link, f.sent, getattr(f, "numbered", 0)),
         spread(delivery_reports.encode_tally),
         delivery_reports.decode_tally,
     ),
@@ -515,8 +524,10 @@ BINDINGS = {
 #: Where the code has the flags and values that stand below a layout.
 CONSTANTS = {
     "FAULT": calls.Reason,
-    "ACK": reliable,
-    "BATCH": batch,
+    "NUMBERED": lossless,
+    "ACK": lossless,
+    "HOLD": lossless,
+    "LETTERS": batch,
     "OFFER": durable,
     "HAVE": durable,
     "BUNDLE": bundle,

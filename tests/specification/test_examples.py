@@ -47,11 +47,11 @@ def test_layout_example_and_code_agree(name):
 
 
 @pytest.mark.parametrize(
-    "frames", [[first_frame("OPEN")[:-1]], [first_frame("OPEN") + b"\0"], [first_frame("ACK")], []]
+    "frames", [[first_frame("PROBE")[:-1]], [first_frame("PROBE") + b"\0"], [first_frame("ACK")], []]
 )
 def test_other_bytes_do_not_match_a_layout(frames):
     with pytest.raises(Mismatch):
-        parse("OPEN", frames)
+        parse("PROBE", frames)
 
 
 @pytest.mark.parametrize("name", [name for name, layout in LAYOUTS.items() if layout.constants])

@@ -105,28 +105,24 @@ def test_a_node_takes_a_reply(meet):
         assert reply.result().text == "hi"
 
 
-def test_reliable_messages_arrive_once_and_in_order(meet):
+def test_numbered_messages_arrive_once_and_in_order(meet):
     node, raw = meet("")
-    raw.send("OPEN", stream=7, base=0, bytes=0)
-    raw.expect("ACK", flags=flags("ACK", "ANSWER"), stream=7, expected=0)
-    single = {"flags": flags("BATCH", "APART", "PROMPT"), "stream": 7, "count": 1, "lengths": []}
+    single = {"flags": flags("NUMBERED", "PROMPT"), "kind": flags("NUMBERED", "WHISPER"), "messages": 1, "fields": b""}
     for number in (1, 0, 0, 1):
-        raw.send("BATCH", **single, first=number, content=[b"%d" % number])
-    raw.expect("ACK", flags=flags("ACK", "GAP"), expected=0)
-    raw.expect("ACK", expected=2)
+        raw.send("NUMBERED", **single, attempt=0, stream=7, number=number, content=[b"%d" % number])
+    raw.expect("ACK", flags=flags("ACK", "GAP"), stream=7, position=0)
+    raw.expect("ACK", position=2)
     assert [expect(node, zyre.Whisper).text for _ in range(2)] == ["0", "1"]
 
 
 def test_a_reliable_message_is_sent_again_until_it_is_acknowledged(meet):
     node, raw = meet("")
     receipt = node.whisper("raw", "hi", mode="reliable")
-    ack = {"stream": raw.expect("OPEN", base=0, bytes=0).stream, "life": 9, "allowed": 64, "bytes": 65536}
-    raw.expect("BATCH", first=0, content=[b"hi"])
-    raw.expect("OPEN", base=0)
-    for _ in range(2):  # each OPEN gets an answer, and only the second one was behind the message
-        raw.send("ACK", **ack, flags=flags("ACK", "ANSWER"), expected=0)
-    raw.expect("BATCH", first=0, content=[b"hi"])
-    raw.send("ACK", **ack, flags=0, expected=1)
+    stream = raw.expect("NUMBERED", attempt=0, number=0, content=[b"hi"]).stream
+    raw.expect("PROBE", stream=stream, position=1)
+    raw.send("ACK", flags=flags("ACK", "GAP"), attempt=0, stream=stream, position=0)
+    raw.expect("NUMBERED", attempt=1, number=0, content=[b"hi"])
+    raw.send("ACK", flags=0, attempt=1, stream=stream, position=1)
     assert receipt.wait(timeout=PATIENCE) == zyre.Fate.DELIVERED
 
 

@@ -167,3 +167,14 @@ def test_a_generator_is_no_callback_and_run_needs_a_started_node():
         node.subscribe("doors", lambda value: (yield value))
     with pytest.raises(zyre.NodeNotStarted, match=r"node\.run\(\) needs a running node"):
         node.run()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("form", ["room/{}", "room/{}/*"])
+def test_each_of_ten_thousand_subscriptions_gets_its_value(form):
+    with meeting("sensor", "display") as (sensor, display):
+        subscriptions = [display.subscribe(form.format(number)) for number in range(10_000)]
+        subscribed(sensor, display, "last")
+        for number in range(10_000):
+            sensor.publish(form.format(number).replace("*", "x"), number)
+        assert [one.get(PATIENCE).value for one in subscriptions] == list(range(10_000))

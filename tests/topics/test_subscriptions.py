@@ -139,39 +139,6 @@ def test_a_request_to_a_subscribed_group_is_answered(lan, pair):
     assert (values(subscription), subscription.rejected) == ([], 0)
 
 
-def test_a_full_queue_drops_its_oldest_messages_and_says_so(lan, pair, caplog):
-    sensor, display = pair
-    got = []
-    display.subscribe("t", got.append)
-    unread = subscribed(lan, display, "t")
-    for number in range(1000):
-        sensor.publish("t", number)
-        lan.run_for(0.005)
-    lan.run_for(1)
-    assert (values(unread), unread.dropped, got) == (list(range(600, 1000)), 600, list(range(1000)))
-    assert ["drops messages" in message for message in caplog.messages] == [True]
-
-
-def test_reliable_messages_wait_for_a_slow_reader(lan, pair, caplog):
-    sensor, display = pair
-    subscription = subscribed(lan, display, "t")
-    lan.spawn(lambda: [sensor.publish("t", number, mode="reliable") for number in range(3000)], on=sensor)
-    lan.run_for(15)
-    assert len(subscription._reader) <= 800
-    assert ["all reliable messages to this node wait" in message for message in caplog.messages] == [True]
-    assert [subscription.get(5).value for _ in range(3000)] == list(range(3000))
-
-
-def test_a_full_own_subscription_refuses_reliable_values(pair):
-    node = pair[1]
-    subscription = node.subscribe("t")
-    for number in range(401):
-        node.publish("t", number, mode="reliable")
-    with pytest.raises(zyre.WouldBlock, match="own subscription"):
-        node.publish("t", "too many", mode="reliable")
-    assert values(subscription) == list(range(401))
-
-
 def test_the_end_of_a_subscription_leaves_its_group(lan, pair, caplog):
     sensor, display = pair
     with subscribed(lan, display, "t") as subscription:

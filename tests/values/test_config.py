@@ -159,13 +159,13 @@ def test_an_unknown_extension_in_the_environment_is_refused_too(monkeypatch):
 
 
 def test_a_node_that_peers_would_refuse_is_refused_here():
-    many = [f"room {number}" for number in range(1025)]
-    with pytest.raises(InvalidConfig, match=r"1025 groups; the limit is 1024, Limits\(groups="):
+    many = [f"room {number}" for number in range(20_001)]
+    with pytest.raises(InvalidConfig, match=r"20001 groups; the limit is 20000, Limits\(groups="):
         zyre.Node(groups=many)
     with pytest.raises(InvalidConfig, match="300 headers"):
         zyre.Node(headers={f"sensor {number}": "on" for number in range(300)})
     with pytest.raises(InvalidConfig, match="bytes of groups and headers"):
-        zyre.Node(headers={f"log {number}": "x" * 60_000 for number in range(20)})
+        zyre.Node(headers={f"log {number}": "x" * 60_000 for number in range(80)})
     node = zyre.Node(groups=many[1:], headers={f"sensor {number}": "on" for number in range(248)})
     for change in (
         partial(node.join, "one more"),
@@ -176,7 +176,7 @@ def test_a_node_that_peers_would_refuse_is_refused_here():
             change()
     node.join(many[1])
     node.headers["sensor 1"] = "off"
-    zyre.Node(groups=many, config=NodeConfig(limits=Limits(groups=2000)))
+    zyre.Node(groups=many, config=NodeConfig(limits=Limits(groups=30_000)))
 
 
 @pytest.mark.parametrize("written", ["link", '"link"', " 'link' ", "link\r"])

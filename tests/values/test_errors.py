@@ -50,6 +50,8 @@ from zyre.errors import (
 
 #: One example of each error, with a part of its message that contains the remedy or a detail.
 EXAMPLES = [
+    (zyre.MessagesLost("t", "sensor", "0" * 32, 1200), "1,200 of the messages"),
+    (zyre.Unfinished("script", ("2 jobs",)), "without finishing 2 jobs"),
     (InvalidName("group", "g" * 300, "takes 300 bytes in UTF-8; the limit is 255"), "limit is 255"),
     (InvalidPeer("bob"), "its name, a uuid.UUID"),
     (InvalidEndpoint("http://x", "has the transport 'http'"), "tcp://192.168.1.7:5670"),
@@ -141,7 +143,7 @@ def test_usage_network_and_peer_errors_are_separate():
 def test_five_bases_catch_every_error_that_programs_can_handle():
     public = [value for name in zyre.__all__ if inspect.isclass(value := getattr(zyre, name))]
     outside = {error for error in public if issubclass(error, ZyreError) and not issubclass(error, BASES)}
-    assert outside == {ZyreError, InternalError, zyre.SocketError}
+    assert outside == {ZyreError, InternalError, zyre.SocketError, zyre.MessagesLost, zyre.Unfinished}
 
 
 def test_a_call_that_never_waits_raises_no_error_of_the_system():

@@ -4,9 +4,10 @@ from hypothesis import strategies as st
 
 from zyre.errors import DecodeError
 from zyre.wire import batch, zre
-from zyre.wire.batch import BATCH, Batch, decode_batch, encode_batch, first_of
+from zyre.wire.batch import Batch, decode_batch, encode_batch, first_of
+from zyre.wire.durable import LETTERS
 
-HEADER = zre.pack_header(BATCH, 9)
+HEADER = zre.pack_header(LETTERS, 9)
 U64 = st.integers(0, (1 << 63))
 CONTENT = st.lists(st.binary(max_size=40), max_size=5).map(tuple)
 PARCELS = st.lists(st.tuples(st.sampled_from(["", "", "G", "H\u20ac"]), CONTENT), min_size=1, max_size=12)
@@ -14,9 +15,8 @@ PARCELS = st.lists(st.tuples(st.sampled_from(["", "", "G", "H\u20ac"]), CONTENT)
 
 @given(U64, U64, PARCELS)
 def test_batches_round_trip(stream: int, first: int, parcels: list[tuple[str, tuple[bytes, ...]]]) -> None:
-    for prompt in (False, True):
-        fields, *contents = encode_batch(stream, first, parcels, prompt)
-        assert decode_batch(HEADER + fields, contents) == Batch(stream, first, parcels, prompt)
+    fields, *contents = encode_batch(stream, first, parcels)
+    assert decode_batch(HEADER + fields, contents) == Batch(stream, first, parcels)
     assert first_of(HEADER + fields) == (stream, first)
 
 

@@ -9,13 +9,14 @@ U32 = st.integers(0, (1 << 32) - 1)
 U64 = st.integers(0, (1 << 64) - 1)
 
 
-@given(U32, U64)
-def test_a_question_is_read_as_it_was_asked(link: int, sent: int) -> None:
-    frame = zre.pack_header(delivery_reports.TALLY, 7) + delivery_reports.encode_tally(link, sent)
-    assert delivery_reports.decode_tally(frame) == (link, sent)
+@given(U32, U64, U64)
+def test_a_question_is_read_as_it_was_asked(link: int, one: int, other: int) -> None:
+    numbered, sent = sorted((one, other))
+    frame = zre.pack_header(delivery_reports.TALLY, 7) + delivery_reports.encode_tally(link, sent, numbered)
+    assert delivery_reports.decode_tally(frame) == (link, sent, numbered)
 
 
-@given(st.builds(delivery_reports.Tallied, U32, U64, U64, U64))
+@given(st.builds(delivery_reports.Tallied, U32, U64, U64, U64, U64, U32, U64))
 def test_an_answer_is_read_as_it_was_given(answer: delivery_reports.Tallied) -> None:
     frame = zre.pack_header(delivery_reports.TALLIED, 7) + delivery_reports.encode_tallied(answer)
     assert delivery_reports.decode_tallied(frame) == answer

@@ -79,6 +79,10 @@ class Dispatch(Part):
             self._on_stamped(record, frames, now)
             return
         (record.counters_if_any or record.counters).received += 1
+        self.deliver_whisper(record, frames, now)
+
+    def deliver_whisper(self, record: PeerRecord, frames: Sequence[bytes], now: float) -> None:
+        """Pass a whisper to the program or to its service. The content begins with ``frames[2]``."""
         if len(frames) > 3 and frames[2][:4] == MARK and is_service_message(frames[2:]):
             if frames[2][-1] not in FOR_STRANGERS and not self._directory.trust.admits_to_any(record):
                 return

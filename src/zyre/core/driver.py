@@ -55,8 +55,9 @@ from zyre.core.effects import (
     Warn,
 )
 from zyre.core.host import SendBatch
+from zyre.core.lossless.entry import bundle_entry
 from zyre.core.messaging.bundles import expand
-from zyre.core.messaging.outcome import Outcome
+from zyre.core.messaging.outcome import BEST_EFFORT, Care, Outcome
 from zyre.core.newest.subscription import NewestSubscription
 from zyre.core.newest.wire import is_skippable
 from zyre.core.node import NodeMachine
@@ -192,6 +193,13 @@ class Driver:
         if self._tap is not None:
             self._tap(now, name, arguments)
         return now
+
+    def _record_send(self, name: str, care: Care, *arguments: object) -> None:
+        """Record a call that sends messages. ``arguments`` are those of its best-effort form."""
+        if care:
+            self._record("lossless", int(care), name, arguments)
+        else:
+            self._record(name, *arguments)
 
     # -- start and stop of the node ------------------------------------------------------------------------------
 
@@ -472,14 +480,16 @@ class Driver:
         """Ask peers at once which messages have arrived; see ``DeliveryReports.ask_now``."""
         self._record("change", "ask_for_reports", (tuple(peers),))
         asked = self.machine.delivery_reports.ask_now(peers)
+        self.machine.lossless.ask_for_acks(peers)
         self._settle()
         return asked
 
     def ask_for_last_reports(self) -> None:
-        """Before the node stops, request delivery reports from peers on other computers that have much data in
+        """Before the node stops, ask peers to confirm its numbered messages, and other data of which much is in
         flight."""
-        if self.machine.slow_peers.receivers():
+        if (waiting := self.machine.lossless.waiting()) or self.machine.slow_peers.receivers():
             self._record("change", "ask_for_last_reports", ())
+            self.machine.lossless.ask_for_acks(waiting)
             self.machine.slow_peers.ask_for_last_reports()
             self._settle()
 
@@ -559,17 +569,16 @@ class Driver:
 
     # -- calls of the program: messages --------------------------------------------------------------------------
 
-    def whisper(self, peer: PeerId, content: tuple[bytes, ...]) -> Outcome:
+    def whisper(self, peer: PeerId, content: tuple[bytes, ...], care: Care = BEST_EFFORT) -> Outcome:
         """Send a message to one peer. A whisper starts no timer and creates no event, so this method skips those checks
         to save time."""
         if self._tap is not None:
-            self._record("whisper", peer, content)
-        message = self._outgoing.number_whisper(peer, content)
-        if message is not None:  # true for most messages
+            self._record_send("whisper", care, peer, content)
+        if not care and (message := self._outgoing.number_whisper(peer, content)) is not None:
             if not self._links.send(*message):
                 self._refuse(*message)
             return _SENT
-        outcome = self._outgoing.whisper(peer, content)
+        outcome = self._outgoing.whisper(peer, content, care)
         self._perform()
         return outcome
 
@@ -590,12 +599,12 @@ class Driver:
         self._perform()
         return connected_and_blocked
 
-    def shout(self, group: str, content: tuple[bytes, ...]) -> tuple[int, tuple[PeerId, ...]]:
+    def shout(self, group: str, content: tuple[bytes, ...], care: Care = BEST_EFFORT) -> tuple[int, tuple[PeerId, ...]]:
         """Send a message to a group. Returns the number of peers that get it, and the peers with full queues."""
         if self._tap is not None:
-            self._record("shout", group, content)
+            self._record_send("shout", care, group, content)
         self._set_shout_time()
-        sent_and_blocked = self._outgoing.shout(group, content)
+        sent_and_blocked = self._outgoing.shout(group, content, care)
         self._perform()
         return sent_and_blocked
 
@@ -625,15 +634,33 @@ class Driver:
             self._record("change", "miss_shouts", (group, shouts))
             self.machine.gaps.absences.miss(group, shouts)
 
-    def shout_to(self, peer: PeerId, group: str, content: tuple[bytes, ...]) -> Outcome:
+    def keep_for_absent(self, group: str, contents: Sequence[Content], care: Care) -> None:
+        """Keep shouts for the absent members of a group or, if they are best-effort, count them as missed. A caller
+        that sends shouts to each member separately must call this, because ``shout`` is bypassed."""
+        if not self._outgoing.care_for_shouts(care):
+            self.miss_shouts(group, len(contents))
+        elif self.machine.lossless.absent.want(group):
+            self._record_send("keep_for_absent", care, group, contents)
+            self.machine.lossless.absent.add(bundle_entry(group, contents))
+
+    def begin_reliable_shout(self, group: str, content: Content) -> Roster:
+        """Keep a reliable shout for the absent members of a group, and return the present ``receivers``."""
+        if self.machine.lossless.absent.want(group):
+            self._record_send("begin_reliable_shout", Care.LOSSLESS, group, content)
+            self._reliable.keep_for_absent(group, content)
+        return self.receivers(group)
+
+    def shout_to(self, peer: PeerId, group: str, content: tuple[bytes, ...], care: Care = BEST_EFFORT) -> Outcome:
         """Send a shout to one member of the group, after ``shout`` has reported that the member's queue is full."""
         if self._tap is not None:
-            self._record("shout_to", peer, group, content)
-        outcome = self._outgoing.shout_to(peer, group, content)
+            self._record_send("shout_to", care, peer, group, content)
+        outcome = self._outgoing.shout_to(peer, group, content, care)
         self._perform()
         return outcome
 
-    def bundle(self, peer: PeerId, group: str, contents: Sequence[Content], join: Joiner = b"".join) -> tuple[int, int]:
+    def bundle(
+        self, peer: PeerId, group: str, contents: Sequence[Content], join: Joiner = b"".join, care: Care = BEST_EFFORT
+    ) -> tuple[int, int]:
         """Send messages with equal numbers of frames to one peer: whispers, or shouts to ``group``. They are combined
         into one message if the peer supports that.
 
@@ -642,22 +669,22 @@ class Driver:
         """
         if len(contents) > 1 and self._bundles.takes(peer, group, contents):
             if self._tap is not None:
-                self._record("bundle", peer, group, contents)
-            outcome = self._bundles.bundle(peer, group, contents, join)
+                self._record_send("bundle", care, peer, group, contents)
+            outcome = self._bundles.bundle(peer, group, contents, join, care)
             self._perform()
             if outcome is _BLOCKED:
                 return 0, 0
             return len(contents), len(contents) if outcome is _SENT else 0
         sent = 0
         for handled, content in enumerate(contents):
-            outcome = self.shout_to(peer, group, content) if group else self.whisper(peer, content)
+            outcome = self.shout_to(peer, group, content, care) if group else self.whisper(peer, content, care)
             if outcome is _BLOCKED:
                 return handled, sent
             sent += outcome is _SENT
         return len(contents), sent
 
     def shout_many(
-        self, group: str, contents: Sequence[Content], join: Joiner = b"".join
+        self, group: str, contents: Sequence[Content], join: Joiner = b"".join, care: Care = BEST_EFFORT
     ) -> tuple[int, list[tuple[PeerId, int]]]:
         """Send messages with equal numbers of frames to all members of a group.
 
@@ -669,30 +696,38 @@ class Driver:
         able, others = self._bundles.members(group, contents)
         sent, behind = 0, []
         if able and (len(contents) > 1 or self._directory.listed_receivers(group, contents)):
-            members, blocked = self.shout_bundle(group, contents, join)
+            members, blocked = self.shout_bundle(group, contents, join, care)
             sent = members * len(contents)
             behind = [(peer, 0) for peer in blocked]
         else:
             others += able
-            self.miss_shouts(group, len(contents))
+            self.keep_for_absent(group, contents, care)
         for peer in others:
-            handled, sent_here = self.bundle(peer, group, contents)
+            handled, sent_here = self.bundle(peer, group, contents, care=care)
             sent += sent_here
             if handled < len(contents):
                 behind.append((peer, handled))
         return sent, behind
 
     def shout_bundle(
-        self, group: str, contents: Sequence[Content], join: Joiner = b"".join
+        self, group: str, contents: Sequence[Content], join: Joiner = b"".join, care: Care = BEST_EFFORT
     ) -> tuple[int, tuple[PeerId, ...]]:
         """Send several shouts as one message, to the members that support that. Returns the number of members that get
         them, and the members with full queues."""
         if self._tap is not None:
-            self._record("shout_bundle", group, contents)
+            self._record_send("shout_bundle", care, group, contents)
         self._set_shout_time()
-        sent_and_blocked = self._bundles.shout_bundle(group, contents, join)
+        sent_and_blocked = self._bundles.shout_bundle(group, contents, join, care)
         self._perform()
         return sent_and_blocked
+
+    def shout_mixed(self, groups: Sequence[str], contents: Sequence[Content]) -> bool:
+        """See ``MixedShouts.shout``."""
+        if self._tap is not None:
+            self._record("shout_mixed", groups, contents)
+        has_space = self.machine.mixed_shouts.shout(groups, contents)
+        self._perform()
+        return has_space
 
     def post(self, peer: PeerId, group: str, content: tuple[bytes, ...], sink: Sink | None) -> Outcome:
         """Send a reliable message to one peer: a whisper, or a shout to ``group``. ``sink`` is told the outcome."""
@@ -724,8 +759,11 @@ class Driver:
             self._settle()
         return outcome
 
-    def shed(self, peer: PeerId) -> None:
-        """Drop messages to a peer from now on, because its queue has been full for too long."""
+    def shed(self, peer: PeerId, group: str = "", care: Care = BEST_EFFORT) -> None:
+        """Drop messages to a peer from now on, because its queue has been full for too long. That does not apply to
+        numbered messages, for which the stream decides how long the program waits."""
+        if self._outgoing.is_numbered(peer, group, care):
+            return
         if self._tap is not None:
             self._tap(self._clock.now(), "shed", (peer,))
         self._outgoing.start_dropping(peer)

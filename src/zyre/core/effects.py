@@ -46,7 +46,6 @@ __all__ = [
     "LinkRefused",
     "LinkWritable",
     "KeysComing",
-    "Intercepted",
     "ListProven",
     "Rebind",
     "ReportRefusal",
@@ -62,6 +61,7 @@ __all__ = [
     "Persisted",
     "Probe",
     "Pressure",
+    "SubscriptionsFull",
     "ReadDirect",
     "ReclaimDirect",
     "Report",
@@ -529,19 +529,18 @@ class PeerRefused(NamedTuple):
 
 class Pressure(NamedTuple):
     """Backpressure: reports whether the application reads its messages fast enough. ``high`` is True if it is too slow,
-    so that peers should send less, and False when it has caught up. ``asleep`` means that it does not read at all."""
+    so that peers should send less, and False when it has caught up. ``asleep`` means that it does not read at all.
+    ``is_full`` means that the event queue would have to drop further messages."""
 
     high: bool
     asleep: bool = False
+    is_full: bool = False
 
 
-class Intercepted(NamedTuple):
-    """Reports reliable messages from a peer that the node has consumed itself, instead of queuing them for the program.
-    They take no space in the event queue, so flow control can allow the peer to send that many more."""
+class SubscriptionsFull(NamedTuple):
+    """The patterns of the subscriptions for which publishers should wait. Each report replaces the previous one."""
 
-    peer: PeerId
-    messages: int
-    octets: int
+    patterns: tuple[str, ...]
 
 
 class Dropped(NamedTuple):
@@ -631,7 +630,7 @@ Report: TypeAlias = (
     | PeerJudged
     | PeerRefused
     | Pressure
-    | Intercepted
+    | SubscriptionsFull
     | Dropped
     | Restored
     | RouteFound

@@ -12,6 +12,7 @@ from contextlib import AbstractContextManager, nullcontext, suppress
 from enum import Enum, auto
 from typing import TYPE_CHECKING, Any, Protocol, TypeGuard
 
+from zyre.core.messaging.outcome import BEST_EFFORT, Care, Outcome
 from zyre.errors import ForkedNodeError, InternalError, InvalidPeer, NodeNotStarted, NodeStopped, ZyreError
 from zyre.identity import PeerId
 from zyre.support.haste import is_in_haste
@@ -19,7 +20,6 @@ from zyre.support.haste import is_in_haste
 if TYPE_CHECKING:  # ``import zyre`` loads this module, but should not load the protocol itself
     from zyre.core.admission.trust import Item
     from zyre.core.driver import Driver, Sink
-    from zyre.core.messaging.outcome import Outcome
     from zyre.core.newest.slots import Slots
     from zyre.core.newest.subscription import NewestSubscription
     from zyre.core.node import NodeMachine
@@ -242,6 +242,7 @@ class SendBatch(Protocol):
 
     alias: object
     """The object with which the program names the peer, such as its name or an event."""
+    care: Care
     capacity: int
     """Largest number of messages in the batch; 0 if the batch is closed."""
 
@@ -257,6 +258,10 @@ class SendBatch(Protocol):
 class GroupSendBatch(SendBatch, Protocol):
     members: int
     """Number of peers that get the messages."""
+
+    def take_for(self, group: str, content: Content) -> int | None:
+        """Add a lossless shout to the batch for several groups, which is listed under "". Returns the number of its
+        receivers, or None if the caller must send it with a method of ``Sender`` instead."""
 
 
 class Sender(Protocol):
@@ -286,29 +291,37 @@ class Sender(Protocol):
         empty. The receivers matter because a large frame may be written straight into memory that is shared with
         them."""
 
-    def whisper_nowait(self, peer: PeerId, content: tuple[bytes, ...]) -> Outcome:
+    def whisper_nowait(self, peer: PeerId, content: tuple[bytes, ...], care: Care = BEST_EFFORT) -> Outcome:
         """Send a message to one peer."""
 
-    def whisper(self, peer: PeerId, content: tuple[bytes, ...]) -> bool:
+    def whisper(self, peer: PeerId, content: tuple[bytes, ...], care: Care = BEST_EFFORT) -> bool:
         """Send a message to one peer. Returns False if the message is dropped."""
 
     def tell(self, peers: Sequence[PeerId], content: tuple[bytes, ...]) -> list[PeerId]:
         """Send one message of a service to those of the peers that are connected. Returns the peers with full queues.
         Does not wait."""
 
-    def shout_nowait(self, group: str, content: tuple[bytes, ...]) -> tuple[int, tuple[PeerId, ...]]:
+    def shout_nowait(
+        self, group: str, content: tuple[bytes, ...], care: Care = BEST_EFFORT
+    ) -> tuple[int, tuple[PeerId, ...]]:
         """Send a message to a group. Returns the number of peers that get it, and the peers with full queues."""
 
-    def shout_to_nowait(self, peer: PeerId, group: str, content: tuple[bytes, ...]) -> Outcome:
+    def shout_to_nowait(
+        self, peer: PeerId, group: str, content: tuple[bytes, ...], care: Care = BEST_EFFORT
+    ) -> Outcome:
         """Send a shout to one member of the group, after ``shout_nowait`` has reported that its queue is full."""
 
-    def shout(self, group: str, content: tuple[bytes, ...]) -> int:
+    def shout(self, group: str, content: tuple[bytes, ...], care: Care = BEST_EFFORT) -> int:
         """Send a message to a group. Returns the number of peers that get it."""
 
-    def bundle_nowait(self, peer: PeerId, group: str, contents: Sequence[Content]) -> tuple[int, int]:
+    def bundle_nowait(
+        self, peer: PeerId, group: str, contents: Sequence[Content], care: Care = BEST_EFFORT
+    ) -> tuple[int, int]:
         """Send many messages to one peer. ``Driver.bundle`` explains the result."""
 
-    def shout_many_nowait(self, group: str, contents: Sequence[Content]) -> tuple[int, list[tuple[PeerId, int]]]:
+    def shout_many_nowait(
+        self, group: str, contents: Sequence[Content], care: Care = BEST_EFFORT
+    ) -> tuple[int, list[tuple[PeerId, int]]]:
         """Send many messages to a group. ``Driver.shout_many`` explains the result."""
 
     def post_nowait(self, peer: PeerId, group: str, content: tuple[bytes, ...], sink: Sink) -> Outcome:
@@ -323,8 +336,8 @@ class Sender(Protocol):
     def has_unsent(self) -> bool:
         """Flush the batches, and return whether a message is still queued, or unconfirmed by a connected peer."""
 
-    def start_dropping(self, peer: PeerId) -> None:
-        """Drop messages to a peer from now on, because its queue has been full for too long."""
+    def start_dropping(self, peer: PeerId, group: str = "", care: Care = BEST_EFFORT) -> None:
+        """See ``Driver.shed``."""
 
     def on_capacity(self, waker: Waker) -> None:
         """Call ``waker`` once when a full queue has space again, or when the node stops."""
@@ -750,9 +763,14 @@ class Host(ABC):
                 driver.miss_shouts(group, 1)
         return self.receivers(group)
 
+    def begin_reliable_shout(self, group: str, content: Content) -> Roster:
+        """See ``Driver.begin_reliable_shout``."""
+        with self.calling("shout") as driver:
+            return driver.begin_reliable_shout(group, content)
+
     def cut_off_members(self, group: str, mode: str, keep: float) -> list[PeerId]:
-        """Return the members of a group that stopped responding in the last ``keep`` seconds, and that support ``mode``
-        ("reliable" or "durable"). Shouts in that mode are buffered for them."""
+        """Return the members of a group that stopped responding in the last ``keep`` seconds, and that support
+        ``mode``. Durable shouts are stored for them."""
         if not self.machine.gaps.absences.may_miss(group):
             return []
         return self.ask(lambda machine: machine.gaps.awaited(group, mode, self.protocol_time() - keep))

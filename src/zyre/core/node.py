@@ -32,6 +32,10 @@ from zyre.core.elections.lease_voting import Leases
 from zyre.core.elections.polling.large_groups import LargeGroups
 from zyre.core.guests.routing import new_guest_relay
 from zyre.core.io_layer import Signer
+from zyre.core.lossless.mixed import MixedShouts
+from zyre.core.lossless.receiver import LosslessReceiver
+from zyre.core.lossless.reliable import Reliable
+from zyre.core.lossless.sender import LosslessSender
 from zyre.core.membership.collisions import Collisions
 from zyre.core.membership.direct_links import DirectLinks
 from zyre.core.membership.group_and_header_sync import StateSync
@@ -45,7 +49,6 @@ from zyre.core.messaging.delivery_reports import DeliveryReports
 from zyre.core.messaging.durable_sender import DurableSender
 from zyre.core.messaging.gaps import Gaps
 from zyre.core.messaging.outgoing import Outgoing
-from zyre.core.messaging.reliable import Reliable
 from zyre.core.messaging.send_queue import Delivery
 from zyre.core.messaging.slow_peers import SlowPeers
 from zyre.core.newest.receiver import NewestReceiver
@@ -103,7 +106,8 @@ class NodeMachine:
         "direct_links", "directory", "dispatch", "durable", "effects", "events", "extensions", "guests", "handshake",
         "identity", "introductions", "leases", "name", "outgoing", "overlay", "reliable", "settled", "state_sync",
         "gaps", "transfers", "circuits", "_exits", "lost_peers", "newest_receiver", "newest_sender", "port",
-        "roll_calls", "_ways", "slow_peers", "trust", "views", "pairing",
+        "roll_calls", "_ways", "slow_peers", "trust", "views", "pairing", "lossless", "lossless_receiver",
+        "mixed_shouts",
     )  # fmt: skip
 
     def __init__(self, profile: NodeProfile, signer: Signer | None = None) -> None:
@@ -171,11 +175,13 @@ class NodeMachine:
         membership = self._membership
         collisions = Collisions(shared, retire=self._retire, await_entries=membership.await_entries)
         copies = Copies(shared)
-        self.gaps = Gaps(shared, membership.await_entries, copies.recover)
+        self.lossless = LosslessSender(shared, membership.await_entries)
+        self.gaps = Gaps(shared, membership.await_entries, copies.recover, self.lossless)
         members = new_members(shared, membership, copies, self.gaps, on_twin=collisions.suspect, signer=signer)
-        self._make_messaging(shared, members.opening, members.overload.was_overloaded)
-        links = Links(shared, membership, self.reliable, self.durable, self.transfers)
+        self._make_messaging(shared, members.opening)
+        links = Links(shared, membership, self.lossless, self.durable, self.transfers)
         self._make_overlay(shared, members, links)
+        self._make_reports(shared, members.overload.was_overloaded)
         self._make_groups(shared, members.opening, members.overload.was_overloaded)
         self.direct_links = DirectLinks(
             shared,
@@ -227,6 +233,8 @@ class NodeMachine:
             self._delivery_reports,
             self._access_control,
             self.state_sync,
+            self.lossless,
+            self.lossless_receiver,
             self.reliable,
             self.bundles,
             key_rotation,
@@ -262,7 +270,7 @@ class NodeMachine:
     def _recover(self, record: PeerRecord, now: float) -> None:
         """Probe a peer at once to find out which messages it has missed, without waiting for the retransmission
         timers."""
-        self.reliable.probe_now(record, now)
+        self.lossless.probe_now(record, now)
         self.durable.entered(record, now)
         self.newest_sender.check_overdue(now)
 
@@ -280,7 +288,7 @@ class NodeMachine:
             self.outgoing.live_groups.follow()
         self._elections.follow(now)
 
-    def _make_messaging(self, shared: Shared, reach: Reach, is_overloaded: Callable[[], bool]) -> None:
+    def _make_messaging(self, shared: Shared, reach: Reach) -> None:
         """Create the components that receive messages of the application, or store them until they are confirmed."""
         await_entries = self._membership.await_entries
         self.newest_receiver = NewestReceiver(shared, await_entries)
@@ -289,23 +297,35 @@ class NodeMachine:
             shared, reach, dispatch=self.dispatch, access_control=self._access_control, await_entries=await_entries
         )
         self._announcer = Announcer(shared)
-        self.reliable = Reliable(
-            shared, reach, self.gaps.absences, access_control=self._access_control, await_entries=await_entries
-        )
+        self.reliable = Reliable(shared, reach, self.lossless)
         self.durable = DurableSender(
-            shared, reach, self.reliable, access_control=self._access_control, await_entries=await_entries
+            shared,
+            reach,
+            self.lossless,
+            self.gaps.absences,
+            access_control=self._access_control,
+            await_entries=await_entries,
         )
-        self.transfers = ChunkedTransfers(shared, self._handlers, reliable=self.reliable, durable=self.durable)
+        self.transfers = ChunkedTransfers(shared, self._handlers, lossless=self.lossless, durable=self.durable)
         self.slow_peers = SlowPeers(shared, self.transfers)
         self.newest_sender = NewestSender(shared, self.transfers, self.guests.messages)
+
+    def _make_reports(self, shared: Shared, is_overloaded: Callable[[], bool]) -> None:
+        """Create the components that tell senders which messages have arrived."""
+        self.lossless_receiver = receiver = LosslessReceiver(
+            shared, self._access_control, self.dispatch, self.bundles, self._membership.await_entries
+        )
+        self.gaps.numbering_peers = receiver.streams
         checks = (
+            self.lossless.check,
+            receiver.repeat_hold,
             self.transfers.check_stalled,
             self.gaps.retransmit_totals,
             self.newest_sender.check_overdue,
             self.newest_receiver.retransmit_wants,
         )
         self._delivery_reports = DeliveryReports(
-            shared, self._announcer, self.reliable, self.transfers, checks=checks, is_overloaded=is_overloaded
+            shared, self._announcer, (self.lossless, receiver), self.transfers, checks, is_overloaded
         )
 
     def _make_overlay(self, shared: Shared, members: Members, links: Links) -> None:
@@ -318,13 +338,22 @@ class NodeMachine:
             links=links,
             announcer=self._announcer,
             gaps=self.gaps,
-            needed=(self.reliable.waiting, self.durable.waiting, self.transfers.waiting, self.newest_sender.waiting),
+            needed=(self.lossless.waiting, self.durable.waiting, self.transfers.waiting, self.newest_sender.waiting),
             has_guests=self.guests.has_own,
         )
         relay = self.overlay.relay.shout
-        self.outgoing = Outgoing(shared, members.opening, relay, self.guests.messages, self.newest_sender)
+        self.outgoing = Outgoing(
+            shared, members.opening, relay, self.guests.messages, self.newest_sender, self.lossless
+        )
+        self.mixed_shouts = MixedShouts(shared, self.outgoing, self.guests.messages, self.lossless)
         self.bundles = Bundles(
-            shared, members.opening, relay, self._access_control, self.guests.messages, self.newest_sender
+            shared,
+            members.opening,
+            self.outgoing,
+            self._access_control,
+            self.guests.messages,
+            self.newest_sender,
+            self.lossless,
         )
 
     def _make_groups(self, shared: Shared, reach: Reach, is_overloaded: Callable[[], bool]) -> None:
@@ -629,8 +658,8 @@ class NodeMachine:
 
     def receivers(self) -> list[str]:
         """The names of the peers that have not yet received everything that this node has sent them, such as large or
-        reliable messages. A stopping node waits for these peers."""
-        senders = self.transfers, self.reliable, self.newest_sender, self.slow_peers
+        numbered messages. A stopping node waits for these peers."""
+        senders = self.transfers, self.lossless, self.newest_sender, self.slow_peers
         return sorted({name for sender in senders for name in sender.receivers()})
 
     def limits_bytes(self, sender: bytes) -> bool:

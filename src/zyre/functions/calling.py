@@ -29,10 +29,10 @@ from zyre.functions.wire import WRONG_ARGUMENTS, pack_arguments
 from zyre.identity import GuestId, NamedPeer, PeerId
 from zyre.requests.dispatcher import Calls, next_backoff
 from zyre.requests.outgoing_requests import BaseAnswers
+from zyre.requests.time_limit import TimeLimit
 from zyre.requests.values import Reply, StreamReply
 from zyre.roster import Peer
 from zyre.services.meeting.first_messages import FirstMessages
-from zyre.services.meeting.time_limit import TimeLimit
 from zyre.services.runtime import ServiceNode, runtime_of, service_of
 from zyre.support.plain_text import safe_join
 from zyre.waiting.parkers import NewParker, in_thread, run

@@ -118,7 +118,7 @@ def _groups(node: BaseNode, origin: str) -> Iterator[Sample]:
 def _traffic(machine: NodeMachine) -> list[tuple[str, str, int, int]]:
     """Return (UUID, name, messages sent, messages received) for each peer with which the program has exchanged any."""
     return [
-        (str(record.peer), record.name, record.counters_if_any.offered, record.counters_if_any.received)
+        (str(record.peer), record.name, counters.offered, counters.all_received)
         for record in machine.directory.ready()
-        if record.counters_if_any is not None and (record.counters_if_any.offered or record.counters_if_any.received)
+        if (counters := record.counters_if_any) is not None and (counters.offered or counters.all_received)
     ]

@@ -38,16 +38,17 @@ class AsyncBulk(Sends, ABC):
             await early.wait_in_task(peer)
         target = await identify_in_task(self._host, peer)
         encode = encoder_for(self._host, target)
-        if (chosen := self._mode(mode)) != "best_effort":
+        if (care := self._care(mode)) is None:
+            chosen = self._mode(mode)
             each = chain.from_iterable(batches(messages, encode=encode))
             return sum([bool(await self.whisper(target, *content, mode=chosen)) for content in each])
         sent = 0
         for contents in batches(messages, self._modes.limits.chunk_window, encode):
             await checkpoint()
-            settled, now_sent = self._sending.bundle_nowait(target, "", contents)
+            settled, now_sent = self._sending.bundle_nowait(target, "", contents, care)
             sent += now_sent
             if settled < len(contents):
-                sent += await send_rest(self._host, target, "", contents[settled:], new_async_parker)
+                sent += await send_rest(self._host, target, "", contents[settled:], care, new_async_parker)
         return sent
 
     async def shout_many(self, group: str, messages: Iterable[Any], mode: str | None = None) -> int:
@@ -61,15 +62,16 @@ class AsyncBulk(Sends, ABC):
         if self._is_early and (early := self._early(NOBODY)) is not None:
             await early.wait_in_task(NOBODY, group, mode)
         encode = encoder_for(self._host, None, group)
-        if (chosen := self._mode(mode, group)) != "best_effort":
+        if (care := self._care(mode, group)) is None:
+            chosen = self._mode(mode, group)
             each = chain.from_iterable(batches(messages, encode=encode))
             return sum([await self.shout(group, *content, mode=chosen) for content in each])
         sent = 0
         for contents in batches(messages, self._modes.limits.chunk_window, encode):
             await checkpoint()
             self._node_runtime.last_messages.before_sending(group, may_be_kept=True)
-            now_sent, behind = self._sending.shout_many_nowait(group, contents)
+            now_sent, behind = self._sending.shout_many_nowait(group, contents, care)
             sent += now_sent
             for peer, settled in behind:
-                sent += await send_rest(self._host, peer, group, contents[settled:], new_async_parker)
+                sent += await send_rest(self._host, peer, group, contents[settled:], care, new_async_parker)
         return sent

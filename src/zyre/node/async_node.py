@@ -154,20 +154,17 @@ class AsyncNode(BaseNode, AsyncBulk, AsyncCaller, AsyncTopics, AsyncFunctions):
         ttl: float | None = None,
         at: float | None = None,
     ) -> Receipt:
-        """Send a message to one peer. Messages from one task to one peer arrive in order, with one exception: a small
-        best-effort message can overtake one that is larger than 1 MiB.
+        """Send a message to one peer. Messages from one task to one peer arrive once and in order.
 
         Frames are bytes, str, arrays or dicts. The peer gets arrays and dicts from ``event.unpack()``; you may change
         yours once the call returns. With a ``codec`` ("json", "msgpack", or your own), frames can be any objects that
         it can encode. While the peer's queue is full, only this task waits.
 
-        Returns a receipt. It is false if the message was refused: the peer is not present, or has been reading too
-        slowly for longer than ``Timing.send_patience``. This is not an error, because peers come and go.
+        Returns a receipt. It is false if the message was refused: the peer is not present. This is not an error,
+        because peers come and go.
 
         Args:
-            mode: ``"best_effort"`` sends the message once. ``"reliable"`` sends it again until the peer's node has it.
-                ``"durable"`` keeps it on disk until the peer's program has processed it; this needs a ``store``. The
-                default is the mode of NodeConfig.
+            mode: ``"lossless"``, ``"best_effort"``, ``"reliable"`` or ``"durable"``; see ``Node.whisper``.
             ttl: seconds until a durable message expires; by default ``Timing.ttl``.
             at: a time of ``node.clock`` at which the peer's program shall get the message.
 
@@ -187,18 +184,16 @@ class AsyncNode(BaseNode, AsyncBulk, AsyncCaller, AsyncTopics, AsyncFunctions):
         content = frames if is_ready else self._encode(frames, codec, target, "", mode)
         if at is not None:
             return TAKEN if self._send_at((target,), "", content, at, (mode, ttl)) else REFUSED
-        if (
-            mode is None
-            and ttl is None
-            and (send_batch := self._peer_batches.get(target)) is not None
-            and send_batch.take(content)
-        ):
-            return TAKEN
-        if ttl is not None or ((mode is not None or not self._best_effort) and self._mode(mode) != "best_effort"):
+        care = self._default_care if mode is None else self._care(mode)
+        if ttl is not None or care is None:
             return await self._send_assured(target, "", content, self._mode(mode), ttl)
-        outcome = self._sending.whisper_nowait(target, content)
+        send_batch = self._peer_batches.get(target)
+        if send_batch is not None and send_batch.care is care and send_batch.take(content):
+            return TAKEN
+        outcome = self._sending.whisper_nowait(target, content, care)
         if outcome is Outcome.BLOCKED:
-            outcome = await send_when_free(self._host, target, partial(self._sending.whisper_nowait, target, content))
+            send = partial(self._sending.whisper_nowait, target, content, care)
+            outcome = await send_when_free(self._host, target, send, "", care)
         return TAKEN if outcome is Outcome.SENT else REFUSED
 
     async def _send_assured(
@@ -273,15 +268,17 @@ class AsyncNode(BaseNode, AsyncBulk, AsyncCaller, AsyncTopics, AsyncFunctions):
         content = frames if is_ready else self._encode(frames, codec, NOBODY, name, mode)
         if at is not None:
             return self._shout_now(name, content, mode, ttl, at)  # never waits with ``at``
-        is_plain = mode is None and self._best_effort and not self._group_modes  # saves the call of ``_mode``
-        if ttl is not None or not (is_plain or self._mode(mode, name) == "best_effort"):
+        care = self._default_care if mode is None and not self._group_modes else self._care(mode, name)
+        if ttl is not None or care is None:
             return await self._send_assured_to_all(name, content, self._mode(mode, name), ttl)
-        if send_batch is not None and send_batch.take(content):
+        if send_batch is not None and send_batch.care is care and send_batch.take(content):
             return taken_by(send_batch.members)
-        sent, blocked = self._sending.shout_nowait(name, content)
+        if care and (mixed := self._sending.group_batches.get("")) and (members := mixed.take_for(name, content)):
+            return taken_by(members)
+        sent, blocked = self._sending.shout_nowait(name, content, care)
         for peer in blocked:
-            send = partial(self._sending.shout_to_nowait, peer, name, content)
-            sent += await send_when_free(self._host, peer, send) is Outcome.SENT
+            send = partial(self._sending.shout_to_nowait, peer, name, content, care)
+            sent += await send_when_free(self._host, peer, send, name, care) is Outcome.SENT
         self._node_runtime.last_messages.count_receivers(name, sent)
         return taken_by(sent)
 

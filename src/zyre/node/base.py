@@ -198,7 +198,7 @@ class BaseNode(Offering, Registering, Sends, Services):
         host.owner = weakref.ref(self)
         self._node_runtime = Runtime(host, config, protection, is_async=self._has_loop)
         self._sending = host.sending
-        self._peer_batches = self._sending.peer_batches if config.mode == "best_effort" else {}
+        self._peer_batches = self._sending.peer_batches
         self._prepare_on_demand()
         self._choose_modes(config)
         self._handlers = Handlers()

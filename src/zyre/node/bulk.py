@@ -7,6 +7,7 @@ from itertools import chain
 from typing import Any, Final
 
 from zyre.core.host import Host, identify
+from zyre.core.messaging.outcome import Care
 from zyre.errors import InvalidType
 from zyre.identity import NOBODY, PeerId
 from zyre.node.sending import Sends
@@ -68,7 +69,9 @@ def encoder_for(host: Host, peer: PeerId | None, group: str = "") -> Callable[[t
     return lambda frames: readable(host, frames, encode_frames(frames), peer, group)
 
 
-async def send_rest(host: Host, peer: PeerId, group: str, contents: list[Content], new_parker: NewParker) -> int:
+async def send_rest(
+    host: Host, peer: PeerId, group: str, contents: list[Content], care: Care, new_parker: NewParker
+) -> int:
     """Send the rest of a batch to a peer with a full queue, in parts as the queue drains. Returns how many messages
     were sent."""
     sending, sent = host.sending, 0
@@ -76,7 +79,7 @@ async def send_rest(host: Host, peer: PeerId, group: str, contents: list[Content
     while True:
         parker = new_parker()
         sending.on_capacity(parker.wake)
-        settled, now_sent = sending.bundle_nowait(peer, group, contents)
+        settled, now_sent = sending.bundle_nowait(peer, group, contents, care)
         sent += now_sent
         if settled:
             contents, deadline = contents[settled:], host.now() + sending.send_timeout
@@ -84,8 +87,9 @@ async def send_rest(host: Host, peer: PeerId, group: str, contents: list[Content
             return sent
         if (left := deadline - host.now()) > 0:
             await parker.park(left)
-        else:  # the peer reads too slowly, so the remaining messages are dropped
-            sending.start_dropping(peer)
+        else:  # the peer reads too slowly, so the remaining messages are dropped, unless they are numbered
+            sending.start_dropping(peer, group, care)
+            deadline = host.now() + sending.send_timeout
 
 
 class Bulk(Sends):
@@ -103,15 +107,16 @@ class Bulk(Sends):
             return sum(bool(early.whisper(early.prepare(peer, "", content, None, mode, None))) for content in each)
         target = identify(self._host, peer, waits=True)
         encode = encoder_for(self._host, target)
-        if (chosen := self._mode(mode)) != "best_effort":
+        if (care := self._care(mode)) is None:
+            chosen = self._mode(mode)
             each = chain.from_iterable(batches(messages, encode=encode))
             return sum(bool(self._assured(self._sending.post, target, "", content, chosen, None)) for content in each)
         sent = 0
         for contents in batches(messages, self._modes.limits.chunk_window, encode):
-            settled, now_sent = self._sending.bundle_nowait(target, "", contents)
+            settled, now_sent = self._sending.bundle_nowait(target, "", contents, care)
             sent += now_sent
             if settled < len(contents):
-                sent += run(send_rest(self._host, target, "", contents[settled:], blocking(self._host)))
+                sent += run(send_rest(self._host, target, "", contents[settled:], care, blocking(self._host)))
         return sent
 
     def shout_many(self, group: str, messages: Iterable[Any], mode: str | None = None) -> int:
@@ -129,14 +134,15 @@ class Bulk(Sends):
             each = chain.from_iterable(batches(messages))
             return sum(early.shout(early.prepare(NOBODY, group, content, None, mode, None)) for content in each)
         encode = encoder_for(self._host, None, group)
-        if (chosen := self._mode(mode, group)) != "best_effort":
+        if (care := self._care(mode, group)) is None:
+            chosen = self._mode(mode, group)
             each = chain.from_iterable(batches(messages, encode=encode))
             return sum(self._assured_to_all(self._sending.post, group, content, chosen, None) for content in each)
         sent = 0
         for contents in batches(messages, self._modes.limits.chunk_window, encode):
             self._node_runtime.last_messages.before_sending(group, may_be_kept=True)
-            now_sent, behind = self._sending.shout_many_nowait(group, contents)
+            now_sent, behind = self._sending.shout_many_nowait(group, contents, care)
             sent += now_sent
             for peer, settled in behind:
-                sent += run(send_rest(self._host, peer, group, contents[settled:], blocking(self._host)))
+                sent += run(send_rest(self._host, peer, group, contents[settled:], care, blocking(self._host)))
         return sent

@@ -29,8 +29,8 @@ if TYPE_CHECKING:
     from zyre.requests.async_services import Runner
     from zyre.requests.balancing import Balancer
     from zyre.requests.outgoing_requests import Answers
+    from zyre.requests.time_limit import TimeLimit
     from zyre.requests.values import Reply
-    from zyre.services.meeting.time_limit import TimeLimit
 
 __all__ = ["AsyncCaller", "Caller", "Offering"]
 
@@ -242,7 +242,7 @@ class _Requesting[Replying](Offering):
 
     def _time_limit(self, peer: object, group: str | None, service: object, timeout: float | None) -> TimeLimit:
         """Start the timeout of a new node's request to ``group`` or, without one, to ``peer``."""
-        from zyre.services.meeting.time_limit import TimeLimit
+        from zyre.requests.time_limit import TimeLimit
 
         host = self._host
 

@@ -189,23 +189,21 @@ class Node(BaseNode, Bulk, Caller, Topics, Functions):
             robot = node.wait_for("robot-7", timeout=10)
             node.whisper(robot, "stop")
 
-        Messages from one thread to one peer arrive in order, with one exception: a small best-effort message can
-        overtake one that is larger than 1 MiB.
+        Messages from one thread to one peer arrive once and in order, even if the connection breaks for a while. If the
+        peer reads too slowly, the call waits.
 
         Frames are bytes, str, arrays or dicts. The peer gets arrays and dicts from ``event.unpack()``; you may change
         yours once the call returns. With a ``codec`` ("json", "msgpack", or your own), frames can be any objects that
         it can encode.
 
-        Returns a receipt. It is false if the message was refused: the peer is not present, or has been reading too
-        slowly for longer than ``Timing.send_patience``. This is not an error, because peers come and go.
-        ``statistics().dropped`` counts these messages.
+        Returns a receipt. It is false if the message was refused: the peer is not present. This is not an error,
+        because peers come and go. ``statistics().dropped`` counts these messages.
 
         Args:
-            mode: ``"best_effort"`` sends the message once. ``"reliable"`` sends it again until the peer's node has it;
-                reliable messages keep their order, and wait while the peer's queue is full. ``"durable"`` keeps the
-                message on disk until the peer's program has processed it, even while the peer is away; this needs a
-                ``store``. For both, ``receipt.wait()`` returns the outcome. The default is the mode of NodeConfig,
-                ``"best_effort"``.
+            mode: by default that of NodeConfig, ``"lossless"``. With ``"reliable"``, ``receipt.wait()`` returns the
+                outcome. So it does with ``"durable"``, which keeps the message on disk until the peer's program has
+                processed it; this needs a ``store``. ``"best_effort"`` sends the message once, and drops it rather than
+                deliver it late.
             ttl: seconds until a durable message expires; by default ``Timing.ttl``.
             at: a time of ``node.clock`` at which the peer's program shall get the message. If the message arrives
                 later, the event's attribute ``late`` has the delay in seconds.
@@ -233,15 +231,15 @@ class Node(BaseNode, Bulk, Caller, Topics, Functions):
             content = self._encode(frames, codec, target, "", mode)
         if at is not None:
             return TAKEN if self._send_at((target,), "", content, at, (mode, ttl)) else REFUSED
-        if ttl is None:
-            if mode is None and (batch := self._peer_batches.get(target)) is not None:
+        care = self._default_care if mode is None else self._care(mode)
+        if ttl is None and care is not None:
+            if mode is None and (batch := self._peer_batches.get(target)) is not None and batch.care is care:
                 if batch.take(content):
                     return TAKEN
                 if self._host.driver.flooded is None and len(self._peer_batches) == 1:
                     with self._host.calling("whisper") as driver:  # also sends the full batch
                         driver.note_flood(batch, target, peer)
-            if (mode is None and self._best_effort) or self._mode(mode) == "best_effort":
-                return TAKEN if self._sending.whisper(target, content) else REFUSED
+            return TAKEN if self._sending.whisper(target, content, care) else REFUSED
         return self._assured(self._sending.post, target, "", content, self._mode(mode), ttl)
 
     @overload
@@ -301,12 +299,14 @@ class Node(BaseNode, Bulk, Caller, Topics, Functions):
             content = self._encode(frames, codec, NOBODY, group, mode)
         if at is not None or ttl is not None:
             return self._shout_now(group, content, mode, ttl, at)
-        is_plain = mode is None and self._best_effort and not self._group_modes  # saves the call of ``_mode``
-        if not is_plain and (chosen := self._mode(mode, group)) != "best_effort":
-            return self._assured_to_all(self._sending.post, group, content, chosen, None)
-        if send_batch is not None and send_batch.take(content):
+        care = self._default_care if mode is None and not self._group_modes else self._care(mode, group)
+        if care is None:
+            return self._assured_to_all(self._sending.post, group, content, self._mode(mode, group), None)
+        if send_batch is not None and send_batch.care is care and send_batch.take(content):
             return taken_by(send_batch.members)
-        sent = self._sending.shout(group, content)
+        if care and (mixed := self._sending.group_batches.get("")) and (members := mixed.take_for(group, content)):
+            return taken_by(members)
+        sent = self._sending.shout(group, content, care)
         self._node_runtime.last_messages.count_receivers(group, sent)
         return taken_by(sent)
 

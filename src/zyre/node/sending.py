@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, TypeAlias
 
 from zyre.config import NodeConfig, require_mode, require_ttl
 from zyre.core.host import Host, Lifecycle, Sender, identify, is_name
-from zyre.core.messaging.outcome import Outcome
+from zyre.core.messaging.outcome import BEST_EFFORT, LOSSLESS, Care, Outcome
 from zyre.errors import InvalidConfig, InvalidFrame, NodeStopped, PlainPeer, StoreError, UsageError, WouldBlock
 from zyre.fates import Fate
 from zyre.identity import NOBODY, PeerId
@@ -24,9 +24,9 @@ from zyre.waiting.receipts import REFUSED, TAKEN, KeptReceipts, Receipt, Receipt
 
 if TYPE_CHECKING:
     from zyre.core.driver import Sink
+    from zyre.requests.time_limit import TimeLimit
     from zyre.roster import Roster
     from zyre.services.meeting.first_messages import FirstMessages
-    from zyre.services.meeting.time_limit import TimeLimit
     from zyre.services.runtime import Runtime
 
 __all__ = ["EarlySends", "Sends"]
@@ -36,6 +36,8 @@ _Post: TypeAlias = "Callable[[PeerId, str, tuple[bytes, ...], Sink], Outcome]"
 # Cached for speed: looking up a member of an Enum would take measurable time for every message.
 _SENT = Outcome.SENT
 
+#: The modes without receipts.
+_CARES = {"lossless": LOSSLESS, "best_effort": BEST_EFFORT}
 _MAX_FRAMES = 65535
 #: A conflated shout of at least this many bytes is treated like a video frame: a new node does not hold it back to wait
 #: for more members.
@@ -54,8 +56,8 @@ class Sends:
     _node_runtime: Runtime
     _sending: Sender
     _send_at: Callable[..., int]
-    _best_effort = True
-    """Whether the default mode for whispers is best-effort, which has a faster code path."""
+    _default_care: Care | None = LOSSLESS
+    """The result of ``_care`` for a whisper without a mode."""
     _is_early = True
     """True while the node is new, and may hold back messages until it has discovered its peers. This is a flag instead
     of a method for speed, because it is read for every message."""
@@ -84,34 +86,37 @@ class Sends:
         if at is not None:
             members = [peer.uuid for peer in self._host.begin_shout(group)]
             return Receipts(self._send_at(members, group, content, at, (mode, ttl)))
-        if (mode := self._mode(mode, group)) != "best_effort" or ttl is not None:
-            return self._assured_to_all(self._sending.post, group, content, mode, ttl)
-        return taken_by(self._sending.shout(group, content))
+        if (care := self._care(mode, group)) is None or ttl is not None:
+            return self._assured_to_all(self._sending.post, group, content, self._mode(mode, group), ttl)
+        return taken_by(self._sending.shout(group, content, care))
 
     def _choose_modes(self, config: NodeConfig) -> None:
         self._modes = config
         self._group_modes = dict(config.group_modes)
-        self._best_effort = config.mode == "best_effort"
+        self._default_care = _CARES.get(config.mode)
 
     def _mode(self, mode: str | None, group: str = "") -> str:
         if mode is not None:
             return require_mode(mode)
         return self._group_modes.get(group, self._modes.mode) if group else self._modes.mode
 
+    def _care(self, mode: str | None, group: str = "") -> Care | None:
+        """How to send a message without a receipt. None if it is reliable or durable."""
+        return _CARES.get(self._mode(mode, group))
+
     def _encode(
         self, frames: tuple[Any, ...], codec: str | Codec | None, peer: PeerId, group: str, mode: str | None
     ) -> tuple[bytes, ...]:
         """Encode a message for ``group``, or for ``peer`` if the group is empty.
 
-        Arrays are copied once. For a best-effort message, the copy goes into shared memory if possible. Reliable and
-        durable messages do not use shared memory, because they would occupy it until they are acknowledged.
+        Arrays are copied once. The copy goes into shared memory if possible, unless the message is reliable or
+        durable.
         """
         if codec is not None:
             return readable(self._host, frames, encode_objects(codec, frames), peer, group)
         for frame in frames:
             if type(frame) is not str and type(frame) is not bytes:
-                is_best_effort = self._mode(mode, group) == "best_effort"
-                join = partial(self._sending.join, peer, group) if is_best_effort else b"".join
+                join = b"".join if self._care(mode, group) is None else partial(self._sending.join, peer, group)
                 return readable(self._host, frames, encode_frames(frames, join), peer, group)
         return encode_frames(frames)
 
@@ -184,11 +189,12 @@ class Sends:
         """
         if ttl is not None:
             require_ttl(mode, ttl)
-        members = self._host.begin_shout(group)
+        is_durable = mode == "durable"
+        members = self._host.begin_shout(group) if is_durable else self._host.begin_reliable_shout(group, content)
         known_members, known_mode, able = self._all_able
         if members is not known_members or mode != known_mode:
             able = self._select_able(members, group, mode, content)
-        for peer in self._host.cut_off_members(group, mode, self._modes.timing.keep):
+        for peer in self._host.cut_off_members(group, mode, self._modes.timing.keep) if is_durable else ():
             if members.nodes.get(peer) is None:  # a peer that is still in ``members`` gets it from the caller
                 with suppress(WouldBlock):  # if its queue is full, the peer gets a Gap event instead
                     self._assured(self._sending.post_nowait, peer, group, content, mode, ttl)
@@ -242,9 +248,9 @@ class Sends:
             return early.keep_whisper(early.prepare(peer, "", frames, codec, mode, ttl))
         target = identify(self._host, peer)
         content = self._encode(frames, codec, target, "", mode)
-        if ttl is not None or self._mode(mode) != "best_effort":
+        if (care := self._care(mode)) is None or ttl is not None:
             return self._assured(self._sending.post_nowait, target, "", content, self._mode(mode), ttl)
-        outcome = self._sending.whisper_nowait(target, content)
+        outcome = self._sending.whisper_nowait(target, content, care)
         if outcome is Outcome.BLOCKED:
             # Stop holding messages back: a shout that is sent later could not raise WouldBlock for this full queue.
             self._is_early = False
@@ -271,9 +277,9 @@ class Sends:
         if self._is_early and (early := self._early(NOBODY)) is not None:
             return early.keep_shout(early.prepare(NOBODY, group, frames, codec, mode, ttl))
         content = self._encode(frames, codec, NOBODY, group, mode)
-        if ttl is None and self._mode(mode, group) == "best_effort":
+        if ttl is None and (care := self._care(mode, group)) is not None:
             self._node_runtime.last_messages.before_sending(group, may_be_kept=True)
-            count, blocked = self._sending.shout_nowait(group, content)
+            count, blocked = self._sending.shout_nowait(group, content, care)
             sent = taken_by(count)
         else:
             sent, blocked = self._post_to_able(group, content, self._mode(mode, group), ttl)
@@ -373,7 +379,7 @@ class EarlySends:
 
     def _note_receivers(self, group: str, mode: str | None) -> None:
         if group:
-            may_be_kept = self._node._mode(mode, group) == "best_effort"
+            may_be_kept = self._node._care(mode, group) is not None
             self._node._node_runtime.last_messages.before_sending(group, may_be_kept=may_be_kept, was_new=True)
 
     # -- shouts ------------------------------------------------------------------------------------------------------
@@ -435,11 +441,11 @@ class EarlySends:
             receipts.follow(sent)
 
     def is_live(self, group: str, mode: str | None) -> bool:
-        """Whether this is a best-effort shout to a group with ``live=True``, which must never wait."""
-        return group in self._host.machine.outgoing.live and self._node._mode(mode, group) == "best_effort"
+        """Whether this is a shout without a receipt to a group with ``live=True``, which must never wait."""
+        return group in self._host.machine.outgoing.live and self._node._care(mode, group) is not None
 
     def _has_receipt(self, message: _Message) -> bool:
-        return message.at is None and self._node._mode(message.mode, message.group) != "best_effort"
+        return message.at is None and self._node._care(message.mode, message.group) is None
 
     # -- whispers ----------------------------------------------------------------------------------------------------
 
@@ -469,9 +475,9 @@ class EarlySends:
         content = readable(self._host, message.frames, message.content, target)
         if message.at is not None:
             return TAKEN if node._send_at((target,), "", content, message.at, ()) else REFUSED
-        if self._has_receipt(message):
+        if (care := node._care(message.mode)) is None:
             return node._assured(node._sending.post, target, "", content, node._mode(message.mode), message.ttl)
-        return TAKEN if node._sending.whisper(target, content) else REFUSED
+        return TAKEN if node._sending.whisper(target, content, care) else REFUSED
 
     def _whisper_for(self, receipt: Receipt, message: _Message) -> None:
         sent = REFUSED

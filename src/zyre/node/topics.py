@@ -43,14 +43,17 @@ class Topics(_Publishing):
         The value can be anything that JSON can encode, a dataclass, a pydantic model, bytes or an array. Returns the
         number of other nodes for which the message was accepted, as ``shout`` does.
 
+        Each subscriber gets each value once and in order, even if its connection breaks for a while. The call waits for
+        a subscriber that reads slowly, unless your program keeps its own pace and another subscriber keeps up.
+
         If the node has just started, the first call waits until it has discovered the subscribers that are present.
         This usually takes less than a second.
 
         Args:
             retain: with True, later subscribers get the value, too, until this node stops or retains another value for
                 the topic.
-            mode: ``"reliable"`` sends the message again until each subscriber has it, and waits for slow ones. By
-                default it is sent once.
+            mode: ``"reliable"`` gives a receipt for each subscriber. ``"best_effort"`` sends the value once, and drops
+                it rather than deliver it late.
 
         Raises InvalidPayload for a value that cannot be sent, InvalidName, NodeNotStarted, NodeStopped.
         """
@@ -58,12 +61,18 @@ class Topics(_Publishing):
         return (self._publisher or self._load_publisher()).publish(node.shout, topic, value, retain, mode)
 
     @overload
-    def subscribe[T](self, pattern: str, type: type[T], callback: _Callback | None = None) -> Subscription[T]: ...
+    def subscribe[T](
+        self, pattern: str, type: type[T], callback: _Callback | None = None, *, newest: bool = False
+    ) -> Subscription[T]: ...
 
     @overload
-    def subscribe(self, pattern: str, type: Any = ..., callback: _Callback | None = None) -> Subscription[Any]: ...
+    def subscribe(
+        self, pattern: str, type: Any = ..., callback: _Callback | None = None, *, newest: bool = False
+    ) -> Subscription[Any]: ...
 
-    def subscribe(self, pattern: str, type: Any = Any, callback: _Callback | None = None) -> Subscription[Any]:
+    def subscribe(
+        self, pattern: str, type: Any = Any, callback: _Callback | None = None, *, newest: bool = False
+    ) -> Subscription[Any]:
         """Receive the values that are published to a topic, or to all topics that match a pattern.
 
             for message in node.subscribe("climate/*", Reading):
@@ -81,11 +90,14 @@ class Topics(_Publishing):
         If the callback also needs the topic or the sender, annotate its argument as ``zyre.Message[Reading]``. Each
         callback runs in a thread of its own. If the program has nothing else to do, ``node.run()`` keeps it running.
 
+        A subscription that has lost values raises MessagesLost at the place of the gap; for a callback, ``run`` raises
+        it. With ``newest=True``, it skips to the latest value of each topic instead, and never slows a publisher.
+
         You may call this before ``start``. Raises InvalidName, UsageError, NodeStopped.
         """
         from zyre.topics import Subscription
 
-        return Subscription(cast("ServiceNode", self), pattern, type, callback)
+        return Subscription(cast("ServiceNode", self), pattern, type, callback, newest)
 
 
 class AsyncTopics(_Publishing):
@@ -102,12 +114,18 @@ class AsyncTopics(_Publishing):
         return await (self._publisher or self._load_publisher()).publish_in_task(node.shout, topic, value, retain, mode)
 
     @overload
-    def subscribe[T](self, pattern: str, type: type[T], callback: _Callback | None = None) -> AsyncSubscription[T]: ...
+    def subscribe[T](
+        self, pattern: str, type: type[T], callback: _Callback | None = None, *, newest: bool = False
+    ) -> AsyncSubscription[T]: ...
 
     @overload
-    def subscribe(self, pattern: str, type: Any = ..., callback: _Callback | None = None) -> AsyncSubscription[Any]: ...
+    def subscribe(
+        self, pattern: str, type: Any = ..., callback: _Callback | None = None, *, newest: bool = False
+    ) -> AsyncSubscription[Any]: ...
 
-    def subscribe(self, pattern: str, type: Any = Any, callback: _Callback | None = None) -> AsyncSubscription[Any]:
+    def subscribe(
+        self, pattern: str, type: Any = Any, callback: _Callback | None = None, *, newest: bool = False
+    ) -> AsyncSubscription[Any]:
         """Receive the values that are published to a topic, or to all topics that match a pattern.
 
             async for message in node.subscribe("climate/*", Reading):
@@ -117,4 +135,4 @@ class AsyncTopics(_Publishing):
         """
         from zyre.topics import AsyncSubscription
 
-        return AsyncSubscription(cast("ServiceNode", self), pattern, type, callback)
+        return AsyncSubscription(cast("ServiceNode", self), pattern, type, callback, newest)

@@ -6,6 +6,7 @@ that is busy or blocked in C code.
 
 from __future__ import annotations
 
+import os
 import signal
 import threading
 from collections.abc import Callable, Iterator
@@ -48,7 +49,7 @@ def on_termination(listener: Callable[[], object]) -> Iterator[None]:
 def _on_sigterm(number: int, frame: object) -> None:
     _remove_handler()
     if not _listeners:  # a library has saved this handler, and has put it back after the block
-        signal.raise_signal(number)
+        os.kill(os.getpid(), number)
     for listener in tuple(_listeners):
         listener()
 

@@ -11,8 +11,8 @@ from zyre.requests.async_requests import AsyncAnswers
 
 if TYPE_CHECKING:
     from zyre.requests.dispatcher import Calls
+    from zyre.requests.time_limit import TimeLimit
     from zyre.requests.values import Reply
-    from zyre.services.meeting.time_limit import TimeLimit
     from zyre.waiting.parkers import NewParker
 
 __all__ = ["DeferredAnswers"]

@@ -28,7 +28,7 @@ from zyre.core.host import Closed, Host, Parker, ThreadKilled, Waker, why_ended
 from zyre.core.messaging.outcome import Outcome
 from zyre.engine.pairing.advice import remedy_for
 from zyre.errors import DecodeError, ForkedNodeError, InvalidConfig, NodeStopped, NoSuchService, ServiceError, ZyreError
-from zyre.events import Enter, Event, Exit, Leave, ReliableWhisper, Shout, Whisper
+from zyre.events import Enter, Event, Exit, Leave, Shout, Whisper
 from zyre.identity import NamedPeer, PeerId
 from zyre.large_content import frames_of
 from zyre.payload import Codec, codec_of, encode_frames, encode_objects
@@ -387,8 +387,6 @@ class Calls:
                 frames = frames_of(event)
                 if frames and frames[0][:_MAGIC_SIZE] == MAGIC:
                     self._on_message(event)
-                    if type(event) is ReliableWhisper:
-                        self.streams.on_reliable(event)
                     continue
             elif isinstance(event, Enter):
                 self._silent.discard(event.peer)

@@ -25,10 +25,8 @@ from functools import partial
 from typing import TYPE_CHECKING
 from weakref import WeakValueDictionary
 
-from zyre.core.effects import Intercepted
 from zyre.core.messaging.outcome import Outcome
 from zyre.errors import PeerGone, ZyreError
-from zyre.events import ReliableWhisper
 from zyre.fates import Fate
 from zyre.identity import PeerId
 from zyre.requests.incoming_streams import RETRANSMIT_INTERVAL, IncomingStream, broken
@@ -59,9 +57,6 @@ class Streams:
         self._lock = threading.Lock()
         self._incoming: WeakValueDictionary[tuple[PeerId, int], IncomingStream] = WeakValueDictionary()
         self._outgoing: dict[tuple[PeerId, int], OutgoingStream] = {}
-        self._unreported: dict[PeerId, Intercepted] = {}
-        """For each peer, the reliable messages that were consumed here and not yet reported to the core. Guarded by the
-        node's lock."""
         self._last_unwanted: object = None
         """The peer, the stream id and the time interval of the last unwanted item. This limits how often CANCEL is sent
         in reply."""
@@ -135,22 +130,6 @@ class Streams:
                 why = "a pairing has changed: the caller's computer is no longer paired with it"
             fault = broken(credit.id, f"the provider has ended the stream, because {why}")
             self._calls.host.call_soon(partial(self._post_or_drop, peer, (encode_fault(fault),)))
-
-    def on_reliable(self, event: ReliableWhisper) -> None:
-        """Account for a reliable message that belongs to a call. When the program's event queue is full, the node
-        applies backpressure to reliable senders. Messages of calls never enter that queue, so they are reported to the
-        core as consumed, and their sender can continue."""
-        if self._calls.host.machine.reliable.has_backpressure:
-            if not self._unreported:
-                self._calls.host.call_soon(self._report_intercepted)
-            peer, messages, size_bytes = self._unreported.get(event.peer, (event.peer, 0, 0))
-            self._unreported[peer] = Intercepted(peer, messages + 1, size_bytes + sum(map(len, event.content)))
-
-    def _report_intercepted(self) -> None:
-        with suppress(ZyreError), self._calls.host.calling("call") as driver:  # the node may have stopped
-            reports, self._unreported = self._unreported, {}
-            for report in reports.values():
-                driver.on_report(report)
 
     def on_gone(self, peer: PeerId, reason: str) -> None:
         """End the streams from and to a peer. Unlike a request, a stream does not wait for a silent peer, because it

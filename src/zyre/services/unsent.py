@@ -12,11 +12,12 @@ from zyre.fates import Fate
 from zyre.identity import PeerId
 from zyre.services.ending import PEER_TIMEOUT, End, Rest, Steps
 from zyre.wire import zre
+from zyre.wire.lossless import READING
 
 __all__ = ["unsent_messages"]
 
-#: Seconds for which an end waits for subscribers and members that take nothing. What they miss is their loss.
-_SUBSCRIBER_TIMEOUT: Final = 2.0
+#: Seconds for which an end waits for a peer that takes none of its best-effort messages.
+_BEST_EFFORT_TIMEOUT: Final = 2.0
 #: The head of a large whisper.
 _WHISPER: Final = bytes([zre.WHISPER])
 
@@ -28,12 +29,18 @@ class _Unsent(NamedTuple):
     """The peers for which messages wait."""
     chosen: dict[PeerId, str]
     """Those of them that lack a whisper of the program, with their names."""
+    owed: list[PeerId]
+    """The chosen peers that lack a reliable whisper. The program fails even if these have ended."""
     amount: int
     """Falls when a message or a piece of one arrives."""
     accepted: int
     """Grows when the program sends a message that must be acknowledged."""
     lost: int
     """Grows when the core gives up such a message."""
+    patience: float
+    """Seconds for which to wait for subscribers and members that take nothing. What they miss is their loss."""
+    is_read: bool
+    """Whether a peer takes nothing for now, but says that its program is working through its queue."""
 
 
 def unsent_messages(host: Host, end: End) -> Steps:
@@ -48,14 +55,14 @@ def unsent_messages(host: Host, end: End) -> Steps:
         # The core forgets the name of a peer that is gone.
         now.chosen.update({peer: name for peer, name in before.chosen.items() if peer in now.chosen})
         if now.lost > before.lost:
-            gone |= {peer: name for peer, name in before.chosen.items() if peer not in now.chosen}
+            gone |= {peer: before.chosen[peer] for peer in before.owed if peer not in now.chosen}
         before = now
         # Count only a new minimum as progress, or a thread that keeps sending would keep the node from ending.
         if now.amount < least:
             least, moves, is_moving = now.amount, moves + 1, host.new_overtime()
-        elif now.accepted <= first.accepted and is_moving(now.peers, ()):  # a slow link needs long for one message
+        elif now.accepted <= first.accepted and (now.is_read or is_moving(now.peers, ())):  # such as on a slow link
             moves += 1
-        patience = PEER_TIMEOUT if now.chosen else _SUBSCRIBER_TIMEOUT if host.sending.has_unsent() else 0.0
+        patience = PEER_TIMEOUT if now.chosen else now.patience if host.sending.has_unsent() else 0.0
         if not (patience or gone):
             return
         names = ", ".join(sorted((gone | now.chosen).values()))
@@ -72,19 +79,18 @@ def _look(host: Host) -> _Unsent:
         return _Unsent(
             [record.peer for record in records if record.queue or record.name in names],
             _chosen_receivers(machine),
+            machine.lossless.lacking_whispers(only_reliable=True),
             ledger.fates(records).in_flight + sum(queue.size_bytes - queue.queue[0].acked for queue in large),
             ledger.posted,
             ledger.ends[Fate.LOST] + ledger.ends[Fate.UNKNOWN],
+            machine.timing.stall if machine.lossless.receivers() else _BEST_EFFORT_TIMEOUT,
+            any(stream.hold.flags & READING for stream in machine.lossless.streams.values() if stream and stream.hold),
         )
 
 
 def _chosen_receivers(machine: NodeMachine) -> dict[PeerId, str]:
     """The peers, present or not, that have not acknowledged a whisper of the program, with their names."""
-    peers = [
-        peer
-        for peer in machine.reliable.waiting()
-        if any(not one.group and is_skippable(one.content) for one in machine.reliable._outgoing[peer].unacked)
-    ]
+    peers = machine.lossless.lacking_whispers()
     peers += [
         peer
         for peer in machine.transfers.waiting()

@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
 from functools import partial
+from itertools import batched
 from random import Random
 from typing import Final
 from weakref import WeakMethod
@@ -57,7 +58,7 @@ class SimHost(Host):
         "_alarm_missed", "_error", "_files", "_on_events", "_scheduler", "before_exit", "box", "doubted_at", "driver",
         "endpoint", "event_queue", "event_reader", "expects_peers", "lifecycle", "machine", "name",
         "owner", "profile", "ready", "resumed_at", "sending", "stalled", "started_at", "stop_with_services",
-        "stopped_at", "store", "transport",
+        "stopped_at", "store", "transport", "_is_asleep",
     )  # fmt: skip
 
     lifecycle: Lifecycle
@@ -100,6 +101,7 @@ class SimHost(Host):
             config.limits, scheduler.agenda.now, scheduler.new_parker, self._on_backpressure, self._on_taken
         )
         self.event_queue.sheds_oldest = config.when_full == "drop_oldest"
+        self._is_asleep = False
         self.event_queue.drops.on_unreported = lambda sender: self._call_later(REPORT_DELAY, self._report_drops)
         self.transport = SimTransport(
             network,
@@ -253,7 +255,13 @@ class SimHost(Host):
         self.driver.on_datagrams(datagrams)
 
     def on_messages(self, messages: Iterable[Sequence[bytes]]) -> None:
-        self.driver.on_messages(messages)
+        # The queue must not overflow before the node has heard that it is full, so stay within its reserve.
+        limits, event_queue = self.profile.config.limits, self.event_queue
+        for some in batched(messages, max(1, int(limits.mailbox_messages * limits.mailbox_reserve / 2)), strict=False):
+            was_full = event_queue.is_full
+            self.driver.on_messages(some)
+            if event_queue.is_full and not was_full:
+                self._report_pressure()
 
     def on_hello_from(self, sender: HelloFrom) -> None:
         self.driver.on_hello_from(sender)
@@ -263,26 +271,31 @@ class SimHost(Host):
             self.driver.on_report(report)
             self.sending.wake_waiting()
 
-    def _on_backpressure(self, high: bool) -> None:
-        """Called when the event queue starts to apply backpressure (``high`` is true), and when it stops."""
+    def _on_backpressure(self) -> None:
+        """Called when the event queue becomes half full, full, or nearly empty again."""
         # The node may be in the middle of handling a message, so schedule the report instead of delivering it now.
-        agenda = self._scheduler.agenda
-        agenda.at(agenda.now(), lambda: self.on_report(Pressure(high)))
-        if high:
+        agenda, event_queue = self._scheduler.agenda, self.event_queue
+        agenda.at(agenda.now(), self._report_pressure)
+        if event_queue.has_backpressure and not event_queue.is_full:
             self._check_reader(-1)
+        elif not event_queue.has_backpressure:
+            self._is_asleep = False
+
+    def _report_pressure(self) -> None:
+        self.on_report(Pressure(self.event_queue.has_backpressure, self._is_asleep, self.event_queue.is_full))
 
     def _check_reader(self, read: int) -> None:
         """While the event queue applies backpressure, check periodically that the program still reads events.
 
-        ``read`` is the number of events that it had read at the previous check. If it reads none for
-        ``Limits.mailbox_patience`` seconds, report to the node that the program is stuck.
+        ``read`` is the number of events that it had read at the previous check. If it reads none for ``Timing.stall``
+        seconds, report to the node that the program is stuck.
         """
         agenda, event_queue = self._scheduler.agenda, self.event_queue
         if event_queue.has_backpressure and read == event_queue.read:
-            self.on_report(Pressure(True, asleep=True))
+            self._is_asleep = True
+            self._report_pressure()
         elif event_queue.has_backpressure:
-            patience = self.profile.config.limits.mailbox_patience
-            agenda.at(agenda.now() + patience, partial(self._check_reader, event_queue.read))
+            agenda.at(agenda.now() + self.profile.config.timing.stall, partial(self._check_reader, event_queue.read))
 
     def _report_drops(self) -> None:
         if self.stalled:

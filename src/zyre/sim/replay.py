@@ -35,6 +35,7 @@ from zyre.core.journal.journal import (
     decode_profile,
     decode_records,
 )
+from zyre.core.messaging.outcome import Care
 from zyre.core.node import NodeMachine
 from zyre.core.own_addresses import Locality
 from zyre.errors import DecodeError, ZyreError
@@ -403,6 +404,27 @@ def _change(driver: Driver, inputs: list[Record]) -> None:
     _CHANGES[name](driver, *arguments)
 
 
+def _send_lossless(driver: Driver, inputs: list[Record]) -> None:
+    care, method, arguments = inputs[0].arguments
+    if method == "begin_reliable_shout":
+        driver.begin_reliable_shout(*arguments)
+    else:
+        _LOSSLESS[method](driver, *arguments, care=Care(care))
+
+
+_LOSSLESS: Final[dict[str, Callable[..., object]]] = {
+    method.__name__: method
+    for method in (
+        Driver.whisper,
+        Driver.shout,
+        Driver.shout_to,
+        Driver.bundle,
+        Driver.shout_bundle,
+        Driver.keep_for_absent,
+    )
+}
+
+
 def _call(method: Callable[..., object]) -> Callable[[Driver, list[Record]], object]:
     return lambda driver, inputs: method(driver, *inputs[0].arguments)
 
@@ -428,6 +450,8 @@ _PLAYERS: Final[dict[Kind, Callable[[Driver, list[Record]], object]]] = {
     Kind.BUNDLE: _call(Driver.bundle),
     Kind.SHOUT_BUNDLE: _call(Driver.shout_bundle),
     Kind.POST: _post,
+    Kind.LOSSLESS: _send_lossless,
+    Kind.SHOUT_MIXED: _call(Driver.shout_mixed),
     Kind.KEEP: _keep,
     Kind.WHISPER_FROM: _call(Driver.whisper_from),
     Kind.SHOUT_FROM: _call(Driver.shout_from),

@@ -9,11 +9,12 @@ from typing import Final
 
 from zyre.core.driver import Driver, Sink
 from zyre.core.host import GroupSendBatch, SendBatch, Waker
-from zyre.core.messaging.outcome import Outcome
+from zyre.core.messaging.outcome import BEST_EFFORT, FORCED, Care, Outcome
 from zyre.core.peers.followers import is_for_followers
 from zyre.errors import NodeStopped
 from zyre.identity import PeerId
 from zyre.sim.tasks import TaskScheduler
+from zyre.support.system.pace import Pace
 from zyre.wire.bundle import Content
 
 __all__ = ["SimSending"]
@@ -30,7 +31,7 @@ class SimSending:
 
     __slots__ = (
         "_scheduler", "_driver", "_require_running", "_wakers", "given", "group_batches", "send_timeout",
-        "has_stop_call", "on_blocked", "peer_batches",
+        "has_stop_call", "on_blocked", "peer_batches", "_pace",
     )  # fmt: skip
 
     def __init__(
@@ -51,6 +52,7 @@ class SimSending:
         self._scheduler = scheduler
         self._require_running = require_running
         self._wakers: list[Waker] = []
+        self._pace = Pace(scheduler.agenda.now)
 
     def join(self, peer: PeerId, group: str, parts: Sequence[bytes | memoryview]) -> bytes:
         return b"".join(parts)
@@ -64,12 +66,12 @@ class SimSending:
             self.on_blocked(peer)
         return self._count(outcome)
 
-    def whisper_nowait(self, peer: PeerId, content: tuple[bytes, ...]) -> Outcome:
+    def whisper_nowait(self, peer: PeerId, content: tuple[bytes, ...], care: Care = BEST_EFFORT) -> Outcome:
         self._require_running("whisper")
-        return self._count_best_effort(peer, self._driver.whisper(peer, content))
+        return self._count_best_effort(peer, self._driver.whisper(peer, content, care))
 
-    def whisper(self, peer: PeerId, content: tuple[bytes, ...]) -> bool:
-        return self._retry(peer, partial(self.whisper_nowait, peer, content)) is Outcome.SENT
+    def whisper(self, peer: PeerId, content: tuple[bytes, ...], care: Care = BEST_EFFORT) -> bool:
+        return self._retry(peer, "", care, partial(self.whisper_nowait, peer, content, care)) is Outcome.SENT
 
     def tell(self, peers: Sequence[PeerId], content: tuple[bytes, ...]) -> list[PeerId]:
         self._require_running("whisper")
@@ -77,39 +79,56 @@ class SimSending:
         self.given += connected - len(blocked)
         return blocked
 
-    def shout_nowait(self, group: str, content: tuple[bytes, ...]) -> tuple[int, tuple[PeerId, ...]]:
+    def shout_nowait(
+        self, group: str, content: tuple[bytes, ...], care: Care = BEST_EFFORT
+    ) -> tuple[int, tuple[PeerId, ...]]:
         self._require_running("shout")
-        sent, blocked = self._driver.shout(group, content)
+        is_paced = care and self._pace.begin(sum(map(len, content)))
+        sent, blocked = self._driver.shout(group, content, care)
         self.given += self._count_receivers(group, (content,)) - len(blocked)
         for peer in blocked:
             self.on_blocked(peer)
+        if is_paced and sent and blocked:
+            rest = [peer for peer in blocked if self.shout_to_nowait(peer, group, content, FORCED) is Outcome.BLOCKED]
+            sent, blocked = sent + len(blocked) - len(rest), tuple(rest)
+        self._pace.end()
         return sent, blocked
 
     def _count_receivers(self, group: str, contents: Sequence[Content]) -> int:
         driver = self._driver
         return len(driver.receivers(group) if is_for_followers(contents) else driver.roster.in_group(group))
 
-    def shout_to_nowait(self, peer: PeerId, group: str, content: tuple[bytes, ...]) -> Outcome:
+    def shout_to_nowait(
+        self, peer: PeerId, group: str, content: tuple[bytes, ...], care: Care = BEST_EFFORT
+    ) -> Outcome:
         self._require_running("shout")
-        return self._count_best_effort(peer, self._driver.shout_to(peer, group, content))
+        self._pace.end()
+        return self._count_best_effort(peer, self._driver.shout_to(peer, group, content, care))
 
-    def shout(self, group: str, content: tuple[bytes, ...]) -> int:
-        sent, blocked = self.shout_nowait(group, content)
+    def shout(self, group: str, content: tuple[bytes, ...], care: Care = BEST_EFFORT) -> int:
+        sent, blocked = self.shout_nowait(group, content, care)
         for peer in blocked:
-            sent += self._retry(peer, partial(self.shout_to_nowait, peer, group, content)) is Outcome.SENT
+            sent += (
+                self._retry(peer, group, care, partial(self.shout_to_nowait, peer, group, content, care))
+                is Outcome.SENT
+            )
         return sent
 
-    def bundle_nowait(self, peer: PeerId, group: str, contents: Sequence[Content]) -> tuple[int, int]:
+    def bundle_nowait(
+        self, peer: PeerId, group: str, contents: Sequence[Content], care: Care = BEST_EFFORT
+    ) -> tuple[int, int]:
         self._require_running("shout" if group else "whisper")
-        handled, sent = self._driver.bundle(peer, group, contents)
+        handled, sent = self._driver.bundle(peer, group, contents, care=care)
         self.given += handled
         if handled < len(contents):
             self.on_blocked(peer)
         return handled, sent
 
-    def shout_many_nowait(self, group: str, contents: Sequence[Content]) -> tuple[int, list[tuple[PeerId, int]]]:
+    def shout_many_nowait(
+        self, group: str, contents: Sequence[Content], care: Care = BEST_EFFORT
+    ) -> tuple[int, list[tuple[PeerId, int]]]:
         self._require_running("shout")
-        sent, behind = self._driver.shout_many(group, contents)
+        sent, behind = self._driver.shout_many(group, contents, care=care)
         left = sum(len(contents) - handled for _, handled in behind)
         self.given += self._count_receivers(group, contents) * len(contents) - left
         for peer, _ in behind:
@@ -129,7 +148,7 @@ class SimSending:
         self._require_running("whisper")
         return self._count(self._driver.keep(peer, group, content, ttl, sink))
 
-    def _retry(self, peer: PeerId, send: Callable[[], Outcome]) -> Outcome:
+    def _retry(self, peer: PeerId, group: str, care: Care, send: Callable[[], Outcome]) -> Outcome:
         now = self._scheduler.agenda.now
         end = now() + self.send_timeout
         outcome = send()
@@ -137,7 +156,8 @@ class SimSending:
             if now() < end:
                 self._wait_for_capacity(end - now())
             else:
-                self.start_dropping(peer)
+                self.start_dropping(peer, group, care)
+                end = now() + self.send_timeout
             try:
                 outcome = send()
             except NodeStopped:  # the node was stopped while this program waited
@@ -153,8 +173,8 @@ class SimSending:
         self.on_capacity(parker.wake)
         parker.park(timeout)
 
-    def start_dropping(self, peer: PeerId) -> None:
-        self._driver.shed(peer)
+    def start_dropping(self, peer: PeerId, group: str = "", care: Care = BEST_EFFORT) -> None:
+        self._driver.shed(peer, group, care)
 
     def on_capacity(self, waker: Waker) -> None:
         self._wakers.append(waker)

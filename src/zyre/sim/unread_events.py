@@ -47,6 +47,7 @@ class SimEventQueue:
         "interceptor",
         "newest",
         "has_backpressure",
+        "is_full",
         "read",
         "sheds_oldest",
     )
@@ -56,7 +57,7 @@ class SimEventQueue:
         limits: Limits,
         now: Callable[[], float],
         new_parker: Callable[[], Parker],
-        on_backpressure: Callable[[bool], None],
+        on_backpressure: Callable[[], None],
         on_taken: Callable[[DurableWhisper | DurableShout], None] = lambda event: None,
     ) -> None:
         self._on_taken = on_taken
@@ -65,7 +66,7 @@ class SimEventQueue:
         self.drops = Drops(nullcontext())
         self.interceptor: Interceptor | None = None
         self.newest: Slots | None = None
-        self.has_backpressure = False
+        self.has_backpressure = self.is_full = False
         self.read = 0
         """Number of events that the program has read."""
         self.sheds_oldest = False
@@ -108,7 +109,10 @@ class SimEventQueue:
             self._events.append(event)
         if self._data and not self.has_backpressure and self._is_over(2):
             self.has_backpressure = True
-            self._on_backpressure(True)
+            self._on_backpressure()
+        if self.has_backpressure and not self.is_full and self._is_over(1 / (1 - self._limits.mailbox_reserve)):
+            self.is_full = True
+            self._on_backpressure()
         if self._wakers:
             for _ in range(min(len(self._wakers), len(self._events))):
                 self._wakers.popleft()()
@@ -127,8 +131,8 @@ class SimEventQueue:
 
     def _check_relief(self) -> None:
         if self.has_backpressure and not self._is_over(4):
-            self.has_backpressure = False
-            self._on_backpressure(False)
+            self.has_backpressure = self.is_full = False
+            self._on_backpressure()
 
     def _drop(self, event: Whisper | Shout, gaps: dict[PeerId, OpenGap], position: int) -> None:
         self.dropped += 1
@@ -212,7 +216,7 @@ class SimEventQueue:
         if self.confirmations.in_hand:
             self.confirmations.finish()
 
-    def _is_over(self, part: int) -> bool:
+    def _is_over(self, part: float) -> bool:
         """Whether the queue is filled to more than 1/``part`` of its limits."""
         return self._data * part > self._limits.mailbox_messages or self._size_bytes * part > self._limits.mailbox_bytes
 

@@ -11,7 +11,7 @@ import zlib
 from collections.abc import Iterable, Mapping, Sequence
 from functools import partial
 from itertools import count
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, cast
 
 from zyre.config import DISCOVERY_PORT, NodeConfig
 from zyre.core.driver import Tap
@@ -470,6 +470,8 @@ class World:
         def tap(now: float, what: str, arguments: tuple[object, ...]) -> None:
             if self._tracing:
                 self._follow(mark + what.encode() + repr(arguments).encode())
+            if what == "lossless":  # the checkers see such a call in its best-effort form
+                _, what, arguments = cast("tuple[int, str, tuple[object, ...]]", arguments)
             for listen in listeners:
                 listen(self, self.nodes[number], what, arguments)
 

@@ -2,97 +2,160 @@
 
 from __future__ import annotations
 
-from collections import deque
+from collections import OrderedDict
+from collections.abc import Iterable
+from dataclasses import dataclass
+from itertools import count
 from typing import Final, NamedTuple
 
 from zyre.config import Limits
+from zyre.core.lossless.entry import MESSAGE_OVERHEAD_BYTES
 from zyre.events import Shout
+from zyre.identity import PeerId
 
-__all__ = ["Backlog", "Batch"]
+__all__ = ["Backlog", "Batch", "Loss"]
 
-#: High-water and low-water marks, as fractions of the queue's limits. Backpressure begins when the queue rises above
-#: the first, and ends when it falls to the second.
+#: Publishers are asked to wait while the queue is above this fraction of its limits.
 _HIGH_WATER_MARK: Final = 0.5
-_LOW_WATER_MARK: Final = 0.25
 
 
 class Batch(NamedTuple):
-    """Shouts of one sender to one topic that have arrived together."""
+    """Shouts of one sender that have arrived together."""
 
     shouts: list[Shout]
     size_bytes: int
-    is_reliable: bool = False
+    sender_waits: bool = False
+    """Whether the sender can be asked to wait."""
     is_retained: bool = False
+    is_mixed: bool = False
+    """Whether the shouts may have different topics."""
+
+    @property
+    def latest(self) -> Iterable[Shout]:
+        """The last shout to each topic."""
+        return {shout.group: shout for shout in self.shouts}.values() if self.is_mixed else self.shouts[-1:]
 
 
-class _Load:
-    """Counts messages and bytes."""
+@dataclass(slots=True)
+class Loss:
+    """Messages of one sender that are missing at this place. ``count`` is None if their number is unknown."""
 
-    def __init__(self, limits: Limits) -> None:
-        self._limits = limits
-        self.messages = self.size_bytes = 0
+    peer: PeerId
+    name: str
+    count: int | None
 
-    def count(self, batch: Batch, sign: int) -> None:
-        self.messages += sign * len(batch.shouts)
-        self.size_bytes += sign * batch.size_bytes
-
-    def exceeds(self, share: float) -> bool:
-        limits = self._limits
-        return self.messages > share * limits.mailbox_messages or self.size_bytes > share * limits.mailbox_bytes
+    def add(self, count: int | None) -> None:
+        self.count = None if count is None or self.count is None else self.count + count
 
 
 class Backlog:
-    """A queue with the limits of a node's event queue. It is not thread-safe."""
+    """A queue with the limits of a node's event queue. It is not thread-safe.
 
-    def __init__(self, limits: Limits) -> None:
-        self.batches: deque[Batch] = deque()
-        self.load, self._reliable_load = _Load(limits), _Load(limits)
-        self.backpressure_since: float | None = None
-        """The time at which the queue rose above the high-water mark. None if it has since fallen to the low-water
-        mark."""
+    A sender that is asked to wait may have sent much more already, and one that returns after a cut sends its whole
+    buffer. So while the reader makes progress, the queue may grow by ``Limits.buffer_bytes`` for each such sender.
 
-    def add(self, batch: Batch, now: float) -> int:
-        """Add a batch. Returns the number of best-effort messages that were dropped to stay within the limits."""
-        self.batches.append(batch)
-        self.load.count(batch, 1)
-        if batch.is_reliable:
-            self._reliable_load.count(batch, 1)
-        if not self.load.exceeds(_HIGH_WATER_MARK):
-            return 0
-        if self.backpressure_since is None:
-            self.backpressure_since = now
-        return self._trim()
+    With ``newest``, the queue has only the latest shout of each topic.
+    """
 
-    def _trim(self) -> int:
-        """Drop best-effort batches until the queue is within its limits, and return the number of dropped messages.
+    def __init__(self, limits: Limits, *, newest: bool = False) -> None:
+        self.is_newest = newest
+        self.messages = self.size_bytes = 0
+        self._limits = limits
+        self._items: OrderedDict[object, Batch | Loss] = OrderedDict()
+        self._keys = count()
+        self._dropped: dict[PeerId, Loss] = {}
+        """What was dropped from the front of the queue, by sender."""
+        self._waiting_senders: set[PeerId] = set()
 
-        The oldest batch is dropped first. If the oldest is reliable, the newest is dropped instead. The last remaining
-        batch is never dropped, however large it is.
+    def __len__(self) -> int:
+        return len(self._items) + len(self._dropped)
+
+    def _count(self, item: Batch | Loss, sign: int) -> None:
+        if isinstance(item, Loss):
+            self.size_bytes += sign * MESSAGE_OVERHEAD_BYTES
+        else:
+            self.messages += sign * len(item.shouts)
+            self.size_bytes += sign * item.size_bytes
+
+    def exceeds(self, share: float, extra_bytes: int = 0) -> bool:
+        """Whether the queue has more than a fraction of its limits, plus ``extra_bytes``."""
+        limits = self._limits
+        return (
+            self.messages > share * limits.mailbox_messages + extra_bytes // MESSAGE_OVERHEAD_BYTES
+            or self.size_bytes > share * limits.mailbox_bytes + extra_bytes
+        )
+
+    @property
+    def is_filling(self) -> bool:
+        return not self.is_newest and self.exceeds(_HIGH_WATER_MARK)
+
+    def add(self, batch: Batch, *, is_stalled: bool) -> tuple[object, list[tuple[object, Batch]]]:
+        """Add a batch, which for ``newest`` has only one shout. Returns its key, and the oldest batches with their keys
+        if they had to be dropped."""
+        key: object = next(self._keys)
+        if self.is_newest:
+            key = batch.shouts[0].group
+            if key in self._items:
+                self._count(self._items[key], -1)
+        elif batch.sender_waits:
+            self._waiting_senders.add(batch.shouts[0].peer)
+        before = self.messages, self.size_bytes
+        self._items[key] = batch
+        self._count(batch, 1)
+        if not self.exceeds(1):
+            return key, []
+        extra_bytes = 0 if is_stalled else len(self._waiting_senders) * self._limits.buffer_bytes
+        dropped = []
+        # What the queue had before stays in it: a reader that has only paused need not lose more than the new messages.
+        while len(self._items) > 1 and self.exceeds(1, extra_bytes) and self._has_more_than(*before):
+            oldest_key, oldest = self._items.popitem(last=False)
+            self._drop(oldest)
+            if isinstance(oldest, Batch):
+                dropped.append((oldest_key, oldest))
+        return key, dropped
+
+    def _has_more_than(self, messages: int, size_bytes: int) -> bool:
+        limits = self._limits
+        return self.messages > max(messages, limits.mailbox_messages) or self.size_bytes > max(
+            size_bytes, limits.mailbox_bytes
+        )
+
+    def _drop(self, item: Batch | Loss) -> None:
+        self._count(item, -1)
+        loss = item if isinstance(item, Loss) else Loss(item.shouts[0].peer, item.shouts[0].name, len(item.shouts))
+        if (earlier := self._dropped.setdefault(loss.peer, loss)) is not loss:
+            earlier.add(loss.count)
+
+    def add_loss(self, loss: Loss) -> None:
+        """Mark the place at which messages are missing."""
+        last = self._items[next(reversed(self._items))] if self._items else None
+        if isinstance(last, Loss) and last.peer == loss.peer:
+            last.add(loss.count)
+        else:
+            self._items[next(self._keys)] = loss
+            self._count(loss, 1)
+            if self.exceeds(1, (1 + len(self._waiting_senders)) * self._limits.buffer_bytes):
+                self._drop(self._items.popitem(last=False)[1])
+
+    def take(self) -> tuple[list[Loss], Batch | None]:
+        """Remove the oldest batch, and return it with the losses before it.
+
+        They are taken together. Otherwise a reader that is too slow for a flood would find a new loss each time, and
+        never get a value.
         """
-        batches, dropped = self.batches, 0
-        while len(batches) > 1 and self.load.exceeds(1) and not (batches[0].is_reliable and batches[-1].is_reliable):
-            batch = batches.pop() if batches[0].is_reliable else batches.popleft()
-            self.load.count(batch, -1)
-            dropped += len(batch.shouts)
-        return dropped
+        while self._items and isinstance(self._items[next(iter(self._items))], Loss):
+            self._drop(self._items.popitem(last=False)[1])
+        losses = list(self._dropped.values())
+        self._dropped.clear()
+        batch = self._items.popitem(last=False)[1] if self._items else None
+        if batch is not None:
+            self._count(batch, -1)
+        if not self._items:
+            self._waiting_senders.clear()
+        assert not isinstance(batch, Loss)
+        return losses, batch
 
-    def take(self) -> Batch | None:
-        """Remove the oldest batch, and return it."""
-        if not self.batches:
-            return None
-        batch = self.batches.popleft()
-        self.load.count(batch, -1)
-        if batch.is_reliable:
-            self._reliable_load.count(batch, -1)
-        if self.backpressure_since is not None and not self.load.exceeds(_LOW_WATER_MARK):
-            self.backpressure_since = None
-        return batch
-
-    @property
-    def holds_reliable_back(self) -> bool:
-        """Whether so many reliable messages are queued that their senders need backpressure."""
-        return self.backpressure_since is not None and self._reliable_load.exceeds(_LOW_WATER_MARK)
-
-    @property
-    def is_full_of_reliable(self) -> bool:
-        return len(self.batches) > 1 and self._reliable_load.exceeds(1)
+    def clear(self) -> None:
+        self._items.clear()
+        self._dropped.clear()
+        self.messages = self.size_bytes = 0

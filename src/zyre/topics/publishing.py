@@ -13,6 +13,7 @@ from zyre.services.runtime import ServiceNode
 from zyre.topics.router import router_of
 from zyre.valid_names import check_text
 from zyre.waiting.receipts import Receipts
+from zyre.waiting.waits import new_async_parker
 
 __all__ = ["Publisher"]
 
@@ -23,8 +24,10 @@ _AsyncShout: TypeAlias = Callable[..., Awaitable[Receipts]]
 _RUNNING: Final = Lifecycle.RUNNING
 #: Maximum number of topics in the cache of validated names.
 _MAX_CHECKED_TOPICS: Final = 10_000
+#: Seconds between two checks whether a full subscription of this node has space again.
+_POLL_INTERVAL: Final = 0.002
 _DURABLE: Final = (
-    "publish() has no mode 'durable', because a subscription confirms nothing. Use mode='reliable', or an event log "
+    "publish() has no mode 'durable', because a subscription confirms nothing. Use an event log "
     "for values that must outlive a restart"
 )
 
@@ -50,54 +53,56 @@ class Publisher:
         self._has_warned = False
 
     def publish(self, shout: _Shout, topic: str, value: object, retain: bool, mode: str | None) -> Receipts:
-        is_reliable, frames = self._check(topic, retain, mode), to_frames(value)
+        self._check(topic, retain, mode)
+        frames, router = to_frames(value), self._router
+        while router.routes.by_pattern and router.has_full_reader(topic):
+            self._host.new_parker().park(_POLL_INTERVAL)
         if not retain:
             if topic in self._latest:
                 self._latest.discard(topic)
             receipts = shout(topic, *frames, mode=mode)
-            if self._router.routes.readers:
-                self._router.deliver_own(topic, frames, is_reliable=is_reliable)
+            if router.routes.by_pattern:
+                router.deliver_own(topic, frames)
             return receipts
         sent = None
-        self._router.retained.begin(topic)
+        router.retained.begin(topic)
         try:
             sent = shout(topic, *frames, mode=mode)
             return sent
         finally:
-            self._router.end_retaining(topic, frames, sent, is_reliable=is_reliable)
+            router.end_retaining(topic, frames, was_sent=sent is not None)
 
     async def publish_in_task(
         self, shout: _AsyncShout, topic: str, value: object, retain: bool, mode: str | None
     ) -> Receipts:
-        is_reliable, frames = self._check(topic, retain, mode), to_frames(value)
+        self._check(topic, retain, mode)
+        frames, router = to_frames(value), self._router
+        while router.routes.by_pattern and router.has_full_reader(topic):
+            await new_async_parker().park(_POLL_INTERVAL)
         if not retain:
             if topic in self._latest:
                 self._latest.discard(topic)
             receipts = await shout(topic, *frames, mode=mode)
-            if self._router.routes.readers:
-                self._router.deliver_own(topic, frames, is_reliable=is_reliable)
+            if router.routes.by_pattern:
+                router.deliver_own(topic, frames)
             return receipts
         sent = None
-        self._router.retained.begin(topic)
+        router.retained.begin(topic)
         try:
             sent = await shout(topic, *frames, mode=mode)
             return sent
         finally:
-            self._router.end_retaining(topic, frames, sent, is_reliable=is_reliable)
+            router.end_retaining(topic, frames, was_sent=sent is not None)
 
-    def _check(self, topic: str, retain: bool, mode: str | None) -> bool:
-        """Raise an error if the node cannot publish with these arguments. Returns whether the message is reliable."""
+    def _check(self, topic: str, retain: bool, mode: str | None) -> None:
+        """Raise an error if the node cannot publish with these arguments."""
         if self._host.lifecycle is not _RUNNING:
             raise why_not(self._host.lifecycle, "publish", self._host.sending.has_stop_call)
         if retain is not False and retain is not True:
             raise InvalidType(f"retain is {retain!r}; it must be True or False")
         default = (self._modes.get(topic) if type(topic) is str else None) or self._check_topic(topic)
-        if (mode := mode or default) == "durable":
+        if (mode or default) == "durable":
             raise UsageError(_DURABLE)
-        if mode != "reliable":
-            return False
-        self._router.require_capacity(topic)
-        return True
 
     def _check_topic(self, topic: str) -> str:
         """Return the default mode of a new topic. Raises InvalidName."""

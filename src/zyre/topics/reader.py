@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import logging
+from collections.abc import Callable
 from functools import partial
 from typing import Any, Final, NamedTuple
 
 from zyre.conversion import WrongValue, check_annotation, from_frames
-from zyre.errors import ForkedNodeError, NodeStopped
+from zyre.errors import ForkedNodeError, MessagesLost, NodeStopped
+from zyre.events import Shout
 from zyre.identity import PeerId
 from zyre.large_content import frames_of
 from zyre.services.callbacks import Callback
@@ -15,7 +17,7 @@ from zyre.services.feed import Feed
 from zyre.services.runtime import Runtime
 from zyre.support.signals import ShieldedLock
 from zyre.support.system.wide_hash import wide_hash
-from zyre.topics.backlog import Backlog, Batch
+from zyre.topics.backlog import Backlog, Batch, Loss
 from zyre.topics.message import Message
 
 __all__ = ["Reader"]
@@ -28,10 +30,6 @@ _MAX_WARNINGS: Final = 10
 _MAX_TOPICS: Final = 100_000
 #: To detect a duplicate value cheaply, only its size and this many of its first bytes are hashed.
 _SAMPLE_BYTES: Final = 4096
-_DROPPED: Final = (
-    "the subscription to %r drops messages, because the program reads it too slowly. Read it faster, close it if it "
-    "is not needed, or publish with mode='reliable'"
-)
 
 _log = logging.getLogger("zyre")
 
@@ -48,19 +46,23 @@ class _Last(NamedTuple):
 
     peer: PeerId
     time: float
-    digest: int
+    digest: int | None
+    """None if the hash cannot show that a value is the same."""
+    is_sampled: bool
+    key: object = None
+    """The key of the message in the backlog."""
 
 
-def _last_of(batch: Batch, time: float) -> _Last:
-    shout = batch.shouts[-1]
+def _last_of(shout: Shout, time: float, key: object = None) -> _Last:
     frame = frames[-1] if (frames := frames_of(shout)) else b""
-    return _Last(shout.peer, time, wide_hash((len(frame), bytes(frame[:_SAMPLE_BYTES]))))
+    digest = wide_hash((len(frame), bytes(frame[:_SAMPLE_BYTES])))
+    return _Last(shout.peer, time, digest, len(frame) > _SAMPLE_BYTES or len(frames) > 1, key)
 
 
 class Reader(Feed[Any]):
     """A feed of the messages to the topics that match ``pattern``. It has no reference to the node."""
 
-    def __init__(self, runtime: Runtime, pattern: str, annotation: object) -> None:
+    def __init__(self, runtime: Runtime, pattern: str, annotation: object, *, newest: bool = False) -> None:
         super().__init__(runtime.host, self._decode_next)
         self.pattern = pattern
         self.expect(annotation)
@@ -68,10 +70,19 @@ class Reader(Feed[Any]):
         self.yields_values = False
         """Whether the items are bare values, and not ``Message`` objects."""
         self.callback: Callback[Any] | None = None
-        self.backlog = Backlog(runtime.limits)
+        self.backlog = Backlog(runtime.limits, newest=newest)
         self.began = self._host.now()
         self.dropped = self.rejected = 0
         self.last: dict[str, _Last] = {}
+        self.senders: set[PeerId] = set()
+        """The peers from which this subscription has received messages. Changed with the node's lock held."""
+        self.ask_again: Callable[[PeerId], object] = lambda peer: None
+        """Asks a peer for its retained values, because the queue has dropped the latest one of a topic."""
+        self._stale: set[PeerId] = set()
+        self._stall = runtime.config.timing.stall
+        self._batches_read = 0
+        self._position, self._moved_at = (0, 0), self.began
+        """How far the program had read at the last check, and since when."""
         self._guard = ShieldedLock()
         """Protects ``backlog`` and ``last``. A thread with the node's lock may take it."""
         self._warned: set[object] = set()
@@ -83,13 +94,24 @@ class Reader(Feed[Any]):
             check_annotation(annotation, f"the type of {self.pattern!r}")
         self.annotation = annotation
 
-    def has_received_from(self, peer: PeerId) -> bool:
-        """Whether ``peer`` has sent the most recent message on any topic of this subscription."""
-        with self._guard:
-            return any(last.peer == peer for last in self.last.values())
-
     def __len__(self) -> int:
-        return len(self._items) + self.backlog.load.messages
+        return len(self._items) + (self.backlog.messages or len(self.backlog))
+
+    def _is_stalled(self, now: float) -> bool:
+        """Whether messages have waited for ``Timing.stall`` seconds, in which the program has taken none."""
+        position = self._batches_read, len(self._items)
+        if position != self._position or not (self._items or self.backlog.messages):
+            self._position, self._moved_at = position, now
+        return now >= self._moved_at + self._stall
+
+    def is_slow(self) -> bool:
+        """Whether publishers should wait for this subscription."""
+        return self.backlog.is_filling and not self._is_stalled(self._host.now())
+
+    def is_full(self) -> bool:
+        """Whether the node's own publishers should wait. They do so later than others, because the publishing thread
+        may be the one that reads."""
+        return self.backlog.exceeds(1) and self.is_slow()
 
     # -- the node's side ---------------------------------------------------------------------------------------------
 
@@ -97,26 +119,43 @@ class Reader(Feed[Any]):
         """Queue shouts that have just been published."""
         now = self._host.now()
         with self._guard:
-            dropped = self._add(batch, _last_of(batch, now), now)
-        self._announce(dropped)
+            if self.backlog.is_newest:
+                for shout in batch.latest:
+                    self._add(Batch([shout], batch.size_bytes // len(batch.shouts)), now, now)
+            else:
+                self._add(batch, now, now)
+        self._announce()
 
-    def add_retained(self, batch: Batch, published_at: float, met_at: float) -> bool:
-        """Queue a retained value, unless this subscription has already received that value or a newer one.
-
-        ``met_at`` is the time since which no message of the sender was lost. Returns True if the value was skipped in
-        favour of a different value from the same sender, which is only presumed to be newer.
-        """
-        new = _last_of(batch, published_at)
+    def add_loss(self, loss: Loss) -> None:
+        """Make the subscription raise MessagesLost after the messages that it has now."""
         with self._guard:
-            if (last := self.last.get(batch.shouts[0].group)) is not None:
-                # The times include network delays, so they cannot show whether this is a duplicate. It counts as one if
-                # the hashes match, or if the sender's last message arrived after we began to receive all of its
-                # messages.
-                is_known = last.peer == new.peer and (last.digest == new.digest or last.time >= max(met_at, self.began))
-                if is_known or published_at < last.time:
-                    return last.peer == new.peer and last.digest != new.digest
-            dropped = self._add(batch, new, self._host.now())
-        self._announce(dropped)
+            if self._over or self.backlog.is_newest:
+                return
+            self.backlog.add_loss(loss)
+            self.dropped += loss.count or 0
+        self._announce()
+
+    def doubt(self, peer: PeerId, topic: str | None) -> None:
+        """Note that messages of a peer to a topic, or to any topic, were lost. The next retained value may then differ
+        from the last received one in bytes that the hash does not cover."""
+        with self._guard:
+            for name in self.last if topic is None else self.last.keys() & {topic}:
+                if (last := self.last[name]).peer == peer and last.is_sampled:
+                    self.last[name] = last._replace(digest=None)
+
+    def add_retained(self, batch: Batch, published_at: float) -> bool:
+        """Queue a retained value, unless this subscription has a newer one, or any from the same sender.
+
+        Returns True if the sender's last message was different. Only the sender knows which of the two is newer,
+        because the times include the delays of the network.
+        """
+        new = _last_of(batch.shouts[0], published_at)
+        with self._guard:
+            last = self.last.get(batch.shouts[0].group)
+            if last is not None and (last.peer == new.peer or published_at < last.time):
+                return last.peer == new.peer and last.digest != new.digest
+            self._add(batch, new.time, self._host.now())
+        self._announce()
         return False
 
     def add_latest(self, batch: Batch, asked_at: float) -> None:
@@ -125,27 +164,30 @@ class Reader(Feed[Any]):
         The value is queued only if the subscription's last message on the topic is a different value from the same
         sender, and arrived before ``asked_at``. That message must then have been stale.
         """
-        new = _last_of(batch, asked_at)
+        new = _last_of(batch.shouts[0], asked_at)
         with self._guard:
             last = self.last.get(batch.shouts[0].group)
             if last is None or last.peer != new.peer or last.digest == new.digest or last.time > asked_at:
                 return
-            dropped = self._add(batch, new, self._host.now())
-        self._announce(dropped)
+            self._add(batch, new.time, self._host.now())
+        self._announce()
 
-    def _add(self, batch: Batch, last: _Last, now: float) -> int:
+    def _add(self, batch: Batch, time: float, now: float) -> None:
         if self._over:
-            return 0
-        self.last[batch.shouts[0].group] = last
+            return
+        key, dropped = self.backlog.add(batch, is_stalled=self._is_stalled(now))
+        for shout in batch.latest:
+            self.last[shout.group] = _last_of(shout, time, key)
         if len(self.last) > _MAX_TOPICS:
             self.last = dict(list(self.last.items())[_MAX_TOPICS // 2 :])
-        dropped = self.backlog.add(batch, now)
-        self.dropped += dropped
-        return dropped
+        for key, gone in dropped:
+            self.dropped += len(gone.shouts)
+            for shout in gone.latest:
+                if (last := self.last.get(shout.group)) is not None and last.key == key:
+                    self.last[shout.group] = last._replace(digest=None)
+                    self._stale.add(last.peer)
 
-    def _announce(self, dropped: int) -> None:
-        if dropped:
-            self.warn_soon(_DROPPED, self.pattern)
+    def _announce(self) -> None:
         if self.callback is not None:
             self.callback.warn_if_stuck()
         self.put()
@@ -160,7 +202,7 @@ class Reader(Feed[Any]):
         if (now := self._host.now()) > self._warned_since + _WARNING_PERIOD:
             self._warned, self._warned_since = set(), now
         # Only the warnings about invalid values, which have strings as keys, count towards the limit. A flood of them
-        # thus cannot suppress a warning about lost messages.
+        # thus cannot suppress other warnings.
         is_limited = isinstance(key, str) and sum(isinstance(one, str) for one in tuple(self._warned)) >= _MAX_WARNINGS
         if is_limited or key in self._warned:
             return False
@@ -173,8 +215,7 @@ class Reader(Feed[Any]):
             self.callback.close()
         with self._guard:
             self._over = True
-            while self.backlog.take() is not None:
-                pass
+            self.backlog.clear()
         self._items.clear()
         self.close(partial(SubscriptionClosed, "get"))
 
@@ -187,25 +228,39 @@ class Reader(Feed[Any]):
 
     # -- the program's side ------------------------------------------------------------------------------------------
 
+    def get_nowait(self) -> Any:
+        """Like ``Feed.get_nowait``, but raises MessagesLost at the place of a gap. ``get`` may return that exception
+        instead, so its caller must check."""
+        if type(item := super().get_nowait()) is MessagesLost:
+            raise item
+        return item
+
     def _decode_next(self) -> list[Any]:
-        """Return the items of the first batch that has a valid value."""
-        for _ in range(len(self.backlog.batches)):  # bounded, so that a flood of bad values cannot delay a timeout
+        """Return the items of the first batch that has a valid value, after an exception for each loss before it."""
+        for _ in range(len(self.backlog)):  # bounded, so that a flood of bad values cannot delay a timeout
             with self._guard:
-                batch = self.backlog.take()
-            if batch is not None and (items := self._decode(batch)):
+                losses, batch = self.backlog.take()
+                self._batches_read += 1
+            while self._stale:
+                self.ask_again(self._stale.pop())
+            items = [] if batch is None else self._decode(batch)
+            if losses:
+                return [MessagesLost(self.pattern, loss.name, loss.peer, loss.count) for loss in losses] + items
+            if items:
                 return items
         return []
 
     def _decode(self, batch: Batch) -> list[Any]:
-        first, annotation = batch.shouts[0], self.annotation
-        topic, name, peer, is_retained = first.group, first.name, first.peer, batch.is_retained
-        values = []
+        name, peer, is_retained = batch.shouts[0].name, batch.shouts[0].peer, batch.is_retained
+        annotation, yields_values, items = self.annotation, self.yields_values, []
         for shout in batch.shouts:
             try:
-                values.append(from_frames(shout.content, annotation))
+                value = from_frames(shout.content, annotation)
             except Exception as error:  # the program's own class may raise anything
-                self._reject(topic, name, error)
-        return values if self.yields_values else [Message(topic, value, name, peer, is_retained) for value in values]
+                self._reject(shout.group, name, error)
+            else:
+                items.append(value if yields_values else Message(shout.group, value, name, peer, is_retained))
+        return items
 
     def _reject(self, topic: str, sender: str, error: Exception) -> None:
         self.rejected += 1

@@ -2,13 +2,13 @@
 publisher keeps its own values.
 
 A node with retained values announces that in a header, and subscribers query it for the topics that match their
-patterns. A reply never overtakes the shout that carried the same value. A subscriber that has received the shout can
+patterns. A reply is a lossless whisper, so it never overtakes a shout. A subscriber that has received the shout can
 therefore drop the reply as a duplicate; see ``Reader.add_retained``.
 
 Strangers get a value only in the networks in which it was published; see ``core.admission.kept_values``.
 
-In a large cluster, a new subscriber may receive a delayed older shout and miss the newer ones. It cannot tell whether
-that shout is older or newer than the reply, so it sends a second query, ``Check``, to find out.
+A subscriber that has another value from the same publisher cannot tell whether that is older or newer than the reply.
+So it sends a second query, ``Check``, to find out.
 """
 
 from __future__ import annotations
@@ -20,19 +20,18 @@ from functools import partial
 from itertools import islice
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from zyre.core.messaging.outcome import LOSSLESS, Outcome
 from zyre.core.peers.groups import permits
 from zyre.core.timers import NEVER
 from zyre.events import Shout
 from zyre.identity import PeerId
 from zyre.roster import Peer
 from zyre.services.runtime import Runtime
-from zyre.services.sending import send_to
 from zyre.services.work_thread import WorkThread
 from zyre.support.patterns import selects_group
 from zyre.topics.backlog import Batch
 from zyre.topics.reader import Reader
 from zyre.topics.wire import HEADER, Ask, Check, Latest, Value, decode, encode
-from zyre.waiting.receipts import Receipts
 from zyre.wire.services import RETAINED
 
 if TYPE_CHECKING:
@@ -53,7 +52,6 @@ _MAX_MESSAGES_PER_STEP: Final = 200
 class _Kept(NamedTuple):
     frames: tuple[bytes, ...]
     published_at: float
-    receipts: Receipts
     networks: set[str]
 
 
@@ -99,8 +97,6 @@ class Retained:
         self._inbox: deque[tuple[PeerId, Sequence[bytes], float]] = deque()
         self._queries: deque[tuple[PeerId, Ask | Check]] = deque()
         self._has_header = False
-        self.met_at: dict[PeerId, float] = {}
-        """For peers with retained values, the last time at which this node may have missed some of their messages."""
         with self._host.calling("publish") as driver:
             driver.pass_service(RETAINED, self._receive)
 
@@ -115,13 +111,13 @@ class Retained:
         with self.lock:
             self._sending[topic] += 1
 
-    def end(self, topic: str, frames: tuple[bytes, ...], receipts: Receipts | None) -> None:
+    def end(self, topic: str, frames: tuple[bytes, ...], *, was_sent: bool) -> None:
         """Keep a value if it was sent. The caller holds ``lock``."""
         self._sending[topic] -= 1
         if not self._sending[topic]:
             del self._sending[topic]
-        if receipts is not None:
-            self._values[topic] = _Kept(frames, self._host.now(), receipts, self._host.machine.networks)
+        if was_sent:
+            self._values[topic] = _Kept(frames, self._host.now(), self._host.machine.networks)
             self.latest.add(topic)
 
     def give_own(self, reader: Reader) -> None:
@@ -130,7 +126,7 @@ class Retained:
         for topic, value in self._values.items():
             if selects_group(reader.pattern, topic):
                 batch = _batch_of(Shout(machine.identity, machine.name, topic, value.frames))
-                reader.add_retained(batch, value.published_at, 0.0)
+                reader.add_retained(batch, value.published_at)
                 self._last_messages.count_receivers(topic, 1)
 
     def _on_ask(self, peer: PeerId, pattern: str) -> None:
@@ -140,7 +136,7 @@ class Retained:
     def _answer(self, peer: PeerId, queries: dict[_Query, None]) -> None:
         """Send a peer up to ``_MAX_MESSAGES_PER_STEP`` of the values that it has asked for, and remove the finished
         queries from ``queries``."""
-        ready = (query for query in queries if not self._is_in_flight(query.topic, peer))
+        ready = (query for query in queries if not self._is_in_flight(query.topic))
         for query in list(islice(ready, _MAX_MESSAGES_PER_STEP)):
             topic, token = query
             value = self._values.get(topic) if token is None or topic in self.latest else None
@@ -149,17 +145,13 @@ class Retained:
                 age = int((self._host.now() - value.published_at) * 1e6)
                 answer = Value(age, topic, value.frames) if token is None else Latest(token, topic, value.frames)
                 self._last_messages.count_receivers(topic, 1)
-                if not send_to(self._host, peer, encode(answer)):
+                if not self._send(peer, answer):
                     return
             del queries[query]
 
-    def _is_in_flight(self, topic: str, peer: PeerId) -> bool:
-        """Whether the shout of a topic's last value may still be in flight to ``peer``, so that a reply could overtake
-        it."""
-        if topic in self._sending or self._last_messages.has_queued:
-            return True
-        receipt = self._values[topic].receipts.receipts.get(peer) if topic in self._values else None
-        return receipt is not None and receipt.fate is None
+    def _is_in_flight(self, topic: str) -> bool:
+        """Whether the shout of a topic's last value may not have been sent yet, so that a reply would overtake it."""
+        return topic in self._sending or self._last_messages.has_queued
 
     # -- the subscriber ----------------------------------------------------------------------------------------------
 
@@ -171,7 +163,7 @@ class Retained:
     def _send_queries(self) -> None:
         roster = self._host.roster
         for peer, query in dict.fromkeys(self._queries.popleft() for _ in range(len(self._queries))):
-            if _retains(roster.get(peer)) and not send_to(self._host, peer, encode(query)):
+            if _retains(roster.get(peer)) and not self._send(peer, query):
                 self._queries.append((peer, query))
 
     def _on_value(self, sender: Peer, topic: str, frames: tuple[bytes, ...], published_at: float) -> None:
@@ -179,9 +171,8 @@ class Retained:
         # reached their subscriptions, so duplicates can be detected.
         if self._host.ask(partial(_may_give, sender.uuid, topic)):
             batch = _batch_of(Shout(sender.uuid, sender.name, topic, frames))
-            met_at = self.met_at.get(sender.uuid, 0.0)
-            doubts = [reader.add_retained(batch, published_at, met_at) for reader in self._readers_of(topic)]
-            if any(doubts) and self._host.machine.is_sparse():
+            doubts = [reader.add_retained(batch, published_at) for reader in self._readers_of(topic)]
+            if any(doubts):
                 self._queries.append((sender.uuid, Check(math.ceil(self._host.now() * 1e6), topic)))
 
     def _on_latest(self, sender: Peer, latest: Latest) -> None:
@@ -191,6 +182,10 @@ class Retained:
                 reader.add_latest(batch, min(latest.token / 1e6, self._host.now()))
 
     # -- both --------------------------------------------------------------------------------------------------------
+
+    def _send(self, peer: PeerId, message: Ask | Value | Check | Latest) -> bool:
+        """Returns False if the queue to the peer is full."""
+        return self._host.sending.whisper_nowait(peer, encode(message), LOSSLESS) is not Outcome.BLOCKED
 
     def _receive(self, peer: PeerId, frames: Sequence[bytes]) -> None:
         if len(self._inbox) < _MAX_PENDING:

@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Callable, Iterable
 from functools import partial
-from itertools import chain, groupby
+from itertools import chain, compress, groupby
 from operator import attrgetter
 from typing import Any, Final
 
 from zyre import large_content
 from zyre.core.host import Closed, why_ended
-from zyre.errors import WouldBlock
+from zyre.core.lossless.entry import MESSAGE_OVERHEAD_BYTES
 from zyre.events import Enter, Event, Exit, Gap, ReliableShout, Shout, Updated
 from zyre.identity import PeerId
 from zyre.peer_versions import speaks_other_protocol, upgrade_advice
@@ -18,13 +19,14 @@ from zyre.requests.wire import MAGIC
 from zyre.roster import Peer
 from zyre.services.interests import follow
 from zyre.services.runtime import ServiceNode, runtime_of, service_of
-from zyre.support.patterns import has_wildcard, selects_group
-from zyre.topics.backlog import Batch
+from zyre.support.patterns import has_wildcard
+from zyre.topics.backlog import Batch, Loss
 from zyre.topics.backpressure import Brake
 from zyre.topics.reader import Reader
 from zyre.topics.retained import Retained
+from zyre.topics.routes import Routes
 from zyre.topics.wire import HEADER
-from zyre.waiting.receipts import Receipts
+from zyre.wire.lossless import ANY_GROUP
 
 __all__ = ["Router", "router_of"]
 
@@ -35,39 +37,15 @@ _FRAMES_OF: Final[dict[type, Callable[[Shout], large_content.Frames]]] = {
     ReliableShout: attrgetter("content"),
     large_content.Shout: attrgetter("frames"),
 }
-_TOPIC_AND_SENDER: Final = attrgetter("group", "peer")
-#: Maximum number of topics in the routing cache, and of closed subscriptions for which the pattern is remembered.
-_MAX_ROUTES: Final = 10_000
-_MAX_CLOSED_PATTERNS: Final = 100
-#: Memory of a queued message in addition to its frames, in bytes.
-_MESSAGE_OVERHEAD_BYTES: Final = 200
+_SENDER: Final = attrgetter("peer")
+_TOPIC: Final = attrgetter("group")
 #: If a program has joined a group and also subscribes to it, the shouts are events as well. As long as the program has
 #: never read an event, these shouts may fill only this fraction of the event queue.
 _UNREAD_SHARE: Final = 0.25
 _NO_PATTERNS: Final = "the subscription to %r may miss the values of a peer, unless you subscribe to exact topics%s"
 _NO_RETAINED: Final = "the subscription to %r cannot get the retained values of a peer%s"
-_LOST: Final = (
-    "the subscription to %r may have missed messages, because a connection broke or this process was held up. "
-    "publish(..., mode='reliable') sends them again"
-)
-
-
-class _Routes(dict[str, tuple[Reader, ...]]):
-    """A cache that maps each topic to the subscriptions that match it. The cache needs no lock, because the whole
-    object is replaced when a subscription is added or removed."""
-
-    def __init__(self, readers: tuple[Reader, ...] = (), closed: tuple[str, ...] = ()) -> None:
-        super().__init__()
-        self.readers = readers
-        self.closed = closed[-_MAX_CLOSED_PATTERNS:]
-        """The patterns of closed subscriptions. Shouts that match them may still be in flight, and must not show up as
-        events."""
-
-    def __missing__(self, topic: str) -> tuple[Reader, ...]:
-        if len(self) >= _MAX_ROUTES:
-            self.clear()
-        found = self[topic] = tuple(reader for reader in self.readers if selects_group(reader.pattern, topic))
-        return found
+#: After one of these exits, a peer may return with the same identity.
+_ABSENCES: Final = ("expired", "unreachable")
 
 
 class Router:
@@ -76,11 +54,12 @@ class Router:
     def __init__(self, node: ServiceNode) -> None:
         self._node, self.runtime = node, runtime_of(node)
         self._host = self.runtime.host
-        self.routes = _Routes()
+        self.routes = Routes()
         self.retained = Retained(self.runtime, lambda topic: self.routes[topic])
-        self._brake = Brake(self.runtime, lambda: self.routes.readers)
+        self._brake = Brake(self.runtime)
         self._unfollow: dict[Reader, Callable[[], None]] = {}
-        self._senders: set[PeerId] = set()
+        self._absent_senders: dict[PeerId, None] = {}
+        """The senders that have vanished and may return, oldest first."""
         self._intercepts = False
         self._unread_messages = self._unread_bytes = 0
 
@@ -88,12 +67,13 @@ class Router:
 
     def add(self, reader: Reader) -> None:
         """Begin a subscription. Raises InvalidName, InvalidConfig, NodeStopped."""
+        reader.ask_again = partial(self.retained.ask, patterns=(reader.pattern,))
         with self.retained.lock:
             if not self._intercepts:
                 self._intercepts = True
                 self._host.intercept(self)
             self.retained.give_own(reader)
-            self.routes = _Routes((*self.routes.readers, reader), self.routes.closed)
+            self.routes.add(reader)
         try:
             self._unfollow[reader] = follow(self._node, reader.pattern)
         except BaseException:
@@ -109,39 +89,32 @@ class Router:
         reader.cancel()
         if self._host.lifecycle.over:  # in a forked child, the lock may still be held by a thread of the parent
             return
-        with self.retained.lock:
-            others = tuple(other for other in self.routes.readers if other is not reader)
-            closed = (*(pattern for pattern in self.routes.closed if pattern != reader.pattern), reader.pattern)
-            self.routes = _Routes(others, closed)
+        self.routes.remove(reader)
         if (unfollow := self._unfollow.pop(reader, None)) is not None:
             unfollow()
 
     # -- the node's own publications ---------------------------------------------------------------------------------
 
-    def require_capacity(self, topic: str) -> None:
-        """Raise WouldBlock if one of this node's own subscriptions is too full for a reliable message. Waiting instead
-        could deadlock, because the publishing thread may be the one that reads the subscription."""
-        for reader in self.routes[topic]:
-            if reader.backlog.is_full_of_reliable:
-                raise WouldBlock(f"this node's own subscription to {reader.pattern!r} is full: read it, or close it")
+    def has_full_reader(self, topic: str) -> bool:
+        """Whether a publisher must wait for one of this node's own subscriptions."""
+        return bool(readers := self.routes[topic]) and any(map(Reader.is_full, readers))
 
-    def deliver_own(self, topic: str, frames: tuple[bytes, ...], *, is_reliable: bool) -> None:
+    def deliver_own(self, topic: str, frames: tuple[bytes, ...]) -> None:
         """Give a value that this node has published to its own subscriptions."""
         if readers := self.routes[topic]:
             shout = Shout(self._host.machine.identity, self._host.machine.name, topic, frames)
-            batch = Batch([shout], sum(map(len, frames)) + _MESSAGE_OVERHEAD_BYTES, is_reliable)
+            batch = Batch([shout], sum(map(len, frames)) + MESSAGE_OVERHEAD_BYTES, sender_waits=True)
             for reader in readers:
                 reader.add(batch)
             self.runtime.last_messages.count_receivers(topic, len(readers))
 
-    def end_retaining(self, topic: str, frames: tuple[bytes, ...], sent: Receipts | None, *, is_reliable: bool) -> None:
+    def end_retaining(self, topic: str, frames: tuple[bytes, ...], *, was_sent: bool) -> None:
         """Retain a value, and deliver it to the node's own subscriptions. Both happen under one lock, so that a
-        subscription that begins at this moment gets the value exactly once. ``sent`` is None if the shout has failed.
-        """
+        subscription that begins at this moment gets the value exactly once."""
         with self.retained.lock:
-            self.retained.end(topic, frames, sent)
-            if sent is not None:
-                self.deliver_own(topic, frames, is_reliable=is_reliable)
+            self.retained.end(topic, frames, was_sent=was_sent)
+            if was_sent:
+                self.deliver_own(topic, frames)
 
     # -- events of the node, with its lock held ----------------------------------------------------------------------
 
@@ -150,30 +123,55 @@ class Router:
         rest: list[Any] = []
         for kind, alike in groupby(events, type):
             if kind in _FRAMES_OF:
-                for _, shouts in groupby(alike, _TOPIC_AND_SENDER):
-                    rest += self._route(list(shouts))  # type: ignore[arg-type]
+                for _, shouts in groupby(alike, _SENDER):
+                    rest += self._route_all(list(shouts))  # type: ignore[arg-type]
             else:
                 rest += map(self._note, alike)
         return rest
+
+    def _route_all(self, shouts: list[Shout]) -> Iterable[Shout]:
+        """Like ``_route``, for shouts to any topics."""
+        if len(shouts) == 1 or len(topics := set(map(_TOPIC, shouts))) == 1:
+            return self._route(shouts)
+        routes = {topic: self.routes[topic] for topic in topics}
+        contents = list(map(_FRAMES_OF[type(shouts[0])], shouts))
+        are_events = not all(routes.values()) or any(map(self._host.driver.has_program_joined, topics))
+        if are_events or any(map(_is_request, contents)):
+            return [event for _, run in groupby(shouts, _TOPIC) for event in self._route(list(run))]
+        wanted: dict[Reader, set[str]] = defaultdict(set)
+        for topic, readers in routes.items():
+            for reader in readers:
+                wanted[reader].add(topic)
+        for reader, selection in wanted.items():
+            chosen = list(map(selection.__contains__, map(_TOPIC, shouts)))
+            self._queue(list(compress(shouts, chosen)), list(compress(contents, chosen)), (reader,), is_mixed=True)
+        return ()
+
+    def _queue(
+        self, shouts: list[Shout], contents: list[large_content.Frames], readers: Iterable[Reader], *, is_mixed: bool
+    ) -> Batch:
+        size_bytes = sum(map(len, chain.from_iterable(contents))) + MESSAGE_OVERHEAD_BYTES * len(shouts)
+        record = self._host.machine.directory.by_id.get(peer := shouts[0].peer)
+        batch = Batch(shouts, size_bytes, record is not None and bool(record.extensions), is_mixed=is_mixed)
+        for reader in readers:
+            reader.senders.add(peer)
+            reader.add(batch)
+            self._brake.check(reader)
+        return batch
 
     def _route(self, shouts: list[Shout]) -> Iterable[Shout]:
         """Queue shouts that have the same class, sender and topic. Returns the shouts that must also go to the event
         queue."""
         first, routes = shouts[0], self.routes
         readers = routes[first.group]
-        if not readers and not any(selects_group(pattern, first.group) for pattern in routes.closed):
+        if not readers and not routes.was_subscribed(first.group):
             return shouts
         contents = list(map(_FRAMES_OF[type(first)], shouts))
         if any(map(_is_request, contents)):  # requests to a group travel as shouts, but are not published values
             if len(shouts) == 1:
                 return shouts
             return [event for shout in shouts for event in self._route([shout])]
-        size_bytes = sum(map(len, chain.from_iterable(contents))) + _MESSAGE_OVERHEAD_BYTES * len(shouts)
-        batch = Batch(shouts, size_bytes, type(first) is ReliableShout)
-        self._senders.add(first.peer)
-        for reader in readers:
-            reader.add(batch)
-            self._brake.check(reader)
+        batch = self._queue(shouts, contents, readers, is_mixed=False)
         return shouts if self._is_event(batch, is_subscribed=bool(readers)) else ()
 
     def _is_event(self, batch: Batch, *, is_subscribed: bool) -> bool:
@@ -196,35 +194,75 @@ class Router:
     def _note(self, event: Event) -> Event:
         """Ask for retained values that this node may lack, and report losses. Returns the event."""
         if type(event) is Enter and (record := self._host.machine.directory.by_id.get(event.peer)) is not None:
-            for reader in self.routes.readers:
+            for reader in self.routes.readers():
                 _warn_of_protocol(reader, record.to_public())
         if type(event) is Exit:
-            self._senders.discard(event.peer)
-            self.retained.met_at.pop(event.peer, None)
-        elif (type(event) is Enter and HEADER in event.headers) or (type(event) is Updated and HEADER in event.changed):
-            self._ask(event.peer)
+            self._on_exit(event)
         elif type(event) is Gap:
-            record = self._host.machine.directory.by_id.get(event.peer)
-            if record is not None and HEADER in record.headers:
-                self._ask(event.peer)
-            if event.peer in self._senders:
-                for reader in self.routes.readers:
-                    if reader.has_received_from(event.peer):
-                        reader.warn_soon(_LOST, reader.pattern)
+            self._on_gap(event)
+        elif type(event) is Enter and event.peer in self._absent_senders:
+            self._on_return(event)
+        if (type(event) is Enter and HEADER in event.headers) or (type(event) is Updated and HEADER in event.changed):
+            self._ask(event.peer)
         return event
 
+    def _on_exit(self, event: Exit) -> None:
+        if event.reason not in _ABSENCES:
+            self._forget(event.peer)
+        elif any(event.peer in reader.senders for reader in self.routes.readers()):
+            self._absent_senders[event.peer] = None
+            if len(self._absent_senders) > self.runtime.limits.peers:
+                self._forget(next(iter(self._absent_senders)))
+
+    def _forget(self, peer: PeerId) -> None:
+        self._absent_senders.pop(peer, None)
+        for reader in self.routes.readers():
+            reader.senders.discard(peer)
+
+    def _on_return(self, event: Enter) -> None:
+        """A plain peer keeps nothing for a subscriber that it has lost, and does not say how much it has sent."""
+        del self._absent_senders[event.peer]
+        record = self._host.machine.directory.by_id.get(event.peer)
+        if record is not None and not record.extensions:
+            self._report_loss(event.peer, event.name, None)
+
+    def _on_gap(self, gap: Gap) -> None:
+        """Pass a loss to the subscriptions that it concerns."""
+        machine = self._host.machine
+        record = machine.directory.by_id.get(gap.peer)
+        for topic, count in gap.groups:
+            for reader in self.routes.readers() if topic == ANY_GROUP else self.routes[topic] if topic else ():
+                reader.doubt(gap.peer, None if topic == ANY_GROUP else topic)
+                reader.add_loss(Loss(gap.peer, gap.name, None if topic == ANY_GROUP else count))
+        if not gap.groups:
+            for reader in self.routes.readers():
+                reader.doubt(gap.peer, None)
+            # A node of a small cluster names the topics of its lossless shouts. Its other gaps concern requests,
+            # services, best-effort messages, and the messages of its guests.
+            if record is None or not record.extensions or machine.overlay.is_running:
+                self._report_loss(gap.peer, gap.name, gap.missed)
+            for guest in machine.guests.table.by_id.values():
+                if guest.peer.via == gap.peer:
+                    self._report_loss(guest.peer, guest.name, None)
+        if record is not None and HEADER in record.headers:
+            self._ask(gap.peer)
+
+    def _report_loss(self, peer: PeerId, name: str, count: int | None) -> None:
+        for reader in self.routes.readers():
+            if peer in reader.senders:
+                reader.add_loss(Loss(peer, name, count))
+
     def _ask(self, peer: PeerId) -> None:
-        self.retained.met_at[peer] = self._host.now()
-        self.retained.ask(peer, [reader.pattern for reader in self.routes.readers])
+        self.retained.ask(peer, list(self.routes.by_pattern))
 
     def ended(self, defect: BaseException | None) -> None:
         """End all subscriptions after their waiting messages."""
-        for reader in self.routes.readers:
+        for reader in self.routes.readers():
             cause = Closed(defect if reader.callback is None else None)
             reader.close(partial(why_ended, cause, "subscribe", self._host.sending.has_stop_call))  # type: ignore[arg-type]
 
     def abandon(self) -> None:
-        for reader in self.routes.readers:
+        for reader in self.routes.readers():
             reader.abandon()
 
 

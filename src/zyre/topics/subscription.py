@@ -8,7 +8,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Self
 
 from zyre.core.host import require_started
-from zyre.errors import InvalidType, NodeStopped, UsageError, WouldBlock
+from zyre.errors import InvalidType, MessagesLost, NodeStopped, UsageError, WouldBlock
 from zyre.services.runtime import ServiceNode
 from zyre.support.event_loop import checkpoint
 from zyre.topics.callback import attach, is_function
@@ -43,18 +43,25 @@ class _BaseSubscription[T]:
     """The methods that never wait."""
 
     def __init__(
-        self, node: ServiceNode, pattern: str, annotation: Any, callback: Callable[[Any], object] | None
+        self,
+        node: ServiceNode,
+        pattern: str,
+        annotation: Any,
+        callback: Callable[[Any], object] | None,
+        newest: bool = False,
     ) -> None:
         if callable(pattern):
             raise InvalidType('subscribe needs a topic or a pattern, as in @node.subscribe("climate/*")')
         check_text("pattern", pattern)
+        if not isinstance(newest, bool):
+            raise InvalidType(f"newest is {newest!r}; it must be True or False")
         if callback is None and is_function(annotation):
             annotation, callback = Any, annotation
         elif annotation is None:
             annotation = Any
         self._kept_node, self._router = node, router_of(node)
         self._host = self._router.runtime.host
-        self._reader = Reader(self._router.runtime, pattern, annotation)
+        self._reader = Reader(self._router.runtime, pattern, annotation, newest=newest)
         self._router.add(self._reader)
         self._finalizer = weakref.finalize(self, _on_dropped, self._router, self._reader)
         self._finalizer.atexit = False
@@ -81,7 +88,7 @@ class _BaseSubscription[T]:
 
     @property
     def dropped(self) -> int:
-        """The number of messages that were lost because the queue was full."""
+        """The number of messages that this subscription has lost so far."""
         return self._reader.dropped
 
     @property
@@ -130,6 +137,8 @@ class Subscription[T](_BaseSubscription[T]):
             message = subscription.get(timeout=10)
             print(message.sender, message.value)
 
+    If messages were lost, reading raises MessagesLost at the place of the gap. You can read on afterwards.
+
     If several threads read, each message goes to one of them. The subscription ends with ``close``, with its ``with``
     block, or when the node stops. Without a callback, it also ends when the program drops it.
     """
@@ -139,7 +148,9 @@ class Subscription[T](_BaseSubscription[T]):
         NodeStopped if no message will come."""
         if not self._is_ready:
             self._begin_reading()
-        message: Message[T] = self._reader.get(timeout)
+        message: Message[T] | MessagesLost = self._reader.get(timeout)
+        if isinstance(message, MessagesLost):
+            raise message
         return message
 
     def __iter__(self) -> Self:
@@ -149,9 +160,11 @@ class Subscription[T](_BaseSubscription[T]):
         if not self._is_ready:
             self._begin_reading()
         try:
-            message: Message[T] = self._reader.get()
+            message: Message[T] | MessagesLost = self._reader.get()
         except NodeStopped:
             raise StopIteration from None
+        if isinstance(message, MessagesLost):
+            raise message
         return message
 
     if not TYPE_CHECKING:  # hidden from type checkers, so that they still report this mistake

@@ -77,7 +77,7 @@ class Measuring:
 def _count_peers(machine: NodeMachine, with_details: bool) -> dict[PeerId, PeerCounts]:
     peers = {}
     for record in machine.directory.ready():
-        received = record.counters_if_any.received if record.counters_if_any is not None else 0
+        received = record.counters_if_any.all_received if record.counters_if_any is not None else 0
         if not with_details:
             peers[record.peer] = PeerCounts("", received)
             continue

@@ -9,7 +9,7 @@ from functools import cache
 from typing import Any, Final, Protocol
 
 from zyre.core.host import PEER_POLL_INTERVAL, Host, Parker, Place, identify, is_name
-from zyre.core.messaging.outcome import Outcome
+from zyre.core.messaging.outcome import BEST_EFFORT, Care, Outcome
 from zyre.engine.receiving.loop_reader import READING, AsyncParker, LoopReader
 from zyre.engine.threads import spawn
 from zyre.errors import RecvTimeout, UsageError, WouldBlock
@@ -176,9 +176,11 @@ async def identify_in_task(host: Host, peer: object, method: str = "whisper") ->
     return identify(host, peer, method)
 
 
-async def send_when_free(host: Host, peer: PeerId, send: Callable[[], Outcome]) -> Outcome:
+async def send_when_free(
+    host: Host, peer: PeerId, send: Callable[[], Outcome], group: str = "", care: Care = BEST_EFFORT
+) -> Outcome:
     """Call ``send`` until the peer's queue accepts the message. If the queue is still full after the usual send
-    timeout, the peer counts as too slow, and the message is dropped."""
+    timeout, the peer counts as too slow, and the message is dropped unless it is numbered."""
     deadline = host.now() + host.sending.send_timeout
     while True:
         parker = new_async_parker()
@@ -191,7 +193,8 @@ async def send_when_free(host: Host, peer: PeerId, send: Callable[[], Outcome]) 
             # the timeout, too.
             await parker.park(left)
         else:
-            host.sending.start_dropping(peer)
+            host.sending.start_dropping(peer, group, care)
+            deadline = host.now() + host.sending.send_timeout
 
 
 def take_in_thread[T](take: Callable[[], T], place: Place, clock: Timekeeper, timeout: float | None) -> T:

@@ -1,4 +1,4 @@
-"""The message BATCH: several reliable messages in one frame. Large frames stay apart, so that they are never copied.
+"""A batch: several reliable or durable messages in one frame. Large frames stay apart, so that they are never copied.
 
 Specified in docs/reference/protocol/wire-delivery.md.
 """
@@ -14,13 +14,10 @@ from zyre.errors import DecodeError
 from zyre.wire.fields import Cursor, pack_string
 from zyre.wire.zre import HEADER_SIZE
 
-__all__ = ["BATCH", "Batch", "Parcel", "decode_batch", "encode_batch", "first_of", "range_of"]
-
-BATCH: Final = 64
+__all__ = ["Batch", "Parcel", "decode_batch", "encode_batch", "first_of", "range_of"]
 
 MIXED: Final = 1
 APART: Final = 2
-PROMPT: Final = 4
 _HEAD: Final = struct.Struct(">BQQI")
 _U16: Final = struct.Struct(">H")
 #: A batch with fewer bytes of content than this is joined into one frame. In a larger batch, the frames are sent
@@ -35,12 +32,10 @@ class Batch(NamedTuple):
     stream: int
     first: int
     parcels: Sequence[Parcel]
-    prompt: bool = False
-    """Whether the sender wants an immediate acknowledgement, because it has no more messages to send."""
 
 
-def encode_batch(stream: int, first: int, parcels: Sequence[Parcel], prompt: bool = False) -> tuple[bytes, ...]:
-    """Encode several messages as one BATCH. Returns its fields, and the frames that follow them. A message can have up
+def encode_batch(stream: int, first: int, parcels: Sequence[Parcel]) -> tuple[bytes, ...]:
+    """Encode several messages as one batch. Returns its fields, and the frames that follow them. A message can have up
     to 65,535 frames."""
     groups = [group for group, _ in parcels]
     contents = [content for _, content in parcels]
@@ -49,7 +44,7 @@ def encode_batch(stream: int, first: int, parcels: Sequence[Parcel], prompt: boo
     frames = [frame for content in contents for frame in content]
     sizes = list(map(len, frames))
     apart = len(parcels) == 1 or sum(sizes) >= _JOIN_BELOW_BYTES
-    head = _HEAD.pack(mixed * MIXED | apart * APART | prompt * PROMPT, stream, first, len(parcels))
+    head = _HEAD.pack(mixed * MIXED | apart * APART, stream, first, len(parcels))
     if mixed:
         head += _encode_table(groups, shape)
     if apart:
@@ -74,53 +69,53 @@ def _encode_table(groups: Sequence[str], shape: Sequence[int]) -> bytes:
 
 
 def first_of(frame: bytes) -> tuple[int, int]:
-    """Return the stream number and the number of the first message in a BATCH frame. The frame is not validated, so it
+    """Return the stream number and the number of the first message in a batch frame. The frame is not validated, so it
     must be one that this node has encoded.
     """
     return range_of(frame, HEADER_SIZE)[:2]
 
 
 def range_of(fields: bytes, begin: int = 0) -> tuple[int, int, int]:
-    """Return the stream number, the number of the first message, and the message count of a BATCH that this node has
-    encoded. ``begin`` is the offset of the BATCH fields in ``fields``.
+    """Return the stream number, the number of the first message, and the message count of a batch that this node has
+    encoded. ``begin`` is the offset of the batch's fields in ``fields``.
     """
     _, stream, first, count = _HEAD.unpack_from(fields, begin)
     return stream, first, count
 
 
 def decode_batch(frame: bytes, contents: Sequence[bytes]) -> Batch:
-    """Decode a BATCH (several messages in one frame) from its first frame and the ``contents`` that follow it. Raises
+    """Decode a batch from its first frame and the ``contents`` that follow it. Raises
     DecodeError."""
     cursor = Cursor(frame, HEADER_SIZE)
     flags, stream, first, count = _HEAD.unpack(cursor.raw(_HEAD.size, "batch"))
-    if flags & ~(MIXED | APART | PROMPT) or not count or first + count >= 1 << 64:
-        raise DecodeError("BATCH has unknown flags or an invalid message count")
+    if flags & ~(MIXED | APART) or not count or first + count >= 1 << 64:
+        raise DecodeError("a batch has unknown flags or an invalid message count")
     groups, shape = _decode_table(cursor, count) if flags & MIXED else (None, None)
     parts = count if shape is None else sum(shape)
     frames = list(contents) if flags & APART else _take_apart(cursor, parts, contents)
     if len(frames) != parts or cursor.left:
-        raise DecodeError("BATCH has the wrong number of frames")
+        raise DecodeError("a batch has the wrong number of frames")
     messages = zip(frames) if shape is None or shape.count(1) == count else _slices(tuple(frames), shape)
-    return Batch(stream, first, list(zip(groups or [""] * count, messages, strict=True)), bool(flags & PROMPT))
+    return Batch(stream, first, list(zip(groups or [""] * count, messages, strict=True)))
 
 
 def _decode_table(cursor: Cursor, count: int) -> tuple[list[str], list[int]]:
     names = ["", *(cursor.string("group") for _ in range(cursor.number2("groups")))]
     if count * 4 > cursor.left:
-        raise DecodeError("BATCH counts more messages than it can hold")
+        raise DecodeError("a batch counts more messages than it can hold")
     pairs = struct.unpack(f">{2 * count}H", cursor.raw(4 * count, "table"))
     if max(pairs[::2]) >= len(names):
-        raise DecodeError("BATCH refers to a group that it does not list")
+        raise DecodeError("a batch refers to a group that it does not list")
     return [names[number] for number in pairs[::2]], list(pairs[1::2])
 
 
 def _take_apart(cursor: Cursor, parts: int, contents: Sequence[bytes]) -> list[bytes]:
     if len(contents) != 1 or cursor.left != 4 * parts:
-        raise DecodeError("lengths in BATCH do not match its contents")
+        raise DecodeError("lengths in a batch do not match its contents")
     sizes = struct.unpack(f">{parts}I", cursor.raw(4 * parts, "lengths"))
     body = contents[0]
     if sum(sizes) != len(body):
-        raise DecodeError("lengths in BATCH do not match its contents")
+        raise DecodeError("lengths in a batch do not match its contents")
     return _slices(body, sizes)
 
 

@@ -43,6 +43,8 @@ INPUTS = {
     "post": (peer_id(2), 7, "G", (b"a", b"")),
     "bundle": (peer_id(2), "G", ((b"a",), (b"b",))),
     "shout_bundle": ("G", ((b"a", b""), (b"c", b"d"))),
+    "shout_mixed": (["G", "H"], ((b"a",), (b"b",))),
+    "lossless": (1, "bundle", (peer_id(2), "G", ((b"a",), (b"b",)))),
     "keep": (peer_id(2), 7, "G", (b"a", b""), 1.5),
     "whisper_from": (peer_id(1), peer_id(2), (b"a", b"")),
     "shout_from": (peer_id(1), "G", (b"a",)),

@@ -219,15 +219,14 @@ def test_large_reliable_messages_do_not_hold_up_durable_ones():
     """Regression test: a program that kept sending large reliable messages blocked all its durable ones, until they
     expired."""
     world, alice, bob = pair(store=True)
-    for _ in range(10):
-        alice.post(bob, body(70_000))
+    receipts = [alice.post(bob, body(70_000)) for _ in range(10)]
     for _ in range(3):
         alice.keep(bob, body(70_000))
     keep_reading(world, bob)
-    world.run_until(lambda: fates(alice).in_flight == 0, 20)
-    kinds = [type(event) for event in bob.events if isinstance(event, (ReliableWhisper, DurableWhisper))]
-    assert kinds.count(DurableWhisper) == 3
-    assert DurableWhisper not in kinds[-3:]
+    for _ in range(40):  # ten reliable messages are always on their way
+        world.run_until(lambda: receipts[-10].fate is not None, 20)
+        receipts.append(alice.post(bob, body(70_000)))
+    assert sum(isinstance(event, DurableWhisper) for event in bob.events) == 3
 
 
 @pytest.mark.parametrize("seed", seeds(range(3)))

@@ -396,5 +396,5 @@ def test_a_held_question_does_not_count_messages_that_are_sent_again_after_it():
     record.on_hold = False
     delivery.on_writable(record)
     question, repeated = delivery.effects
-    assert delivery_reports.decode_tally(question.frames[0]) == (record.link, 1)
+    assert delivery_reports.decode_tally(question.frames[0]) == (record.link, 1, 0)
     assert repeated.frames[1:] == lost[1:]

@@ -14,8 +14,11 @@ from zyre.wire import zre
 SIZE = 300_000
 
 
-def pair(lan, **options):
-    camera, viewer = lan.node("camera"), lan.node("viewer", groups=["camera"], **options)
+def pair(lan, mode="lossless", **options):
+    camera, viewer = (
+        lan.node("camera", config=zyre.NodeConfig(mode=mode)),
+        lan.node("viewer", groups=["camera"], **options),
+    )
     lan.settle()
     film(camera, 1)
     lan.run_for(3)
@@ -37,9 +40,9 @@ def test_requests_pass_old_frames_in_their_order(lan, left_out):
     lan.stall(viewer, 2)
     film(camera, 20, SIZE)
     camera.whisper(viewer, "plain")
-    camera.whisper(viewer, MAGIC + b"1")
+    camera.whisper(viewer, MAGIC + b"1", mode="best_effort")  # as requests are sent
     lan.run_for(1.5)
-    camera.shout("camera", MAGIC + b"2")
+    camera.shout("camera", MAGIC + b"2", mode="best_effort")
     assert thaw(freeze(camera._host.machine)).directory.by_id[viewer.uuid].lag.is_late
     lan.run_for(2)
     assert heads(viewer) == [*frames(2), MAGIC + b"1", MAGIC + b"2", *frames(2, 20), b"plain"]
@@ -47,7 +50,7 @@ def test_requests_pass_old_frames_in_their_order(lan, left_out):
 
 @pytest.mark.parametrize(
     ("last", "mode"),
-    [(MAGIC, None), (b"done", "reliable"), (b"large" * 400_000, None)],
+    [(MAGIC, "best_effort"), (b"done", "reliable"), (b"large" * 400_000, None)],
     ids=["request", "reliable", "large"],
 )
 def test_nothing_passes_a_burst_on_a_quick_link(lan, last, mode):
@@ -82,7 +85,7 @@ def test_a_burst_may_fill_the_event_queue_of_a_busy_program(lan):
 @pytest.mark.parametrize("size", [SIZE, 2_000_000])
 @pytest.mark.parametrize(("seconds", "live", "count"), [(2, False, 0), (7, False, 1), (7, True, 0)])
 def test_one_warning_names_the_peer_and_the_argument(lan, size, seconds, live, count):
-    camera, viewer = pair(lan)
+    camera, viewer = pair(lan, "best_effort")
     warnings = []
     camera._host.driver._warn = warnings.append
     camera.group("camera", live=live)

@@ -45,4 +45,4 @@ def test_a_flood_goes_whole_survives_a_break_and_is_replayed(secret, monkeypatch
         assert [(int(number), frame == FRAME) for number, frame in arrived] == [(number, True) for number in range(16)]
     sender, receiver = Replay(tmp_path / "alice"), Replay(tmp_path / "bob")
     assert sum(isinstance(event, zyre.Whisper) for moment in (*sender, *receiver) for event in moment.events) == 17
-    assert sender._driver.machine.transfers.delivered == 16
+    assert sender._driver.machine.counters.ledger.ends[zyre.Fate.DELIVERED] == 17

@@ -124,10 +124,22 @@ def test_a_reader_that_has_stopped_costs_bounded_memory_and_time(size):
         sharing(alice, bob)
         image = bytearray(size)
         with bob._host.event_reader.reading:
-            accepted = [bool(alice.whisper(bob, image)) for _ in range(200)]
+            accepted = [bool(alice.whisper(bob, image, mode="best_effort")) for _ in range(200)]
             assert shared_bytes() < 48 << 20
         assert not accepted[-1]
         assert all(expect(bob, zyre.Whisper).content == (image,) for _ in range(sum(accepted)))
+
+
+@pytest.mark.parametrize("size", [300_000, 3 << 20])
+def test_lossless_frames_for_a_reader_that_has_stopped_leave_shared_memory(size):
+    config = zyre.NodeConfig(timing=zyre.Timing(stall=0.2, tally=0.1))
+    with meeting("alice", "bob", config=config) as (alice, bob):
+        sharing(alice, bob)
+        frames = [bytes([number]) * size for number in range((60 << 20) // size)]
+        with bob._host.event_reader.reading:
+            assert all(alice.whisper(bob, frame) for frame in frames)
+            assert shared_bytes() < 48 << 20
+        assert all(expect(bob, zyre.Whisper).content == (frame,) for frame in frames)
 
 
 def test_a_burst_that_fits_into_the_event_queue_needs_no_reading_program():
@@ -143,7 +155,8 @@ def test_a_burst_that_fits_into_the_event_queue_needs_no_reading_program():
 
 @pytest.mark.full
 def test_a_burst_that_fits_into_the_event_queue_reaches_a_busy_program():
-    config = zyre.NodeConfig(limits=zyre.Limits(mailbox_patience=10 * PATIENCE), timing=zyre.Timing(tally=1000))
+    limits = zyre.Limits(mailbox_patience=10 * PATIENCE)
+    config = zyre.NodeConfig(limits=limits, timing=zyre.Timing(tally=1000), mode="best_effort")
     with meeting("alice", "bob", config=config) as (alice, bob):
         sharing(alice, bob)
         drain(bob)

@@ -199,7 +199,7 @@ def test_a_pause_of_the_process_is_not_time_to_read(monkeypatch):
         "zyre.engine.receiving.backpressure.shared_engine", lambda: SimpleNamespace(call_soon=lambda call: call())
     )
     reports = []
-    config = NodeConfig(limits=Limits(mailbox_messages=8, mailbox_patience=1.0))
+    config = NodeConfig(limits=Limits(mailbox_messages=8, mailbox_patience=1.0), timing=zyre.Timing(stall=1.0))
     backpressure = Backpressure(
         config,
         lambda: None,
@@ -215,10 +215,10 @@ def test_a_pause_of_the_process_is_not_time_to_read(monkeypatch):
     assert backpressure.paused
     assert not backpressure.event_queue.dropping
     while now < 161.0:
-        assert reports == [Pressure(True)]
+        assert reports == [Pressure(True, is_full=True)]
         now = backpressure.alarm.deadline
         backpressure.alarm.callback()
-    assert reports == [Pressure(True), Pressure(True, asleep=True)]
+    assert reports == [Pressure(True, is_full=True), Pressure(True, asleep=True, is_full=True)]
     assert backpressure.event_queue.dropping
 
 
@@ -268,12 +268,12 @@ def test_the_reserve_is_spread_over_the_patience_and_then_messages_are_dropped(v
     assert (made.paused, made.event_queue.dropping, calls.read_on.call_count) == (False, True, 1)
 
 
-def test_a_program_is_asleep_after_a_whole_second_without_reading(virtual):
+def test_a_program_is_asleep_after_five_whole_seconds_without_reading(virtual):
     time = virtual(backpressure)
     made, calls = flooded(50)
     assert not made.paused
     made.event_queue.get_nowait()
-    for at, is_asleep in ((101.0, False), (102.0, True)):
+    for at, is_asleep in ((105.0, False), (110.0, True)):
         time.ring(made.alarm)
         assert (time.at, calls.tell.call_args.args) == (at, (Pressure(True, is_asleep),))
     assert flooded(50, when_full="drop_oldest")[0].alarm.deadline == NEVER

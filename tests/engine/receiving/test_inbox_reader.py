@@ -64,7 +64,7 @@ def test_the_last_message_of_a_peer_is_read_while_the_program_is_busy():
         until(lambda: reader.alarm.deadline == NEVER, "the end of the first lease")
         reader.alarm.set(clock.now() + PATIENCE)  # as after many reads
         _drain(alice, 0.05)
-        bob.whisper(alice, "last words")
+        bob.whisper(alice, "last words", mode="best_effort")  # so that the end waits for no acknowledgement
         bob.stop()
         until(lambda: not alice.peers)
         assert [type(alice.recv(PATIENCE)) for _ in range(2)] == [zyre.Whisper, zyre.Exit]

@@ -232,6 +232,7 @@ def test_a_man_in_the_middle_sees_no_plaintext(nodes, attacker):
         one.whisper(two.uuid, "its-payload")
         expect(two, zyre.Whisper, content=(b"its-payload",))
         beacon = attacker.record(two.uuid)
+        one.stop()  # the acknowledgement needs the tap
     assert b"CURVE" in seen
     assert len(seen) > 500
     for word in (b"its-name", b"header", b"its-group", b"hello", b"its-payload", b"X-ZYRE"):

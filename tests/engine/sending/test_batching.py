@@ -159,7 +159,7 @@ def test_a_blocked_receiver_blocks_its_sender_without_loss():
 @pytest.mark.slow
 def test_sending_to_a_blocked_receiver_times_out():
     limits = Limits(mailbox_messages=1000, mailbox_patience=1000, link_messages=200, inbox_messages=200)
-    config = NodeConfig(limits=limits, timing=Timing(send_patience=0.05))
+    config = NodeConfig(limits=limits, timing=Timing(send_patience=0.05), mode="best_effort")
     with meeting("alice", "bob", config=config) as (alice, bob):
         peer, taken = bob.uuid, 0
         while alice.whisper(peer, b"%d" % taken):

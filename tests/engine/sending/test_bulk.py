@@ -99,10 +99,11 @@ def test_slow_receiver_applies_backpressure():
         assert [expect(bob, Whisper).content[0] for _ in messages] == messages
 
 
-def test_messages_to_a_stuck_receiver_are_dropped_after_a_timeout():
+def test_best_effort_messages_to_a_stuck_receiver_are_dropped_after_a_timeout():
     limits = zyre.Limits(mailbox_messages=100, mailbox_patience=1000, link_messages=100, inbox_messages=100)
     timing = zyre.Timing(send_patience=0.1)
-    with meeting("alice", "bob", config=zyre.NodeConfig(limits=limits, timing=timing)) as (alice, bob):
+    config = zyre.NodeConfig(limits=limits, timing=timing, mode="best_effort")
+    with meeting("alice", "bob", config=config) as (alice, bob):
         messages = [b"%d" % number for number in range(MANY)]
         taken = alice.whisper_many(bob, messages)
         assert taken < MANY

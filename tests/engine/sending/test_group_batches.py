@@ -193,7 +193,7 @@ class LargeGroup:
         self.machine.outgoing = SimpleNamespace(large=Limits().chunk_window)
         self.sent = 0
 
-    def shout_many(self, group, contents, join):
+    def shout_many(self, group, contents, join, care):
         self.sent += len(contents)
         return len(contents), []
 

@@ -26,7 +26,7 @@ import zyre
 def resident():
     return int(open("/proc/self/statm").read().split()[1]) * 4096
 
-config = zyre.NodeConfig(timing=zyre.Timing(send_patience=0.2))
+config = zyre.NodeConfig(timing=zyre.Timing(send_patience=0.2), mode="best_effort")
 with zyre.Node("sender", port=int(sys.argv[1]), interface="lo", config=config) as node:
     while not node.peers:
         node.recv(20)
@@ -146,9 +146,9 @@ def test_an_empty_last_frame_can_be_a_mark(pair):
 
 
 @pytest.mark.full
-def test_a_suspended_plain_peer_costs_no_more_memory_than_the_limit(port):
-    """200 MiB for a suspended libzyre process: memory stays within a tenth of Limits.link_bytes, and all dropped
-    messages are counted. When the process resumes, it learns of the group before it gets the waiting messages."""
+def test_a_suspended_peer_costs_no_more_memory_than_the_limit(port):
+    """200 MiB of best-effort messages for a suspended process: memory stays within a tenth of Limits.link_bytes, and
+    all drops are counted. When the process resumes, it learns of the group before it gets the waiting messages."""
     with ReferencePeer("zyre", name="frozen", port=port, interface="lo") as frozen:
         sender = subprocess.Popen(
             [sys.executable, "-c", SENDER, str(port)], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True

@@ -32,7 +32,7 @@ def test_each_of_many_subscriptions_gets_its_topic_and_no_other(lan, form, count
     lan.run_for(3)
     for end in ends[::2]:
         end()
-    lan.run_for(3)  # if the changes overflow a connection, the next CHECK repairs them
+    lan.run_for(0.1)
     for sender in (early, late):
         drain(display)
         for number in range(count + 10):

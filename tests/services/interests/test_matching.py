@@ -120,17 +120,18 @@ def test_a_follower_gets_a_shout_for_a_certain_moment(lan, pair):
     assert shouts(display) == [("a/1", b"x")]
 
 
-def test_a_follower_that_was_cut_off_gets_reliable_shouts_and_a_gap_for_others(lan, pair):
+def test_a_follower_that_was_cut_off_gets_what_was_kept_and_a_gap_for_the_rest(lan, pair):
     sensor, display = pair
     lan.partition(sensor, display)
     lan.run_until(lambda: not sensor.peers)
     sensor.shout("a/1", "kept", mode="reliable")
+    sensor.shout("a/2", "kept")
     for group in ("a/1", "a/2", "b"):
-        sensor.shout(group, "lost")
+        sensor.shout(group, "lost", mode="best_effort")
     lan.heal()
     lan.run_for(15)
     events = drain(display)
-    assert [event.content for event in events if isinstance(event, zyre.Shout)] == [(b"kept",)]
+    assert [event.content for event in events if isinstance(event, zyre.Shout)] == [(b"kept",)] * 2
     assert sum(event.missed for event in events if isinstance(event, zyre.Gap)) == 2
 
 

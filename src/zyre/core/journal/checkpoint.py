@@ -45,7 +45,7 @@ _CONTAINERS: Final = {
 #: records no contents.
 _CONTENTS: Final = frozenset(
     {
-        *("UnackedMessage.content", "DurableMessage.content", "SentMessage.content", "Waiting.content"),
+        *("Entry.content", "Collected.contents", "DurableMessage.content", "SentMessage.content", "Waiting.content"),
         *("Series.contents", "OutgoingTransfer.frames", "IncomingTransfer.ready", "IncomingTransfer.buffer"),
         *("Stream.copies", "_Held.content", "_Numbered.content", "Flow.held", "Flow.last", "LastShout.content"),
     }

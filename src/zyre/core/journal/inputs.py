@@ -27,7 +27,6 @@ from zyre.core.effects import (
     Dropped,
     FewDescriptors,
     HelloFrom,
-    Intercepted,
     ItemOpened,
     KeysChanged,
     KeysComing,
@@ -51,6 +50,7 @@ from zyre.core.effects import (
     Restored,
     RouteFound,
     StoredMessage,
+    SubscriptionsFull,
     Taken,
     WayTried,
 )
@@ -58,15 +58,15 @@ from zyre.core.own_addresses import Interface, Locality
 from zyre.core.peers.outqueue import limited_bytes_of
 from zyre.endpoint import Endpoint
 from zyre.errors import DecodeError
-from zyre.identity import PeerId
+from zyre.identity import NOBODY, PeerId
 from zyre.security.grants import Grant
 from zyre.wire import guests, relay
-from zyre.wire.batch import BATCH
 from zyre.wire.bundle import BUNDLE, Content
 from zyre.wire.chunk import CHUNK, WHOLE, decode_chunk
 from zyre.wire.direct import LINK, without_secrets
 from zyre.wire.durable import LETTERS
 from zyre.wire.fields import pack_frames
+from zyre.wire.lossless import NUMBERED, is_single
 from zyre.wire.services import MARK
 from zyre.wire.zre import HEADER_SIZE
 
@@ -84,11 +84,23 @@ _MAX_BLANK_BYTES: Final = 1 << 24
 _CHUNK: Final = bytes((CHUNK,))
 _RELAYED: Final = bytes((relay.RELAYED,))
 _LINK: Final = bytes((LINK,))
-_COMBINED: Final = tuple(bytes((message_id,)) for message_id in (BATCH, BUNDLE, LETTERS, CHUNK, WHOLE))
+_COMBINED: Final = tuple(bytes((message_id,)) for message_id in (NUMBERED, BUNDLE, LETTERS, CHUNK, WHOLE))
 #: Number of frames of a received message that are always recorded: the sender's identity and the header. The behaviour
 #: of the node depends on them.
 _RECORDED_FRAMES: Final = 2
 _IDENTITY_BYTES: Final = 17
+
+
+#: The arguments of each method that can send numbered messages.
+_LOSSLESS_CALLS: Final = {
+    "whisper": ("peer", "content"),
+    "shout": ("group", "content"),
+    "shout_to": ("peer", "group", "content"),
+    "bundle": ("peer", "group", "contents"),
+    "shout_bundle": ("group", "contents"),
+    "keep_for_absent": ("group", "contents"),
+    "begin_reliable_shout": ("group", "content"),
+}
 
 
 class Kind(IntEnum):
@@ -124,6 +136,8 @@ class Kind(IntEnum):
     SHOUT_BUNDLE = 41
     WHISPER_FROM = 42
     SHOUT_FROM = 43
+    LOSSLESS = 44
+    SHOUT_MIXED = 45
 
 
 def _json(value: object) -> bytes:
@@ -274,7 +288,7 @@ def _pack_report(report: Report) -> bytes:
     if isinstance(report, PairingsChanged):
         grants = [[key, grant.everything, sorted(grant.names)] for key, grant in report.grants]
         return _json(["PairingsChanged", [grants, report.introduction, report.is_private]])
-    if isinstance(report, (Pressure, Dropped, Intercepted, WayTried, Redirected, ItemOpened)):
+    if isinstance(report, (Pressure, Dropped, SubscriptionsFull, WayTried, Redirected, ItemOpened)):
         return _json([type(report).__name__, list(report)])
     if isinstance(report, Restored):
         return _json(["Restored", [list(map(_pack_letter, report.letters)), report.streams, report.taken]])
@@ -356,7 +370,7 @@ _REPORTS: Final[Mapping[str, Callable[[Any], Report]]] = {
     "RouteFound": lambda value: RouteFound(*value),
     "NotPersisted": lambda value: NotPersisted(*value),
     "Dropped": lambda value: Dropped(PeerId.parse(value[0]), value[1]),
-    "Intercepted": lambda value: Intercepted(PeerId.parse(value[0]), *value[1:]),
+    "SubscriptionsFull": lambda value: SubscriptionsFull(tuple(value[0])),
     "Taken": lambda value: Taken(PeerId.parse(value[0]), *value[1:]),
     "DirectAccepted": lambda value: DirectAccepted(value[0], value[1], b""),
     "DirectWritten": lambda value: DirectWritten(*value),
@@ -432,11 +446,27 @@ def _unpack_shout_bundle(data: bytes) -> tuple[Any, ...]:
     return (group, tuple(frames[at : at + each] for at in range(0, len(frames), each)))
 
 
+def _unpack_shout_mixed(data: bytes) -> tuple[Any, ...]:
+    groups, rest = _unpack_frames(data)
+    return json.loads(groups), _unpack_shout_bundle(_pack_group("") + rest)[1]
+
+
+def _unpack_lossless(data: bytes) -> tuple[Any, ...]:
+    """Decode a call that has sent numbered messages: its ``Care``, the name of its method, and its other arguments."""
+    method, rest = _unpack_group(data[1:])
+    peer, (group, rest) = PeerId.parse(rest[:16]), _unpack_group(rest[16:])
+    contents = tuple(_unpack_frames(packed, exact=True) for packed in _unpack_frames(rest))
+    values = {"peer": peer, "group": group, "contents": contents, "content": contents[0]}
+    return data[0], method, tuple(values[name] for name in _LOSSLESS_CALLS[method])
+
+
 def _unpack_arrived(data: bytes) -> tuple[bytes, ...]:
     """Decode a received message. If the node will split or reassemble the message, frames without recorded contents are
     restored at their original size, because the node checks the sizes."""
     frames = _unpack_frames(data)
     if len(frames) < _RECORDED_FRAMES or frames[1][2:3] not in _COMBINED:
+        return frames
+    if frames[1][2] == NUMBERED and is_single(frames[1]):
         return frames
     frames = _unpack_frames(data, exact=True)
     if len(frames) == _RECORDED_FRAMES + 2 and frames[1][2:3] == _CHUNK:
@@ -466,7 +496,15 @@ def input_encoders(contents: bool) -> dict[str, tuple[Kind, Encoder]]:
     def pack_contents(contents: Sequence[Content]) -> bytes:
         return _U16.pack(len(contents[0])) + pack([frame for content in contents for frame in content])
 
+    def pack_lossless(care: int, method: str, arguments: Sequence[Any]) -> bytes:
+        values = dict(zip(_LOSSLESS_CALLS[method], arguments, strict=True))
+        receiver = values.get("peer", NOBODY).octets + _pack_group(values.get("group", ""))
+        messages = tuple(map(pack, values.get("contents") or (values["content"],)))
+        return b"".join((bytes((care,)), _pack_group(method), receiver, pack_frames(messages)))
+
     encoders: dict[Kind, Encoder] = {
+        Kind.SHOUT_MIXED: lambda a: pack_frames((_json(a[0]), pack_contents(a[1]))),
+        Kind.LOSSLESS: lambda a: pack_lossless(*a),
         Kind.START: lambda a: _json(_pack_locality(a[0])),
         Kind.STOP: lambda a: b"",
         Kind.FAREWELL: lambda a: b"",
@@ -518,6 +556,8 @@ _DECODERS: Final[dict[Kind, Callable[[bytes], tuple[Any, ...]]]] = {
     Kind.SHOUT_TO: _unpack_shout_to,
     Kind.SHED: lambda data: (PeerId.parse(data),),
     Kind.POST: _unpack_post,
+    Kind.LOSSLESS: _unpack_lossless,
+    Kind.SHOUT_MIXED: _unpack_shout_mixed,
     Kind.BUNDLE: _unpack_bundle,
     Kind.SHOUT_BUNDLE: _unpack_shout_bundle,
     Kind.KEEP: _unpack_keep,

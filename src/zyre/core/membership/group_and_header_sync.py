@@ -286,12 +286,14 @@ class StateSync(Part):
         self._groups.accept_any_status(record)
         self._request_state(record, now)
         self._delivery.report_loss(record)
-        self._delivery.losses.on_interruption(record, max(0, missed))
+        # Numbered messages will come again. If the peer sends any, only its next total can tell what is really lost.
+        reported = 0 if missed < 0 or self._delivery.losses.is_retransmitting(record.peer) else missed
+        self._delivery.losses.on_interruption(record, reported)
         if missed < 0:
             self._counters.violations[Violation.SEQUENCE_BACKWARDS] += 1
-            return
-        self._counters.missed += missed
-        self._events.append(Gap(record.peer, record.name, missed))
+        elif reported:
+            self._counters.missed += missed
+            self._events.append(Gap(record.peer, record.name, missed))
 
     def ask(self, record: PeerRecord) -> None:
         """Tell a peer that this node has missed some of its messages; see ``_on_ask``."""

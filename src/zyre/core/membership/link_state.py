@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from zyre.core.effects import LinkBlocked, LinkFailed, LinkWritable
+from zyre.core.lossless.sender import LosslessSender
 from zyre.core.membership.membership import Membership
 from zyre.core.messaging.chunks import ChunkedTransfers
 from zyre.core.messaging.durable_sender import DurableSender
-from zyre.core.messaging.reliable import Reliable
 from zyre.core.own_addresses import Locality
 from zyre.core.part import Part, ReportHandler, Shared
 from zyre.core.peers.peer import PeerRecord
@@ -24,13 +24,13 @@ class Links(Part):
         self,
         shared: Shared,
         membership: Membership,
-        reliable: Reliable,
+        lossless: LosslessSender,
         durable: DurableSender,
         carrying: ChunkedTransfers,
     ) -> None:
         super().__init__(shared)
         self._membership = membership
-        self._reliable = reliable
+        self._lossless = lossless
         self._durable = durable
         self._chunked_transfers = carrying
         self._running = False
@@ -65,7 +65,7 @@ class Links(Part):
     def continue_sending(self, record: PeerRecord, now: float) -> None:
         """Let all components send what they have queued for a peer, because its connection is writable again."""
         self._chunked_transfers.writable(record)
-        self._reliable.writable(record, now)
+        self._lossless.writable(record, now)
         self._durable.writable(record, now)
 
     def _on_failed(self, report: LinkFailed, now: float) -> None:

@@ -1,4 +1,5 @@
-"""Counts the shouts that a peer misses after this node has removed it, so that it gets a Gap event if it returns.
+"""Counts the shouts without a number that a peer misses after this node has removed it, so that it gets a Gap event if
+it returns.
 
 A removed peer may only be paused or cut off from the network. If it has never removed this node in turn, its program
 gets no Exit event, and would not notice the loss without this count.
@@ -37,15 +38,12 @@ class Absence(NamedTuple):
 
 
 class CutOff:
-    """A peer that stopped responding at the time ``since``, and may return.
+    """A peer that stopped responding at the time ``since``, and may return."""
 
-    ``buffered`` is the number of reliable shouts that this node stores for the peer until then.
-    """
-
-    __slots__ = ("buffered", "modes", "peer", "since")
+    __slots__ = ("modes", "peer", "since")
 
     def __init__(self, peer: Peer, since: float) -> None:
-        self.peer, self.since, self.buffered = peer, since, 0
+        self.peer, self.since = peer, since
         self.modes = frozenset(peer.extensions & {"reliable", "durable"})
 
 
@@ -100,8 +98,6 @@ class Absences:
         absence = self.peers[peer.uuid]
         missed = sum(self.groups[name].shouts - before for name, before in absence.shouts if name in peer.groups)
         missed += self.follower_misses.get(peer.uuid, 0)
-        if peer.uuid in self.cut_off:
-            missed -= self.cut_off[peer.uuid].buffered
         self._remove(peer.uuid)
         return max(0, missed) if absence.incarnation == incarnation else None
 
@@ -133,8 +129,7 @@ class Absences:
         return [peer for peer in recent if self._was_member(peer, group) or peer in self._followers.of(group)]
 
     def on_stored(self, peer: PeerId, group: str) -> None:
-        """Do not count the latest shout to ``group`` as missed by ``peer``, because it was stored as a durable message.
-        The peer can still get it from the disk after the buffered reliable shouts have expired."""
+        """Do not count the latest shout to ``group`` as missed by ``peer``, because it is durable."""
         if (absence := self.peers.get(peer)) is not None:
             shouts = tuple((name, before + (name == group)) for name, before in absence.shouts)
             self.peers[peer] = absence._replace(shouts=shouts)

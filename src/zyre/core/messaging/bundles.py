@@ -16,8 +16,10 @@ from typing import Any
 from zyre import large_content
 from zyre.core.admission.access import AccessControl
 from zyre.core.guests.messages import GuestMessages
-from zyre.core.messaging.outcome import Outcome
-from zyre.core.messaging.outgoing import RelayShouts
+from zyre.core.lossless.entry import bundle_entry
+from zyre.core.lossless.sender import LosslessSender
+from zyre.core.messaging.outcome import BEST_EFFORT, Care, Outcome
+from zyre.core.messaging.outgoing import Outgoing
 from zyre.core.newest.sender import NewestSender
 from zyre.core.part import Handler, Part, Shared
 from zyre.core.peers.peer import PeerRecord
@@ -36,20 +38,30 @@ __all__ = ["Bundles", "ReceivedBundle", "expand"]
 class Bundles(Part):
     """Sends and receives bundles: many messages in one frame."""
 
-    __slots__ = ("_access_control", "_has_bundles", "_guests", "_new_events", "_newest", "_reach", "_relay", "_window")
+    __slots__ = (
+        "_access_control",
+        "_has_bundles",
+        "_guests",
+        "_new_events",
+        "_newest",
+        "_reach",
+        "_outgoing",
+        "_lossless",
+    )
 
     def __init__(
         self,
         shared: Shared,
         reach: Reach,
-        relay: RelayShouts,
+        outgoing: Outgoing,
         access_control: AccessControl,
         guests: GuestMessages,
         newest: NewestSender,
+        lossless: LosslessSender,
     ) -> None:
         super().__init__(shared)
         self._reach = reach
-        self._relay = relay
+        self._outgoing, self._lossless = outgoing, lossless
         self._guests = guests
         self._newest = newest
         self._new_events: list[Any] = self._events
@@ -81,7 +93,9 @@ class Bundles(Part):
             return True
         return bool(contents[0]) and self._delivery.takes_series(record, len(contents))
 
-    def bundle(self, peer: PeerId, group: str, contents: Sequence[Content], join: Join = b"".join) -> Outcome:
+    def bundle(
+        self, peer: PeerId, group: str, contents: Sequence[Content], join: Join = b"".join, care: Care = BEST_EFFORT
+    ) -> Outcome:
         """Send messages to a peer: whispers (messages to one peer) or, with a ``group``, shouts to that group. They are
         sent as one frame if the peer supports that. The caller must have checked with ``takes`` that the peer can get
         them. All messages must have equal numbers of frames."""
@@ -93,6 +107,8 @@ class Bundles(Part):
             return Outcome.ABSENT
         if self._newest.takes(peer, group, contents):
             return Outcome.SENT
+        if self._outgoing.is_numbered(peer, group, care):
+            return self._lossless.post(record, bundle_entry(group, contents, join), care)
         if record.extensions:
             fields, body = bundle.encode_bundle(group, contents, join)
             return self._delivery.offer_bundle(record, len(contents), fields, body)
@@ -113,11 +129,15 @@ class Bundles(Part):
         return able, (*others, *self._guests.gateways(group, contents))
 
     def shout_bundle(
-        self, group: str, contents: Sequence[Content], join: Join = b"".join
+        self, group: str, contents: Sequence[Content], join: Join = b"".join, care: Care = BEST_EFFORT
     ) -> tuple[int, tuple[PeerId, ...]]:
         """Send shouts as one frame to each member that supports bundles. Returns the number of members that get them,
         and the members with full queues."""
-        sent, blocked = self._relay(group, contents, partial(self._shout_to_connected, join))
+        if self._outgoing.care_for_shouts(care):
+            entry, members = bundle_entry(group, contents, join), self._groups.receivers(group, contents).values()
+            sent, blocked = self._outgoing.post_to_members(entry, contents, members, care)
+        else:
+            sent, blocked = self._outgoing.relay(group, contents, partial(self._shout_to_connected, join))
         return sent, tuple(blocked)
 
     def _shout_to_connected(self, join: Join, group: str, contents: Sequence[Content]) -> tuple[int, list[PeerId]]:
@@ -136,12 +156,18 @@ class Bundles(Part):
 
     def _on_bundle(self, record: PeerRecord, frames: Sequence[bytes], now: float) -> None:
         found = bundle.decode_bundle(frames[1], frames[2:])
-        if found.group and not self._access_control.accepts_shout(record, found.group):
+        if self.deliver(record, found):
+            record.counters.received += found.messages
+        else:
             self._delivery.losses.on_forbidden(record, found.messages)
-            return
-        record.counters.received += found.messages
+
+    def deliver(self, record: PeerRecord, found: Bundle) -> bool:
+        """Pass a bundle to the program. Returns False if the peer may not shout to its group."""
+        if found.group and not self._access_control.accepts_shout(record, found.group):
+            return False
         self._new_events.append(ReceivedBundle(record.peer, record.name, found))
         self._has_bundles = True
+        return True
 
     def take_unexpanded(self) -> list[Any]:
         """Remove and return all new events. Messages that have arrived together in one frame are one ReceivedBundle."""

@@ -1,6 +1,6 @@
 """Fragments large messages into pieces (chunks) and reassembles them, to avoid head-of-line blocking: other messages to
 the same peer can go between the pieces. Lost pieces are recovered with a sliding window and go-back-N, counted in
-bytes, as in ``reliable``.
+bytes.
 
 A message is fragmented if it has more than ``Limits.chunk_window`` bytes and the peer has extensions.
 That number is also the window: the most bytes that may be unacknowledged. Large messages to one peer keep their order,
@@ -11,9 +11,8 @@ memory, or on a direct connection that has just been measured to be fast. A whol
 same acknowledgements, so the sender can switch between the two methods at any time.
 
 This module stores and counts large best-effort messages until their outcome is known. If the peer leaves or dies during
-a transfer, they count as lost. Reliable and durable messages (``is_reliable``) are stored and counted by their own
-modules. To keep their order, those modules send nothing more to the peer until the large message has arrived
-(``PeerRecord.has_stream_transfer``).
+a transfer, they count as lost. Numbered and durable messages (``is_reliable``) are stored and counted by their own
+modules. To keep their order, those modules send no small message to the peer while a large one leaves in pieces.
 """
 
 from __future__ import annotations
@@ -26,10 +25,10 @@ from itertools import accumulate, islice
 from typing import Final
 
 from zyre.core.effects import ReportRefusal
+from zyre.core.lossless.sender import LosslessSender
 from zyre.core.messaging.durable_sender import DurableSender
 from zyre.core.messaging.link_speed import LinkSpeed
 from zyre.core.messaging.outcome import Outcome
-from zyre.core.messaging.reliable import Reliable
 from zyre.core.part import Handler, Part, Shared
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.states import Violation
@@ -37,14 +36,14 @@ from zyre.fates import Fate, Fates
 from zyre.identity import PeerId
 from zyre.large_content import LargeFrames
 from zyre.wire import chunk, zre
-from zyre.wire.batch import BATCH
 from zyre.wire.chunk import GAP, NEVER, REFUSED, WAIT, Chunk, Chunked
 from zyre.wire.durable import LETTERS
+from zyre.wire.lossless import NUMBERED
 
 __all__ = ["ChunkedTransfers", "IncomingTransfer", "OutgoingTransfer", "TransferQueue"]
 
 #: Ids of the message types that may be sent in pieces. All other types are always small.
-_FRAGMENTABLE_IDS: Final = (zre.WHISPER, zre.SHOUT, BATCH, LETTERS)
+_FRAGMENTABLE_IDS: Final = (zre.WHISPER, zre.SHOUT, NUMBERED, LETTERS)
 #: Size of the largest message that is passed through shared memory in one piece. Copying a message of this size blocks
 #: a thread for 30 ms.
 _MAX_WHOLE_SHARED_BYTES: Final = 128 << 20
@@ -73,17 +72,17 @@ _MAX_LIVE_BACKLOG_FACTOR: Final = 4
 class ChunkedTransfers(Part):
     """Sends and receives those messages of one node that are split into pieces.
 
-    ``table`` has the handlers for reassembled messages, by message id. The components ``reliable`` and ``durable``
+    ``table`` has the handlers for reassembled messages, by message id. The components ``lossless`` and ``durable``
     pause while one of their large messages is in flight, and this class resumes them when it has arrived.
     """
 
     def __init__(
-        self, shared: Shared, table: Mapping[int, Handler], *, reliable: Reliable, durable: DurableSender
+        self, shared: Shared, table: Mapping[int, Handler], *, lossless: LosslessSender, durable: DurableSender
     ) -> None:
         super().__init__(shared)
         self.delivered = 0
         """Number of best-effort messages that were sent in pieces, and that peers have confirmed."""
-        self._reliable = reliable
+        self._lossless = lossless
         self._durable = durable
         self._limits = shared.profile.config.limits
         self._table = table
@@ -105,6 +104,7 @@ class ChunkedTransfers(Part):
         self._delivery.on_refused[chunk.CHUNK] = self._on_refused
         self._delivery.on_refused[chunk.WHOLE] = self._on_whole_refused
         self._delivery.send_chunked = self._start_transfer
+        self._delivery.progress_in_pieces = self.progress_in_pieces
 
     def handlers(self) -> Mapping[int, Handler]:
         return {chunk.CHUNK: self._on_chunk, chunk.CHUNKED: self._on_chunked, chunk.WHOLE: self._on_whole}
@@ -138,6 +138,14 @@ class ChunkedTransfers(Part):
     def is_sending(self, peer: PeerId, first_frame: bytes) -> bool:
         """Whether the queue for a peer has an unfinished large message with ``first_frame`` as its first frame."""
         return peer in self._queues and any(one.frames[0] == first_frame for one in self._queues[peer].queue)
+
+    def progress_in_pieces(self, peer: PeerId) -> tuple[int, int] | None:
+        """If a numbered message to a peer has not left completely, return the number of the first unfinished transfer
+        and its acknowledged bytes. Otherwise, return None."""
+        queue = self._queues.get(peer)
+        if queue is None or not any(one.head[0] == NUMBERED for one in islice(queue.queue, queue.whole, None)):
+            return None
+        return queue.queue[0].number, queue.queue[0].acked
 
     def unconfirmed(self, peer: PeerId) -> int:
         """Number of bytes of large messages that were sent to a peer and are not acknowledged yet."""
@@ -196,7 +204,7 @@ class ChunkedTransfers(Part):
         self._numbers += 1
         if record.overlay is not None:
             record.transmitted += 1
-        record.has_stream_transfer = record.has_stream_transfer or is_reliable
+        record.has_stream_transfer = record.has_stream_transfer or message_id == LETTERS
         transfer_queue.queue.append(outgoing_transfer)
         transfer_queue.size_bytes += outgoing_transfer.total
         self._flush(record, transfer_queue)
@@ -243,7 +251,7 @@ class ChunkedTransfers(Part):
         while (ahead := transfer_queue.whole) < len(queue) and not record.blocked:
             transfer = queue[ahead]
             if transfer_queue.is_paused and not transfer.is_reliable:
-                # The peer has asked for a pause. That applies only to best-effort messages, because reliable and
+                # The peer has asked for a pause. That applies only to best-effort messages, because numbered and
                 # durable ones have their own flow control.
                 return
             if not in_pieces and self._goes_whole(record, transfer_queue, transfer):
@@ -368,7 +376,7 @@ class ChunkedTransfers(Part):
                 first, size = outgoing_transfer.frames[0], outgoing_transfer.total
                 self._delivery.effects.append(ReportRefusal(record.peer, first, size, bool(progress.flags & NEVER)))
         if progress.flags & NEVER and outgoing_transfer.is_reliable:
-            stream = self._reliable if outgoing_transfer.head[0] == BATCH else self._durable
+            stream = self._lossless if outgoing_transfer.head[0] == NUMBERED else self._durable
             stream.on_never_accepted(record, outgoing_transfer.head[1:], now)
         if progress.flags & REFUSED or outgoing_transfer.acked == outgoing_transfer.total:
             self._finish(record, transfer_queue, Fate.REFUSED if progress.flags & REFUSED else Fate.DELIVERED, now)
@@ -388,10 +396,10 @@ class ChunkedTransfers(Part):
             if fate is Fate.REFUSED and record.overlay is not None:
                 self._delivery.losses.skip(record, 1)
             return
-        record.has_stream_transfer = any(other.is_reliable for other in transfer_queue.queue)
-        waiting = (self._reliable, self._durable)
-        for stream in reversed(waiting) if outgoing_transfer.head[0] == BATCH else waiting:
-            # Resume the other kind of stream first, so that reliable and durable messages take turns.
+        record.has_stream_transfer = any(other.head[0] == LETTERS for other in transfer_queue.queue)
+        waiting = (self._lossless, self._durable)
+        for stream in reversed(waiting) if outgoing_transfer.head[0] == NUMBERED else waiting:
+            # Resume the other kind of stream first, so that numbered and durable messages take turns.
             stream.writable(record, now)
 
     # -- receiving a large message in pieces ---------------------------------------------------------------------
@@ -429,7 +437,7 @@ class ChunkedTransfers(Part):
             return  # The previous message is missing. Drop this one to keep the order: the sender retransmits both.
         contents = frames[2:]
         self._complete(record, number, sum(map(len, contents)))
-        if type(frames) is LargeFrames and head[0] not in (BATCH, LETTERS):
+        if type(frames) is LargeFrames and head[0] != LETTERS:
             self._dispatch(record, LargeFrames((frames[0], head, *contents)), now)
         else:
             self._dispatch(record, [frames[0], head, *map(bytes, contents)], now)
@@ -500,9 +508,9 @@ class ChunkedTransfers(Part):
         return incoming
 
     def _warn(self, record: PeerRecord, refusal: str, receiver: str, head: bytes, flags: int) -> None:
-        """Log a warning about a refused message. Reliable and durable messages are retransmitted until the receiver has
+        """Log a warning about a refused message. Numbered and durable messages are retransmitted until the receiver has
         memory for them, so they cause a warning only if they can never fit."""
-        if flags & NEVER or head[0] not in (BATCH, LETTERS):
+        if flags & NEVER or head[0] not in (NUMBERED, LETTERS):
             cause = "it is too large" if flags & NEVER else "other large messages are arriving"
             remedy = f"Raise Limits.unfinished_bytes of {receiver} (a quarter of Limits.within), or send a file"
             self._delivery.warn(record, f"refused by {receiver}", f"{refusal}: {cause}. {remedy}")
@@ -557,7 +565,7 @@ class ChunkedTransfers(Part):
 
 
 class OutgoingTransfer:
-    """A large message to one peer, with the progress of its transfer. ``is_reliable`` is True for reliable and durable
+    """A large message to one peer, with the progress of its transfer. ``is_reliable`` is True for numbered and durable
     messages, which their own modules store and count."""
 
     __slots__ = ("acked", "ends", "frames", "head", "is_reliable", "number", "sent", "total", "window")

@@ -1,4 +1,5 @@
-"""Delivery reports: a node asks its peers how many of its best-effort messages have arrived.
+"""Delivery reports: a node asks its peers how many of its messages have arrived. A report also acknowledges the
+numbered messages of ``core.lossless``.
 
 A report request is the message TALLY, and the report is TALLIED. Before the first message on a connection, the sender
 sends TALLY with the number 0, and the receiver starts to count. While messages are unconfirmed, the sender requests a
@@ -24,9 +25,10 @@ from typing import Final, NamedTuple
 
 from zyre.core.discovery.announcer import Announcer
 from zyre.core.effects import CheckDirect, DirectStalled, Dropped, Pressure
+from zyre.core.lossless.receiver import LosslessReceiver
+from zyre.core.lossless.sender import LosslessSender
 from zyre.core.messaging.chunks import ChunkedTransfers
 from zyre.core.messaging.link_speed import MIN_BYTES_PER_SECOND
-from zyre.core.messaging.reliable import Reliable
 from zyre.core.messaging.send_queue import PeerLate
 from zyre.core.own_addresses import Locality
 from zyre.core.part import Handler, Part, ReportHandler, Shared
@@ -81,7 +83,7 @@ class DeliveryReports(Part):
         self,
         shared: Shared,
         announcer: Announcer,
-        reliable: Reliable,
+        lossless: tuple[LosslessSender, LosslessReceiver],
         transfers: ChunkedTransfers,
         checks: tuple[Callable[[float], bool], ...],
         is_overloaded: Callable[[], bool],
@@ -95,7 +97,7 @@ class DeliveryReports(Part):
         self._withheld: dict[PeerId, delivery_reports.Tallied] = {}
         """Delivery reports that are delayed while the application reads too slowly. For each peer only the latest
         report is needed."""
-        self._reliable = reliable
+        self._sender, self._receiver = lossless
         self._transfers = transfers
         self._checks = checks
         """Periodic checks of other components, which share this timer. Each check returns True if its component still
@@ -221,8 +223,7 @@ class DeliveryReports(Part):
     def probe(self, peer: PeerId) -> None:
         """Request a delivery report from a peer, even if all messages to it are confirmed."""
         if (record := self._directory.by_id.get(peer)) is not None:
-            fields = delivery_reports.encode_tally(record.link, record.counters.offered)
-            self._delivery.send(record, delivery_reports.TALLY, fields)
+            self._delivery.send(record, delivery_reports.TALLY, record.counters.request(record.link))
 
     def ask_now(self, peers: Iterable[PeerId]) -> dict[PeerId, tuple[int, int]]:
         """Request a report at once from each of these peers that has unconfirmed messages. Returns, for each such peer,
@@ -232,7 +233,7 @@ class DeliveryReports(Part):
             counters = record.counters_if_any
             if counters is not None and counters.tallied != counters.offered and record.extensions:
                 asked[record.peer] = record.link, counters.offered
-                self._delivery.send(record, delivery_reports.TALLY, delivery_reports.encode_tally(*asked[record.peer]))
+                self._delivery.send(record, delivery_reports.TALLY, counters.request(record.link))
         return asked
 
     def has_reported(self, peer: PeerId, link: int, messages: int) -> bool:
@@ -242,14 +243,17 @@ class DeliveryReports(Part):
         return record is not None and (record.link != link or record.counters.tallied >= messages)
 
     def _on_tally(self, record: PeerRecord, frames: Sequence[bytes], now: float) -> None:
-        link, sent = delivery_reports.decode_tally(frames[1])
-        record.counters.on_request_received(link, sent)
+        link, sent, numbered = delivery_reports.decode_tally(frames[1])
+        record.counters.on_request_received(link, sent - numbered)
         if sent and self._has_backpressure:
-            self._withheld[record.peer] = record.counters.make_report(sent)
+            self._withheld[record.peer] = record.counters.make_report(sent, numbered)
         elif sent:
-            self._send_report(record, record.counters.make_report(sent))
+            self._send_report(record, record.counters.make_report(sent, numbered))
 
     def _send_report(self, record: PeerRecord, answer: delivery_reports.Tallied) -> None:
+        if answer.numbered:
+            stream, position = self._receiver.position_of(record.peer)
+            answer = answer._replace(stream=stream, position=position)
         self._delivery.send(record, delivery_reports.TALLIED, delivery_reports.encode_tallied(answer))
 
     def _on_backpressure(self, report: Pressure, now: float) -> None:
@@ -264,7 +268,7 @@ class DeliveryReports(Part):
             for peer, answer in withheld.items():
                 self._send_report(self._directory.by_id[peer], answer)
         self._transfers.on_backpressure(has_backpressure=self._has_backpressure)
-        self._reliable.on_backpressure(report, now)
+        self._receiver.on_backpressure(report, now)
 
     def _on_dropped(self, report: Dropped, now: float) -> None:
         record = self._directory.by_id.get(report.peer)
@@ -287,3 +291,4 @@ class DeliveryReports(Part):
                 self._delivery.on_report(record, now)
             if counters.lost + counters.unknown > missing:
                 self._delivery.report_loss(record)
+            self._sender.on_position(record, report.stream, report.position, now)

@@ -24,12 +24,13 @@ from typing import Final
 from zyre.config import Limits, Timing
 from zyre.core.admission.access import AccessControl
 from zyre.core.effects import Restored
+from zyre.core.lossless.sender import LosslessSender
+from zyre.core.messaging.absences import Absences
 from zyre.core.messaging.durable_disk import DurableDisk, PendingWrite
 from zyre.core.messaging.durable_receiver import DurableReceiver
 from zyre.core.messaging.durable_stream import DurableMessage, DurableOutbox
 from zyre.core.messaging.outcome import Outcome
-from zyre.core.messaging.reliable import Reliable
-from zyre.core.messaging.reliable_stream import backoff
+from zyre.core.messaging.probes import backoff
 from zyre.core.part import Handler, Part, ReportHandler, Shared
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.peers.reach import Reach
@@ -70,14 +71,15 @@ class DurableSender(Part):
     """Sends the durable messages of one node.
 
     ``parts`` lists all components for durable messages, including this one. Each message normally gets two entries in
-    ``reliable.settled``: one with the outcome None when it is on disk, and later one with its final outcome.
+    ``Delivery.settled``: one with the outcome None when it is on disk, and later one with its final outcome.
     """
 
     def __init__(
         self,
         shared: Shared,
         reach: Reach,
-        reliable: Reliable,
+        lossless: LosslessSender,
+        absences: Absences,
         *,
         access_control: AccessControl,
         await_entries: Callable[[Part], None],
@@ -91,8 +93,8 @@ class DurableSender(Part):
         self._epoch = profile.incarnation
         self._limits: Limits = profile.config.limits
         self._timing: Timing = profile.config.timing
-        self._reliable = reliable
-        self._settled = reliable.settled
+        self._lossless, self._absences = lossless, absences
+        self._settled = self._delivery.settled
         self._ledger = self._counters.ledger
         self._await_entries = await_entries
         self._disk = DurableDisk(
@@ -127,7 +129,7 @@ class DurableSender(Part):
     def fates(self, peer: PeerId) -> Fates | None:
         """Outcomes of all messages to a peer, of any kind. None if the peer is not connected and no message was stored
         for it."""
-        outbox, sent = self._outboxes.get(peer), self._reliable.fates(peer)
+        outbox, sent = self._outboxes.get(peer), self._lossless.fates(peer)
         if outbox is None or not outbox.offered:
             return sent
         return outbox.fates() + (sent or Fates())
@@ -187,7 +189,7 @@ class DurableSender(Part):
         if self._is_full(size_bytes):
             return Outcome.BLOCKED
         if group and record is None:
-            self._reliable.absences.on_stored(peer, group)
+            self._absences.on_stored(peer, group)
         self._accept(peer, ticket, group, content, ttl, now)
         return Outcome.SENT
 

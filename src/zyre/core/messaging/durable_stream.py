@@ -20,7 +20,7 @@ from collections import OrderedDict, deque
 from collections.abc import Iterator
 from typing import Final, NamedTuple
 
-from zyre.core.messaging.reliable_stream import OpenProbes
+from zyre.core.messaging.probes import OpenProbes
 from zyre.fates import Fates
 from zyre.identity import PeerId
 from zyre.wire.batch import Parcel

@@ -1,4 +1,4 @@
-"""Detects lost best-effort messages that sequence numbers cannot reveal (protocol extension ``gaps``).
+"""Detects lost messages without a number that sequence numbers cannot reveal (protocol extension ``gaps``).
 
 Sequence numbers start again on each connection. So they do not reveal the loss of the last messages on a connection
 that has ended, of the messages in its queue, or of the shouts that a peer missed while it was removed.
@@ -13,10 +13,11 @@ After an Exit event, the counts are kept for as long as ``Absences`` remembers t
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final, TypeAlias
 
+from zyre.core.lossless.sender import LosslessSender
 from zyre.core.messaging.absences import Absences, CutOff
 from zyre.core.messaging.send_queue import LossCounter
 from zyre.core.part import Handler, Part, Shared
@@ -65,8 +66,13 @@ class Pair:
 class Gaps(Part, LossCounter):
     """Sends each peer the total number of messages to it, and compares the peer's totals with what has arrived."""
 
-    def __init__(self, shared: Shared, await_entries: Callable[[Part], None], recover: RecoverShouts) -> None:
+    def __init__(
+        self, shared: Shared, await_entries: Callable[[Part], None], recover: RecoverShouts, lossless: LosslessSender
+    ) -> None:
         super().__init__(shared)
+        self._lossless = lossless
+        self.numbering_peers: Container[PeerId] = ()
+        """The peers that have sent numbered messages; set by the node."""
         self._process = shared.profile.identity, shared.profile.incarnation
         self._await_entries = await_entries
         self._recover = recover
@@ -110,6 +116,8 @@ class Gaps(Part, LossCounter):
             self._await_entries(self)
             for oldest in self.absences.begin(peer, incarnation, len(self._directory.listed)):
                 self._forget(oldest)
+                self._lossless.forget(oldest)
+            self._lossless.on_exit(peer, incarnation, reason)
             if reason in ("expired", "unreachable") and quiet_at != -NEVER:
                 self.absences.cut_off[peer.uuid] = CutOff(peer, quiet_at)
                 if (subscription := self._groups.followers.by_id.get(peer.uuid)) is not None:
@@ -118,6 +126,7 @@ class Gaps(Part, LossCounter):
     def on_return(self, peer: Peer, incarnation: int) -> None:
         """Handle the return of a peer that was removed without a goodbye. The shouts that it has missed are added to
         the count of messages for it, so that it gets a Gap event."""
+        self._lossless.on_return(peer, incarnation)
         missed = self.absences.end(peer, incarnation)
         if missed is None:
             self._forget(peer.uuid)
@@ -174,7 +183,7 @@ class Gaps(Part, LossCounter):
     def accepted(self, record: PeerRecord) -> int:
         """Number of messages to the peer's current process that were sent or queued so far, on all connections."""
         pair = self._pairs.get(record.peer)
-        return (pair.sent if pair else 0) + _offered(record) + (record.queue.messages if record.queue else 0)
+        return (pair.sent if pair else 0) + _offered(record) + (record.queue.unnumbered if record.queue else 0)
 
     def doubt(self, record: PeerRecord) -> None:
         if not _counts(record) or not (_offered(record) or record.peer in self._pairs):
@@ -236,6 +245,9 @@ class Gaps(Part, LossCounter):
             pair.reported = pair.reported + reported if reported else 0
             if pair.broken_at is None:
                 pair.broken_at = pair.settled + _received(record)
+
+    def is_retransmitting(self, peer: PeerId) -> bool:
+        return peer in self.numbering_peers
 
     def awaited(self, group: str, mode: str, since: float) -> list[PeerId]:
         """Like ``Absences.awaited``, but without the peers that a private group excludes."""
@@ -307,7 +319,7 @@ def _counts(record: PeerRecord) -> bool:
 
 
 def _offered(record: PeerRecord | None) -> int:
-    return 0 if record is None or record.counters_if_any is None else record.counters_if_any.offered
+    return 0 if record is None or record.counters_if_any is None else record.counters_if_any.unnumbered
 
 
 def _received(record: PeerRecord | None) -> int:

@@ -6,7 +6,9 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import Final, TypeAlias
 
 from zyre.core.guests.messages import GuestMessages
-from zyre.core.messaging.outcome import Outcome
+from zyre.core.lossless.entry import Entry, message_entry
+from zyre.core.lossless.sender import LosslessSender
+from zyre.core.messaging.outcome import BATCHED, BEST_EFFORT, Care, Outcome
 from zyre.core.newest.live import LiveGroups
 from zyre.core.newest.sender import NewestSender
 from zyre.core.newest.wire import is_skippable
@@ -30,25 +32,34 @@ RelayShouts: TypeAlias = Callable[[str, Sequence[Content], ShoutToConnected], tu
 
 #: The header of a WHISPER without its sequence number.
 _WHISPER: Final = zre.pack_beginning(zre.WHISPER)
+#: Copied into this module, because an enum lookup would add measurable time to every message.
+_SENT: Final = Outcome.SENT
 
 
 class Outgoing(Component):
-    """Sends best-effort messages to a peer or a group."""
+    """Sends best-effort and lossless messages to a peer or a group."""
 
     __slots__ = (
-        "_guest_followers", "_guest_groups", "_guests", "_newest", "_reach", "_relay", "live", "live_groups",
-        "conflated"
+        "_guest_followers", "_guest_groups", "_guests", "_newest", "_reach", "relay", "live", "live_groups",
+        "conflated", "_lossless"
     )  # fmt: skip
 
     def __init__(
-        self, shared: Shared, reach: Reach, relay: RelayShouts, guests: GuestMessages, newest: NewestSender
+        self,
+        shared: Shared,
+        reach: Reach,
+        relay: RelayShouts,
+        guests: GuestMessages,
+        newest: NewestSender,
+        lossless: LosslessSender,
     ) -> None:
         super().__init__(shared)
         self._reach = reach
-        self._relay = relay
+        self.relay = relay
         self._guests = guests
         self._guest_groups, self._guest_followers = guests.by_group, guests.followers
         self._newest = newest
+        self._lossless = lossless
         self.conflated = newest.conflated
         """The flows to readers that want only the newest message (conflation), by group. The key "" stands for
         whispers."""
@@ -61,15 +72,19 @@ class Outgoing(Component):
         could overtake earlier large messages."""
         return self._delivery.large
 
-    def whisper(self, peer: PeerId, content: tuple[bytes, ...]) -> Outcome:
+    def whisper(self, peer: PeerId, content: tuple[bytes, ...], care: Care = BEST_EFFORT) -> Outcome:
         record = self._directory.by_id.get(peer)
         if record is None or record.state is not READY:
             record = self._reach.receiver(peer)
             if record is None:
+                if care is BATCHED and self._lossless.post_to_absent(peer, message_entry("", content)):
+                    return Outcome.SENT
                 self._delivery.losses.skip_listed(peer, 1)
                 return self._guests.whisper(peer, content)
         if self.conflated and self._newest.takes(peer, "", (content,)):
             return Outcome.SENT
+        if care and record.extensions:
+            return self._lossless.post(record, message_entry("", content), care)
         return self._delivery.offer(record, zre.WHISPER, b"", content)
 
     def tell(self, peers: Sequence[PeerId], content: tuple[bytes, ...]) -> tuple[int, list[PeerId]]:
@@ -121,21 +136,58 @@ class Outgoing(Component):
         self._counters.sent += 1
         return record.link, (_WHISPER + pack_sequence(sequence), *content)
 
-    def shout(self, group: str, content: tuple[bytes, ...]) -> tuple[int, tuple[PeerId, ...]]:
+    def shout(self, group: str, content: tuple[bytes, ...], care: Care = BEST_EFFORT) -> tuple[int, tuple[PeerId, ...]]:
         """Send a message to all members of a group. Returns the number of receivers, and the peers with full queues.
         Some members are guests, which have no node of their own. The nodes that represent them get the message for
         them."""
         if group in self.live and is_skippable(content):
             return self._shout_live(group, content), ()
-        sent, blocked = self._relay(group, (content,), self._shout_to_connected)
+        if care and not self._directory.listed:
+            sent, blocked = self._shout_lossless(group, content, care)
+        else:
+            sent, blocked = self.relay(group, (content,), self._shout_to_connected)
         if group in self._guest_groups or self._guest_followers:
             guests, behind = self._guests.shout(group, content)
             return sent + guests, (*blocked, *behind)
         return sent, tuple(blocked)
 
+    def care_for_shouts(self, care: Care) -> Care:
+        """Shouts in a large cluster get no numbers, because a stream would need a connection to every member."""
+        return BEST_EFFORT if self._directory.listed else care
+
+    def _shout_lossless(self, group: str, content: tuple[bytes, ...], care: Care) -> tuple[int, list[PeerId]]:
+        entry, members = message_entry(group, content), self._groups.receivers(group, (content,)).values()
+        sent, blocked = self.post_to_members(entry, (content,), members, care)
+        if plain := [record for record in members if not record.extensions]:
+            if group in self.conflated:
+                sent += len(plain)
+                plain = [record for record in plain if not self._newest.takes(record.peer, group, (content,))]
+                sent -= len(plain)
+            reached, full = self._delivery.offer_to_all(plain, zre.SHOUT, entry.fields, content)
+            return sent + reached, blocked + full
+        return sent, blocked
+
+    def post_to_members(
+        self, entry: Entry, contents: Sequence[Content], members: Iterable[PeerRecord], care: Care
+    ) -> tuple[int, list[PeerId]]:
+        """Send lossless shouts to those of the members that have extensions, and keep them for absent ones. Returns
+        how many present members get them, and those for which the caller must wait."""
+        group, post, sent, blocked = entry.group, self._lossless.post, 0, []
+        for record in members:
+            if not record.extensions:
+                continue
+            is_conflated = group in self.conflated and self._newest.takes(record.peer, group, contents)
+            if is_conflated or post(record, entry, care) is _SENT:
+                sent += 1
+            else:
+                blocked.append(record.peer)
+        if self._lossless.absent.peers and self._lossless.absent.want(group):
+            self._lossless.absent.add(entry)
+        return sent, blocked
+
     def _shout_live(self, group: str, content: tuple[bytes, ...]) -> int:
         self.live_groups.note_shout(group, content)
-        sent, _ = self._relay(group, (content,), self._hold_for_connected)
+        sent, _ = self.relay(group, (content,), self._hold_for_connected)
         for gateway in self._guests.all_gateways(group):
             if gateway in self._groups.receivers(group) or self._shout_live_to_guests(gateway, group, content):
                 sent += self._guests.count_at(gateway, group)
@@ -164,15 +216,26 @@ class Outgoing(Component):
         sent, blocked = self._delivery.offer_to_all(others, zre.SHOUT, zre.encode_shout(group), contents[0])
         return sent + len(members) - len(others), blocked
 
-    def shout_to(self, peer: PeerId, group: str, content: tuple[bytes, ...]) -> Outcome:
+    def shout_to(self, peer: PeerId, group: str, content: tuple[bytes, ...], care: Care = BEST_EFFORT) -> Outcome:
         """Send a shout to one member of the group, after ``shout`` has reported that the member's queue is full."""
-        record = self._reach.receiver(peer)
+        record, care = self._reach.receiver(peer), self.care_for_shouts(care)
+        if record is None and care and self._lossless.post_to_absent(peer, message_entry(group, content)):
+            return Outcome.SENT
         if record is None or not self._groups.reaches(record, group, (content,)):
             self._delivery.losses.skip_listed(peer, 1)
             return self._guests.shout_to(peer, group, content)
         if self._newest.takes(peer, group, (content,)):
             return Outcome.SENT
+        if care and record.extensions:
+            return self._lossless.post(record, message_entry(group, content), care)
         return self._delivery.offer(record, zre.SHOUT, zre.encode_shout(group), content)
+
+    def is_numbered(self, peer: PeerId, group: str, care: Care) -> bool:
+        """Whether messages to a peer go into its lossless stream."""
+        record = self._directory.by_id.get(peer)
+        if record is None or not record.extensions:
+            return False
+        return bool(self.care_for_shouts(care) and self._groups.reaches(record, group) if group else care)
 
     def start_dropping(self, peer: PeerId) -> None:
         """Begin to drop the messages to a peer (load shedding). Called when the peer's queue has been full for longer

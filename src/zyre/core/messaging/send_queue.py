@@ -44,13 +44,14 @@ from zyre.fates import Fate
 from zyre.identity import PeerId
 from zyre.large_content import LARGE_FROM
 from zyre.roster import Peer
-from zyre.wire import bundle, chunk, delivery_reports, durable, relay, reliable, roster, state_sync, zre
+from zyre.wire import bundle, chunk, delivery_reports, durable, lossless, relay, roster, state_sync, zre
 from zyre.wire.direct import Step, decode_link, is_link
 from zyre.wire.elections import leases
 
 __all__ = ["Delivery", "LossCounter", "MessagesLost", "PeerLate", "UsesChanged"]
 
-_DATA: Final = (zre.WHISPER, zre.SHOUT, bundle.BUNDLE)
+_DATA: Final = (zre.WHISPER, zre.SHOUT, bundle.BUNDLE, lossless.NUMBERED)
+_NUMBERED: Final = zre.pack_beginning(lossless.NUMBERED)
 #: Protocol messages that are dropped while the connection is full. A late heartbeat or acknowledgement is useless, and
 #: a timer causes each of these messages to be sent again.
 _PERISHABLE: Final = (
@@ -61,8 +62,9 @@ _PERISHABLE: Final = (
     state_sync.CHECK,
     state_sync.CONFIRM,
     state_sync.ASK,
-    reliable.OPEN,
-    reliable.ACK,
+    lossless.PROBE,
+    lossless.ACK,
+    lossless.HOLD,
     durable.OFFER,
     durable.HAVE,
     chunk.CHUNKED,
@@ -70,17 +72,13 @@ _PERISHABLE: Final = (
     leases.VOTE,
     leases.HELD,
 )
-#: The peer stops sending if it does not get these acknowledgements. Like all of ``_PERISHABLE``, they would be dropped
-#: when they cannot be sent at once. Instead, the latest one of each kind waits in the backlog in two cases:
-#: - While a broken direct connection is being replaced, all three kinds wait. Otherwise the peer would stall until its
-#:   next probe, a second later, and might refuse messages of its program.
-#: - While a connection is full, CHUNKED and TALLIED wait. Without CHUNKED, the peer would retransmit whole large
-#:   messages. TALLIED might never get through, because heavy traffic in both directions can keep a connection full.
-_FLOW_CONTROL_ACKS: Final = (delivery_reports.TALLIED, reliable.ACK, chunk.CHUNKED)
+#: The peer's flow control depends on these messages. So although they are perishable, the latest one of each kind waits
+#: in the backlog. Heavy traffic in both directions can keep a connection full, and then none would ever get through.
+_FLOW_CONTROL: Final = (delivery_reports.TALLIED, lossless.ACK, lossless.HOLD, chunk.CHUNKED)
 #: Protocol messages that are never dropped. A peer that misses a JOIN or LEAVE would have wrong groups for this node
 #: permanently, and a libzyre peer would abort at the next one. These messages cannot fill the memory: only the local
 #: application causes them, and a peer is removed if its connection stays full.
-_NEVER_DROPPED: Final = (zre.HELLO, zre.JOIN, zre.LEAVE)
+_NEVER_DROPPED: Final = (zre.HELLO, zre.JOIN, zre.LEAVE, state_sync.FOLLOW)
 #: Messages of a large cluster that are dropped instead of queued if the connection is full, because they may be large.
 #: That is safe: the receiver notices what is missing, and requests it.
 _REPAIRED: Final = (roster.STATUS, relay.RELAYED)
@@ -106,7 +104,9 @@ def _is_congestion_controlled(message_id: int, fields: bytes, content: Sequence[
     Two kinds do not, because they have flow control of their own: urgent messages (requests, replies and messages of
     services), and messages for readers that want only the newest one (see ``core.newest``).
     """
-    return message_id == bundle.BUNDLE or not (is_urgent(content) or (message_id == zre.WHISPER and fields))
+    return message_id in (bundle.BUNDLE, lossless.NUMBERED) or not (
+        is_urgent(content) or (message_id == zre.WHISPER and fields)
+    )
 
 
 def _is_window_full(record: PeerRecord) -> bool:
@@ -122,7 +122,7 @@ def _asks_too_early(record: PeerRecord, message_id: int, fields: bytes) -> bool:
     sent now, it would arrive before those messages, and the report would show them as lost."""
     if message_id != delivery_reports.TALLY:
         return False
-    _, sent = delivery_reports.decode_tally(zre.pack_header(message_id, 0) + fields)
+    _, sent, _ = delivery_reports.decode_tally(zre.pack_header(message_id, 0) + fields)
     return sent > record.counters.offered
 
 
@@ -175,6 +175,10 @@ class LossCounter:
         """Called when messages from a peer may have been lost, because its connection has ended or its sequence numbers
         have jumped. ``reported`` is the number of lost messages for which the program has already got a Gap event."""
 
+    def is_retransmitting(self, peer: PeerId) -> bool:
+        """Whether a peer has sent numbered messages, which it sends again if they are lost."""
+        return False
+
     def on_forbidden(self, record: PeerRecord, messages: int) -> None:
         """Count messages that have arrived but were dropped, because the peer has no permission to send them. They must
         not be reported as lost."""
@@ -209,6 +213,7 @@ class Delivery:
         "not_data",
         "on_refused",
         "pings",
+        "progress_in_pieces",
         "send_chunked",
         "settled",
         "small",
@@ -232,6 +237,8 @@ class Delivery:
         limits."""
         self.send_chunked: Callable[..., Outcome]
         """Sends a message in pieces. Set by ChunkedTransfers."""
+        self.progress_in_pieces: Callable[[PeerId], tuple[int, int] | None]
+        """See ``ChunkedTransfers.progress_in_pieces``, which sets it."""
         self.want_direct: Callable[[PeerRecord], None] = self._do_without_direct
         """Called when application data is sent to a peer, if there is no direct connection (a socket that replaces
         ZeroMQ) to it; set by DirectLinks."""
@@ -328,7 +335,7 @@ class Delivery:
             return self._offer_later(record, message_id, fields, content)
         if content and (len(content[0]) > self.small or len(content) > 1):
             size_bytes = sum(map(len, content))
-            if size_bytes > self.large and self._goes_in_chunks(record, content):
+            if size_bytes > self.large and self.goes_in_chunks(record, content):
                 return self._offer_in_chunks(record, message_id, fields, content)
             if size_bytes > MAX_SMALL_BYTES:
                 is_held = (
@@ -413,7 +420,7 @@ class Delivery:
         self._counters.sent += len(contents)
 
     def _offer_later(self, record: PeerRecord, message_id: int, fields: bytes, content: tuple[bytes, ...]) -> Outcome:
-        if content and self._goes_in_chunks(record, content):
+        if content and self.goes_in_chunks(record, content):
             return self._offer_in_chunks(record, message_id, fields, content)
         return self._enqueue(record, self._entry_for(record, message_id, fields, content))
 
@@ -439,7 +446,7 @@ class Delivery:
         self, record: PeerRecord, message_id: int, fields: bytes, size_bytes: int, *, is_refused: bool
     ) -> None:
         """Record that a message to a peer has to wait, so that ``slow_peers`` starts to watch the peer. ``size_bytes``
-        is the size of the message, or 0 if it is urgent."""
+        is the size of the message, or 0 if its delay is worth no warning."""
         lag = record.lag = record.lag or Lag()
         if not lag.is_watched:
             self.effects.append(TimeLink(record.link))
@@ -465,14 +472,16 @@ class Delivery:
         passes = type(first) is Waiting and first.is_urgent
         fits = not record.congested and self._has_capacity(record, queue, messages, size_bytes)
         fits = fits or (passes and not record.blocked and queue.admits_urgent(size_bytes, self._limits))
-        self._note_lag(record, first.message_id, first.fields, 0 if passes else size_bytes, is_refused=not fits)
+        is_numbered = first.message_id == lossless.NUMBERED
+        late_bytes = 0 if passes or is_numbered else size_bytes
+        self._note_lag(record, first.message_id, first.fields, late_bytes, is_refused=not fits)
         if fits:
             for each in entries:
                 queue.add(each)
             if passes:
                 self.pass_urgent(record)
             return Outcome.SENT
-        return self._refuse(record, messages, is_large=size_bytes >= LARGE_FROM * messages)
+        return self._refuse(record, messages, is_large=size_bytes >= LARGE_FROM * messages, may_drop=not is_numbered)
 
     def _has_capacity(self, record: PeerRecord, queue: OutQueue, messages: int, size_bytes: int) -> bool:
         """Whether a peer's queue can take this many more messages and bytes.
@@ -487,12 +496,12 @@ class Delivery:
             size_bytes -= max(0, share - record.counters.unsettled_bytes)
         return queue.has_capacity(messages, size_bytes, self._limits)
 
-    def _refuse(self, record: PeerRecord, messages: int, *, is_large: bool = False) -> Outcome:
+    def _refuse(self, record: PeerRecord, messages: int, *, is_large: bool = False, may_drop: bool = True) -> Outcome:
         """Refuse messages because the peer's queue is full. Callers that wait are woken when the queue has space
         again."""
         record.queue = OutQueue() if record.queue is None else record.queue
         record.queue.sender_waits, record.queue.large_waits = True, is_large
-        return self.drop(record, messages) if record.is_dropping else Outcome.BLOCKED
+        return self.drop(record, messages) if record.is_dropping and may_drop else Outcome.BLOCKED
 
     def send_queued(self, record: PeerRecord, max_messages: int = _MAX_ROUND_MESSAGES, size_bytes: int = 0) -> None:
         """Send messages from the front of a peer's queue: at most ``max_messages`` messages and ``size_bytes`` bytes.
@@ -520,6 +529,8 @@ class Delivery:
             self._send_series(record, message_id, fields, waiting.contents)
         elif message_id == bundle.BUNDLE:
             self._send_bundle(record, waiting.messages, fields, waiting.content[0])
+        elif message_id == lossless.NUMBERED:
+            self._send_numbered(record, waiting.messages, fields, waiting.content, limited_bytes_of(waiting.content))
         else:
             self._count_bytes(record, limited_bytes_of(waiting.content))
             self._send_data(record, message_id, fields, tuple(waiting.content))
@@ -581,18 +592,55 @@ class Delivery:
     def offer_bundle(self, record: PeerRecord, messages: int, fields: bytes, body: bytes) -> Outcome:
         """Send several messages as one frame (a bundle). Refuses them if too many messages are unconfirmed. This limit
         is needed because the high-water mark of libzmq counts a bundle as a single message."""
-        counters = record.counters
-        on_their_way = counters.unsettled + (record.queue.messages if record.queue else 0)
-        if on_their_way >= self._window and not record.blocked and not record.congested:
-            record.congested = True
-            self._request_report(record)
-        if record.congested or on_their_way >= self._window:
+        if self._has_too_many_in_flight(record):
             self._note_lag(record, bundle.BUNDLE, fields, len(body), is_refused=True)
             return self._refuse(record, messages)
         if record.blocked or record.queue or self._fills_window(record) or _is_window_full(record):
             return self._enqueue(record, Waiting(bundle.BUNDLE, fields, (body,), messages, weight_of(fields, (body,))))
         self._send_bundle(record, messages, fields, body)
         return Outcome.SENT
+
+    def _has_too_many_in_flight(self, record: PeerRecord) -> bool:
+        in_flight = record.counters.unsettled + (record.queue.messages if record.queue else 0)
+        if in_flight >= self._window and not record.blocked and not record.congested:
+            record.congested = True
+            self._request_report(record)
+        return record.congested or in_flight >= self._window
+
+    def offer_numbered(self, record: PeerRecord, messages: int, fields: bytes, content: Sequence[bytes]) -> bool:
+        """Send or queue a NUMBERED, which stands for ``messages`` messages. Returns False if the queue is full."""
+        if messages > 1 and self._has_too_many_in_flight(record):
+            self._refuse(record, messages, may_drop=False)
+            return False
+        size_bytes = limited_bytes_of(content)
+        if (
+            record.blocked
+            or record.congested
+            or record.queue
+            or (size_bytes and (self._fills_window(record) or _is_window_full(record)))
+        ):
+            waiting = Waiting(lossless.NUMBERED, fields, content, messages, weight_of(fields, content))
+            return self._enqueue(record, waiting) is _SENT
+        self._send_numbered(record, messages, fields, content, size_bytes)
+        return True
+
+    def _send_numbered(
+        self, record: PeerRecord, messages: int, fields: bytes, content: Sequence[bytes], size_bytes: int
+    ) -> None:
+        counters = record.counters_if_any or record.counters
+        if size_bytes:
+            self._count_bytes(record, size_bytes)
+        if not counters.offered and not counters.opened:
+            self._request_report(record)
+        counters.offered += messages
+        counters.numbered += messages
+        self._counters.sent += 1
+        first = _NUMBERED + zre.pack_sequence(record.next_sequence()) + fields
+        self.effects.append(_new(Send, (record.link, (first, *content))))
+        if size_bytes and record.congestion_window is not None:
+            self._count_in_window(record, record.congestion_window, size_bytes)
+        if counters.offered >= counters.offered_at_request + self._window // 4:
+            self._request_report(record)
 
     def _send_bundle(self, record: PeerRecord, messages: int, fields: bytes, body: bytes) -> None:
         """Send several messages as one frame. Each time that a quarter of the window (the permitted number of
@@ -651,11 +699,8 @@ class Delivery:
             record.congestion_window = CongestionWindow()
         if record.direct is None or record.direct.is_new:
             self.want_direct(record)
-        self.send(
-            record,
-            delivery_reports.TALLY,
-            delivery_reports.encode_tally(record.link, record.counters.on_request_sent()),
-        )
+        record.counters.on_request_sent()
+        self.send(record, delivery_reports.TALLY, record.counters.request(record.link))
 
     def drop(self, record: PeerRecord, messages: int) -> Outcome:
         """Drop and count messages for a slow peer (load shedding). The peer later gets a Gap event for them."""
@@ -714,7 +759,7 @@ class Delivery:
             return False
         return len(contents) <= chunk.MAX_TRANSFER_FRAMES
 
-    def _goes_in_chunks(self, record: PeerRecord, contents: Sequence[bytes]) -> bool:
+    def goes_in_chunks(self, record: PeerRecord, contents: Sequence[bytes]) -> bool:
         return self.may_chunk(record, contents) and sum(map(len, contents)) > self.large
 
     def transmit(self, record: PeerRecord, message_id: int, fields: bytes, contents: Sequence[bytes]) -> None:
@@ -726,7 +771,7 @@ class Delivery:
             record.transmitted += 1
         if record.congestion_window is not None:
             self.keep_order(record)
-        if self._goes_in_chunks(record, contents):
+        if self.goes_in_chunks(record, contents):
             self.send_chunked(record, message_id, fields, contents, is_reliable=True)
         else:
             self.transmit_whole(record, message_id, fields, contents)
@@ -755,7 +800,7 @@ class Delivery:
 
     def part(self, record: PeerRecord, *, flush: bool) -> None:
         """Close the connection to a peer that is gone. Messages in its queue are counted as dropped."""
-        if queued := record.queue.messages if record.queue else 0:
+        if queued := record.queue.unnumbered if record.queue else 0:
             self._counters.dropped["absent"] += queued
             self._counters.ledger.refuse(queued)
         record.queue = None
@@ -772,7 +817,7 @@ class Delivery:
         record.blocked = record.blocked or record.on_hold
 
     def _hold(self, record: PeerRecord, message_id: int, fields: bytes) -> None:
-        if message_id in _FLOW_CONTROL_ACKS and (record.awaits_count or message_id != reliable.ACK):
+        if message_id in _FLOW_CONTROL:
             record.backlog = tuple(held for held in record.backlog if held[0] != message_id)
         elif message_id in _PERISHABLE and not (record.on_hold and record.overlay is not None):
             return
@@ -845,6 +890,9 @@ class Delivery:
         """Put refused messages back into the queue. They must not be lost, because the application was told that they
         were accepted."""
         messages = bundle.size_of(frames[0]) if message_id == bundle.BUNDLE else 1
+        if message_id == lossless.NUMBERED:
+            messages = lossless.messages_in(frames[0])
+            record.counters.numbered -= messages
         fields, content = frames[0][zre.HEADER_SIZE :], frames[1:]
         burden = len(content[0]) if message_id == bundle.BUNDLE else limited_bytes_of(content)
         record.counters.take_back(messages, burden if record.extensions else 0)
@@ -873,7 +921,7 @@ class Delivery:
         # Retry a refused report request only if messages were sent since the last retry. Otherwise the requests alone
         # could keep a connection with a small queue full, and no message would ever be sent.
         is_owed = record.owes_report_request and record.counters.offered != record.request_retried_after
-        if record.congested or is_full or is_owed:
+        if (record.congested and record.counters.unsettled) or is_full or is_owed:
             record.owes_report_request, record.request_retried_after = False, record.counters.offered
             self._request_report(record)  # the full connection may have refused the previous request
         self.send_queued(record)

@@ -110,10 +110,8 @@ class Upkeep(Component):
         return runs and now >= link.opened_at + _HELLO_TIMEOUT * self._reply_timeout
 
     def _is_used(self, link: Link, now: float) -> bool:
-        record = link.record
-        traffic = record.transmitted + (
-            0 if record.counters_if_any is None else record.counters_if_any.offered + record.counters_if_any.received
-        )
+        record, counters = link.record, link.record.counters_if_any
+        traffic = record.transmitted + (0 if counters is None else counters.offered + counters.all_received)
         if traffic != link.traffic:
             link.traffic, link.used_at = traffic, now
         return now < link.used_at + _IDLE_TIMEOUT

@@ -94,7 +94,9 @@ class Ledger:
     """
 
     __slots__ = (
+        "adopted",
         "delivered",
+        "delivered_without_receipt",
         "dropped",
         "ends",
         "pending",
@@ -115,22 +117,26 @@ class Ledger:
         self.dropped = 0
         """Number of messages that have arrived, but were dropped by the receiver's full event queue."""
         self.relayed = 0
+        self.delivered_without_receipt = 0
+        """How many of the acknowledged numbered messages had no receipt."""
+        self.adopted = 0
+        """Number of shouts that were kept for absent peers. They are counted only when their receiver returns."""
         self.posted = 0
-        """Number of reliable, durable and large messages that this node has accepted so far. It stores such messages
+        """Number of numbered, durable and large messages that this node has accepted so far. It stores such messages
         until their outcome is known."""
         self.pending = 0
-        """Number of stored (reliable, durable or large) messages that have no outcome yet."""
+        """Number of stored (numbered, durable or large) messages that have no outcome yet."""
         self.ends: Counter[Fate] = Counter()
-        """For each outcome: the number of stored (reliable, durable or large) messages that had it."""
+        """For each outcome: the number of stored (numbered, durable or large) messages that had it."""
 
     def keep(self, messages: int = 1) -> None:
-        """Count a reliable, durable or large message, which is stored until its outcome is known."""
+        """Count a numbered, durable or large message, which is stored until its outcome is known."""
         self.offered += messages
         self.posted += messages
         self.pending += messages
 
     def settle(self, messages: int, fate: Fate) -> None:
-        """Count the outcome of reliable, durable or large messages, which were stored until now."""
+        """Count the outcome of numbered, durable or large messages, which were stored until now."""
         self.pending -= messages
         if fate is Fate.REFUSED:  # the messages were never sent
             self.posted -= messages
@@ -155,10 +161,10 @@ class Ledger:
         counters = record.counters_if_any
         if counters is None:
             return
-        self.offered += counters.offered
+        self.offered += counters.unnumbered
         self.delivered += counters.delivered
         self.lost += counters.lost
-        self.unknown += counters.offered - counters.delivered - counters.lost
+        self.unknown += counters.unnumbered - counters.delivered - counters.lost
         counters.clear()
 
     def fates(self, records: Iterable[PeerRecord]) -> Fates:
@@ -173,15 +179,15 @@ class Ledger:
         )
         for record in records:
             if record.queue:
-                offered += record.queue.messages
-                in_flight += record.queue.messages
+                offered += record.queue.unnumbered
+                in_flight += record.queue.unnumbered
             counters = record.counters_if_any
             if counters is not None and counters.offered:
-                offered += counters.offered
+                offered += counters.unnumbered
                 delivered += counters.delivered
                 lost += counters.lost
                 unknown += counters.unknown
-                still = counters.offered - counters.delivered - counters.lost - counters.unknown
+                still = counters.unnumbered - counters.delivered - counters.lost - counters.unknown
                 if record.extensions:
                     in_flight += still
                 else:

@@ -3,13 +3,16 @@
 The sender requests a delivery report. The peer replies with the number of messages that it has counted, and with the
 number of messages that had been sent before it began to count (``base``). A connection keeps messages in order, so any
 message that was sent before the request and is missing from the count has been lost.
+
+Numbered messages (``core.lossless``) count towards the limits of a connection like all others. But they are left out of
+the outcomes, because their stream knows better what became of them.
 """
 
 from __future__ import annotations
 
 from collections import deque
 
-from zyre.wire.delivery_reports import FINAL, Tallied
+from zyre.wire.delivery_reports import FINAL, Tallied, encode_tally
 
 __all__ = ["DeliveryCounters"]
 
@@ -28,6 +31,9 @@ class DeliveryCounters:
         "received_base",
         "peer_link",
         "lost",
+        "numbered",
+        "received_numbered",
+        "tallied_numbered",
         "offered",
         "opened",
         "offered_at_request",
@@ -39,8 +45,8 @@ class DeliveryCounters:
     )
 
     def __init__(self) -> None:
-        self.received = 0
-        """Number of messages received from the peer."""
+        self.received = self.received_numbered = 0
+        """How many messages without a number were received from the peer, and how many with one."""
         self.peer_link = -1
         """The peer's own number for its connection, as given in its last report request; -1 before the first
         request."""
@@ -52,6 +58,8 @@ class DeliveryCounters:
     def clear(self) -> None:
         """Reset the counts of sent messages. They begin again at 0 on each new connection."""
         self.offered = self.delivered = self.lost = self.unknown = 0
+        self.numbered = self.tallied_numbered = 0
+        """How many of the messages in ``offered`` and in ``tallied`` are numbered."""
         self.opened = False
         """Whether the peer was asked for a delivery report. It counts messages only after the first request."""
         self.tallied = 0
@@ -73,6 +81,14 @@ class DeliveryCounters:
         """``(offered, sent_bytes)`` at each request for a delivery report that the peer has not answered."""
 
     @property
+    def unnumbered(self) -> int:
+        return self.offered - self.numbered
+
+    @property
+    def all_received(self) -> int:
+        return self.received + self.received_numbered
+
+    @property
     def unsettled(self) -> int:
         """Number of sent messages that no report covers yet."""
         return self.offered - self.tallied
@@ -87,13 +103,15 @@ class DeliveryCounters:
         """Size in bytes of the large messages sent since the last request for a delivery report."""
         return self.sent_bytes - (self._open_requests[-1][1] if self._open_requests else self._settled_bytes)
 
-    def on_request_sent(self) -> int:
-        """Record that the peer is asked for a delivery report. Returns the number of sent messages, which the request
-        contains."""
+    def request(self, link: int) -> bytes:
+        """The fields of a request for a delivery report."""
+        return encode_tally(link, self.offered, self.numbered)
+
+    def on_request_sent(self) -> None:
+        """Record that the peer is asked for a delivery report."""
         self.opened = True
         self.offered_at_request = self.offered
         self._open_requests.append((self.offered, self.sent_bytes))
-        return self.offered
 
     def take_back(self, messages: int, size_bytes: int) -> None:
         """Undo the counting of the last messages, because the connection did not accept them. Report requests that
@@ -108,17 +126,19 @@ class DeliveryCounters:
 
     def settle(self, report: Tallied) -> bool:
         """Apply a delivery report of the peer. Returns False if it contradicts earlier reports."""
-        sent = self.offered if report.sent == FINAL else report.sent
-        same = report.base == self.base
-        begin = self.tallied if same else report.base
+        sent, numbered = (self.offered, self.numbered) if report.sent == FINAL else (report.sent, report.numbered)
+        same, covered, end = report.base == self.base, self.tallied - self.tallied_numbered, sent - numbered
+        begin = covered if same else report.base
         got = report.got - self.got if same else report.got
-        if not self.tallied <= begin <= sent <= self.offered or not 0 <= got <= sent - begin:
+        if not covered <= begin <= end <= self.unnumbered or not 0 <= got <= end - begin:
             return False
-        self.unknown += begin - self.tallied
+        if not self.tallied_numbered <= numbered <= self.numbered:
+            return False
+        self.unknown += begin - covered
         self.reports += 1
         self.delivered += got
-        self.lost += sent - begin - got
-        self.tallied, self.base, self.got = sent, report.base, report.got
+        self.lost += end - begin - got
+        self.tallied, self.tallied_numbered, self.base, self.got = sent, numbered, report.base, report.got
         while self._open_requests and self._open_requests[0][0] <= sent:
             self._settled_bytes = self._open_requests.popleft()[1]
         if sent == self.offered:
@@ -128,14 +148,13 @@ class DeliveryCounters:
     # -- the receiver's side -------------------------------------------------------------------------------------
 
     def on_request_received(self, link: int, sent: int) -> None:
-        """Record that the peer requests a delivery report, and has sent ``sent`` messages so far. With the first
-        request on a connection, this node begins to count the messages that arrive."""
+        """Record that the peer requests a delivery report, and has sent ``sent`` messages without a number.
+        With the first request on a connection, this node begins to count the messages that arrive."""
         if link != self.peer_link:
             self.peer_link = link
             self.received_base = (sent, self.received)
 
-    def make_report(self, sent: int) -> Tallied:
-        """The delivery report for the peer's last request. ``sent`` is the number in that request: how many messages
-        the peer has sent."""
+    def make_report(self, sent: int, numbered: int = 0) -> Tallied:
+        """The delivery report for the peer's last request, which had the counts ``sent`` and ``numbered``."""
         base, received = self.received_base
-        return Tallied(self.peer_link, sent, base, self.received - received)
+        return Tallied(self.peer_link, sent, base, self.received - received, numbered)

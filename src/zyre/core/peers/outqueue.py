@@ -17,6 +17,7 @@ from math import inf
 from typing import Final, NamedTuple
 
 from zyre.config import Limits
+from zyre.wire.lossless import NUMBERED
 
 __all__ = [
     "MAX_SMALL_BYTES",
@@ -112,6 +113,7 @@ class OutQueue:
         "added",
         "large_waits",
         "messages",
+        "numbered",
         "size_bytes",
         "passed",
         "sender_waits",
@@ -120,6 +122,8 @@ class OutQueue:
 
     def __init__(self) -> None:
         self.messages = 0
+        self.numbered = 0
+        """How many of the queued messages are numbered."""
         self.size_bytes = 0
         self.added = 0
         """Number of messages that were appended so far, not counting urgent ones that have left by overtaking
@@ -138,6 +142,14 @@ class OutQueue:
 
     def __bool__(self) -> bool:
         return bool(self._waiting or self._returned)
+
+    @property
+    def has_numbered(self) -> bool:
+        return self.numbered > 0
+
+    @property
+    def unnumbered(self) -> int:
+        return self.messages - self.numbered
 
     def has(self, fields: bytes) -> bool:
         """Whether a message with these fields waits here."""
@@ -170,6 +182,8 @@ class OutQueue:
     def _count(self, waiting: Waiting | Series) -> None:
         self.messages += waiting.messages
         self.size_bytes += waiting.size_bytes
+        if waiting.message_id == NUMBERED:
+            self.numbered += waiting.messages
         if type(waiting) is Waiting and waiting.is_urgent:
             self.urgent += waiting.size_bytes
 
@@ -186,6 +200,8 @@ class OutQueue:
             size_bytes -= waiting.size_bytes
             self.messages -= waiting.messages
             self.size_bytes -= waiting.size_bytes
+            if waiting.message_id == NUMBERED:
+                self.numbered -= waiting.messages
             self.passed = 0
             if self.urgent and type(waiting) is Waiting and waiting.is_urgent:
                 self.urgent -= waiting.size_bytes

@@ -228,8 +228,7 @@ class KeyRotation(Part):
         timeout = _PAUSED_FACTOR * self._answer_timeout if record.peer in self._paused_by else self._answer_timeout
         if has_timeout:
             self._timers.add(now + timeout, AnswerDeadline(record.peer, self._tokens))
-        tally = delivery_reports.encode_tally(record.link, record.counters.offered)
-        self._delivery.send(record, delivery_reports.TALLY, tally)
+        self._delivery.send(record, delivery_reports.TALLY, record.counters.request(record.link))
         self._delivery.send(record, key_rotation.PAUSE, encode_extension(key_rotation.Pause(self._tokens)))
         self._delivery.hold(record)
 

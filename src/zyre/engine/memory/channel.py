@@ -23,6 +23,7 @@ from zyre.wire import direct_stream as wire
 from zyre.wire import zre
 from zyre.wire.bundle import BUNDLE
 from zyre.wire.direct_stream import Reference, encode_notice
+from zyre.wire.lossless import has_many
 
 if TYPE_CHECKING:
     from zyre.engine.memory.shared_memory import SharedMemory
@@ -113,7 +114,9 @@ class Channel:
         """Offer shared memory to the peer, if we haven't yet, because we are sending a large message. ``first`` is its
         first frame. A message that is large only because it bundles many small ones causes no offer.
         """
-        if self._has_offered or first.startswith(_BUNDLE_PREFIX) or self.connection.state is not WATCHED:
+        if self._has_offered or self.connection.state is not WATCHED:
+            return
+        if first.startswith(_BUNDLE_PREFIX) or has_many(first):
             return
         if self._memory.is_usable():
             self._has_offered = True

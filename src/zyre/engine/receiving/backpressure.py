@@ -6,7 +6,7 @@ up (load shedding).
       └────────half empty────────┴───────────────────────────────────┘
 
 When the event queue is half full, peers that use this package are asked to send less, so their heartbeats never get
-stuck behind data. If the program then reads nothing for ``Limits.mailbox_patience`` seconds, it counts as *asleep*.
+stuck behind data. If the program then reads nothing for ``Timing.stall`` seconds, it counts as *asleep*.
 Peers stop waiting for it, and all messages for it are dropped, except reliable ones.
 
 When the queue is full, the node almost stops reading. Messages back up in libzmq and in the peers' send queues, until
@@ -14,7 +14,8 @@ the sending programs block. But heartbeats and membership messages use the same 
 libzmq delivers from all peers round-robin, so the node occasionally reads one message from each peer (a *trickle
 read*). From most peers that is a heartbeat. From busy senders it is data, which goes into a reserve in the queue. The
 reads are spaced so that the reserve lasts for ``Limits.mailbox_patience`` seconds. After that timeout, the node reads
-everything again, and drops messages until the queue is half empty.
+everything again, and drops messages until the queue is half empty. Numbered messages are refused instead, and come
+again later (``core.lossless.receiver``).
 
 Other implementations don't slow down on request. If one of them floods this node, its heartbeats and joins wait behind
 all its earlier messages. If its messages are large, we drop at once instead of pausing, because libzmq limits only the
@@ -114,6 +115,7 @@ class Backpressure:
         self.event_queue.drops_oldest = config.when_full == "drop_oldest"
         self.engine = shared_engine()
         self._timeout = config.limits.mailbox_patience
+        self._stall = config.timing.stall
         self._high_water_mark = config.limits.inbox_messages
         self._max_libzmq_bytes = config.limits.mailbox_bytes // _LIBZMQ_MEMORY_DIVISOR
         self._limits_bytes = limits_bytes
@@ -121,7 +123,7 @@ class Backpressure:
         self._resume_reading = resume_reading
         self._trickle_read = trickle_read
         self._report = report
-        self._reported_backpressure = False
+        self._reported = Pressure(False)
         self._asleep_at = NEVER
         """If the program has read no event by this time, it counts as asleep, and peers stop waiting for it."""
         self._read_marker = self.event_queue.read_marker
@@ -132,7 +134,7 @@ class Backpressure:
         """Check the event queue after ``messages`` were added. If it is full, stop reading, so that the senders must
         wait.
         """
-        if self.event_queue.has_backpressure is not self._reported_backpressure:
+        if self._has_changed():
             self.engine.call_soon(self._report_if_changed)
         if not self.event_queue.full or self.event_queue.dropping:
             return
@@ -183,15 +185,15 @@ class Backpressure:
         """
         self._paused_at = now
         if self._asleep_at != NEVER:
-            self._read_marker, self._asleep_at = self.event_queue.read_marker, now + self._timeout
+            self._read_marker, self._asleep_at = self.event_queue.read_marker, now + self._stall
 
     def _check_for_sleep(self, now: float) -> None:
         mark, self._read_marker = self._read_marker, self.event_queue.read_marker
-        self._asleep_at = now + self._timeout
+        self._asleep_at = now + self._stall
         if mark == self._read_marker:
             self._asleep_at = NEVER
             self.event_queue.dropping = True
-            self._report(Pressure(True, asleep=True))
+            self._send(Pressure(True, asleep=True, is_full=self.event_queue.full))
             if self.paused:
                 self._resume()
 
@@ -205,29 +207,36 @@ class Backpressure:
 
     def _handle_free_space(self) -> None:
         self.event_queue.dropping = not self._waits
-        if self._waits and self._reported_backpressure and self._asleep_at == NEVER:
-            # The program was reported as asleep, but has started reading again.
-            self._report_and_watch()
+        self._report_and_watch()  # if the program was reported as asleep, it has started reading again
         self._resume()
 
     def _on_relief(self) -> None:
         self.engine.call_soon(self._report_if_changed)
 
+    def _has_changed(self) -> bool:
+        queue, reported = self.event_queue, self._reported
+        return queue.has_backpressure is not reported.high or queue.full is not reported.is_full
+
     def _report_if_changed(self) -> None:
-        if self.event_queue.has_backpressure is not self._reported_backpressure:
-            self._reported_backpressure = self.event_queue.has_backpressure
-            if not self._reported_backpressure and not self.event_queue.full:
+        if self.event_queue.has_backpressure is not self._reported.high:
+            if not self.event_queue.has_backpressure and not self.event_queue.full:
                 self.event_queue.dropping = not self._waits
             self._report_and_watch()
+        elif self._has_changed():
+            self._send(self._reported._replace(is_full=self.event_queue.full))
 
     def _report_and_watch(self) -> None:
         """Tell the protocol code whether peers should slow down because our event queue is filling up. If they should,
         also set a timer to check whether the program reads any events at all.
         """
-        self._read_marker = self.event_queue.read_marker
-        self._asleep_at = clock.now() + self._timeout if self._reported_backpressure and self._waits else NEVER
+        is_high, self._read_marker = self.event_queue.has_backpressure, self.event_queue.read_marker
+        self._asleep_at = clock.now() + self._stall if is_high and self._waits else NEVER
         self._wake_at(self.alarm.deadline)
-        self._report(Pressure(self._reported_backpressure))
+        self._send(Pressure(is_high, is_full=self.event_queue.full))
+
+    def _send(self, pressure: Pressure) -> None:
+        self._reported = pressure
+        self._report(pressure)
 
     def _resume(self) -> None:
         self.paused = False

@@ -20,11 +20,11 @@ _FIRST_WARNING_INTERVAL: Final = 60.0
 _MAX_WARNING_INTERVAL: Final = 86_400.0
 _DROPPED: Final = (
     "messages of %r are dropped, because this program does not read its events fast enough. Read them sooner, "
-    "join the group with newest=True if only the latest one counts, or send them with mode='reliable'"
+    "or join the group with newest=True if only the latest one counts"
 )
 _LOST: Final = (
-    "messages of %r were lost, because a connection broke or this process was held up. Within one network, "
-    "mode='reliable' sends them again"
+    "messages of %r were lost, because this process was cut off or held up. A zyre node keeps its lossless messages up "
+    "to Limits.buffer_bytes; other senders keep none"
 )
 
 _log = logging.getLogger("zyre")

@@ -9,20 +9,24 @@ recipients, and otherwise by a timer within two milliseconds. A library that hol
 that collects few messages is closed again. Peers that use this package get a batch as one network message; other peers
 get its messages one after the other.
 
-A node has open batches either for single peers or for one group, never both, so that messages to a peer stay in order.
+A node has open batches for single peers, or one batch for shouts, never both, so that messages to a peer stay in order.
 Appending needs no lock, but flushing needs the node's lock.
 
-A message in a batch counts as accepted. Its fate becomes ``refused`` if the peer leaves, or accepts nothing for
-``Timing.send_patience`` seconds.
+A batch takes either lossless or best-effort messages. They count as accepted, so a batch is flushed even if a receiver
+has asked the program to wait; it is closed then. The fate of a best-effort message becomes ``refused`` if the peer
+leaves, or accepts nothing for ``Timing.send_patience`` seconds.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Container, Sequence
 from functools import partial
+from itertools import groupby
+from operator import itemgetter
 from typing import Any, Final
 
 from zyre.core.driver import Driver
+from zyre.core.messaging.outcome import BATCHED, BEST_EFFORT, FORCED, LOSSLESS, Care
 from zyre.engine import clock
 from zyre.engine.background_thread import EngineAlarm
 from zyre.engine.fallback import optional
@@ -32,7 +36,7 @@ from zyre.identity import NOBODY, PeerId
 from zyre.payload import Join
 from zyre.wire.bundle import Content
 
-__all__ = ["MAX_BATCHED_ARRAY_BYTES", "MAX_SMALL_MESSAGE_BYTES", "GroupBatch", "PeerBatch", "Batches"]
+__all__ = ["MAX_BATCHED_ARRAY_BYTES", "MAX_SMALL_MESSAGE_BYTES", "GroupBatch", "MixedBatch", "PeerBatch", "Batches"]
 
 #: Largest message that is put into a batch, in bytes. Larger messages gain little from batches.
 MAX_SMALL_MESSAGE_BYTES: Final = 4096
@@ -57,6 +61,8 @@ _MAX_LARGE_GAP_SECONDS: Final = 0.00006
 _ARRAY_PACKING_SECONDS: Final = 0.0001
 #: Number of messages in quick succession after which a batch is opened.
 _MESSAGES_TO_OPEN: Final = 16
+#: If the group changes more often than this in a run of shouts, a batch for several groups is opened.
+_CHANGES_TO_MIX: Final = 8
 #: Batching pays off earlier for a large group. Each unbatched shout takes long, and members on this computer take the
 #: processor from the sender when they wake up. So we divide the group's size by this number, and scale three thresholds
 #: by the result: shouts may be further apart, an idle batch stays open longer, and fewer shouts are needed to open a
@@ -66,6 +72,8 @@ _MIN_MESSAGES_TO_OPEN: Final = 4
 #: Members that don't support batches get each message of a batch separately, while we hold the node's lock. To keep
 #: that time short, the size of a batch times the number of these members is limited to this value.
 _MAX_UNBUNDLED_MESSAGES: Final = 25600
+#: Maximum number of groups that a mixed batch remembers.
+_MAX_MIXED_GROUPS: Final = 20_000
 #: Seconds between two checks of the open batches. While the peers accept nothing, the interval backs off up to
 #: ``_MAX_CHECK_INTERVAL``.
 _CHECK_INTERVAL: Final = 0.001
@@ -88,11 +96,14 @@ class PeerBatch:
     __slots__ = (
         "alias", "min_per_check", "interval", "is_flushing",
         "join", "max_message_bytes", "flushed_since_check", "on_late_append", "has_no_recipients", "max_slow_checks",
-        "peer", "pending", "capacity", "slow_checks",
+        "peer", "pending", "capacity", "slow_checks", "care", "flush_care", "group",
     )  # fmt: skip
 
-    def __init__(self, peer: PeerId, size: int, on_late_append: Callable[[PeerBatch], None]) -> None:
-        self.peer = peer
+    def __init__(
+        self, peer: PeerId, size: int, on_late_append: Callable[[PeerBatch], None], care: Care = BEST_EFFORT
+    ) -> None:
+        self.peer, self.group = peer, ""
+        self.care, self.flush_care = care, BATCHED if care else BEST_EFFORT
         self.alias: object = peer
         """The object that the program passed to address the peer, such as its name or an event from it."""
         self.max_message_bytes = MAX_SMALL_MESSAGE_BYTES
@@ -153,7 +164,7 @@ class PeerBatch:
         pending = self.pending
         while pending:
             taken = pending[:_MAX_BATCH_MESSAGES]
-            settled, sent = driver.bundle(self.peer, "", taken, self.join)
+            settled, sent = driver.bundle(self.peer, "", taken, self.join, self.flush_care)
             del pending[:settled]
             self.flushed_since_check += settled
             if settled < len(taken):
@@ -164,7 +175,8 @@ class PeerBatch:
         return True
 
     def drop_unsent(self, driver: Driver) -> None:
-        """Drop the messages that the peer has not accepted."""
+        """Let the next flush empty the batch, even if the peer does not accept its messages."""
+        self.flush_care = FORCED if self.care else BEST_EFFORT
         driver.shed(self.peer)
 
     @property
@@ -176,12 +188,18 @@ class PeerBatch:
 class GroupBatch(PeerBatch):
     """A batch for all members of a group."""
 
-    __slots__ = ("backlog", "group", "members")
+    __slots__ = ("backlog", "members")
 
     def __init__(
-        self, group: str, size: int, on_late_append: Callable[[PeerBatch], None], able: int, others: int
+        self,
+        group: str,
+        size: int,
+        on_late_append: Callable[[PeerBatch], None],
+        able: int,
+        others: int,
+        care: Care = BEST_EFFORT,
     ) -> None:
-        super().__init__(NOBODY, size, on_late_append)
+        super().__init__(NOBODY, size, on_late_append, care)
         self.group = group
         self.capacity = min(self.capacity, _MAX_UNBUNDLED_MESSAGES // max(1, others) or 1)
         self.members = able + others
@@ -192,10 +210,16 @@ class GroupBatch(PeerBatch):
         this backlog is empty.
         """
 
+    def take_for(self, group: str, content: Content) -> int | None:
+        return None
+
     def flush(self, driver: Driver) -> bool:
         """Send the messages in this batch. Returns False if some are left because a member's send queue is full."""
+        care = self.flush_care
         for peer, contents in list(self.backlog.items()):
-            while contents and (settled := driver.bundle(peer, self.group, contents[:_MAX_BATCH_MESSAGES])[0]):
+            while contents and (
+                settled := driver.bundle(peer, self.group, contents[:_MAX_BATCH_MESSAGES], care=care)[0]
+            ):
                 del contents[:settled]
             if not contents:
                 del self.backlog[peer]
@@ -203,9 +227,9 @@ class GroupBatch(PeerBatch):
         while pending:
             taken = pending[:_MAX_BATCH_MESSAGES]
             if self.backlog:
-                _, behind = _shout_skipping(driver, self.group, taken, self.backlog)
+                _, behind = _shout_skipping(driver, self.group, taken, self.backlog, care)
             else:
-                _, behind = driver.shout_many(self.group, taken, self.join)
+                _, behind = driver.shout_many(self.group, taken, self.join, care)
             del pending[: len(taken)]
             self.flushed_since_check += len(taken)
             for peer, settled in behind:
@@ -217,7 +241,7 @@ class GroupBatch(PeerBatch):
         return not self.backlog
 
     def drop_unsent(self, driver: Driver) -> None:
-        """Drop the messages that members have not accepted."""
+        self.flush_care = FORCED if self.care else BEST_EFFORT
         for peer in self.backlog:
             driver.shed(peer)
 
@@ -227,19 +251,80 @@ class GroupBatch(PeerBatch):
         return self.members * len(self.pending) + sum(map(len, self.backlog.values()))
 
 
+class MixedBatch(GroupBatch):
+    """A batch for lossless shouts to several groups. It is listed under the group "", and its messages are pairs of a
+    group and a content."""
+
+    __slots__ = ("admitted",)
+
+    def __init__(self, size: int, on_late_append: Callable[[PeerBatch], None]) -> None:
+        super().__init__("", size, on_late_append, 1, 0, LOSSLESS)
+        self.admitted: dict[str, int] = {}
+        """The groups for which the batch takes shouts, each with its number of receivers."""
+
+    def admit(self, driver: Driver, group: str) -> bool:
+        """Take shouts to a group from now on, if possible. The caller holds the node's lock."""
+        if group not in self.admitted:
+            members = driver.machine.mixed_shouts.receivers(group)
+            if members is None or driver.machine.lossless.is_held(group):
+                return False
+            if len(self.admitted) >= _MAX_MIXED_GROUPS:
+                self.admitted = {}
+            self.admitted[group] = members
+        return True
+
+    def take_for(self, group: str, content: Content) -> int | None:
+        pending: list[Any] = self.pending
+        if len(content) != 1 or len(content[0]) > self.max_message_bytes or len(pending) >= self.capacity:
+            return None
+        if (members := self.admitted.get(group)) is not None:
+            pending.append((group, content))
+            if not self.capacity:
+                self.on_late_append(self)
+        return members
+
+    def flush(self, driver: Driver) -> bool:
+        """Send the messages in this batch. Those for receivers with full queues wait in their streams, and the batch
+        is closed then."""
+        pending: list[Any] = self.pending
+        machine = driver.machine
+        while pending:
+            taken = pending[:_MAX_BATCH_MESSAGES]
+            groups, contents = zip(*taken, strict=True)
+            members = {group: machine.mixed_shouts.receivers(group) for group in dict.fromkeys(groups)}
+            if None in members.values():  # the receivers have changed since the groups were admitted
+                for group, run in groupby(taken, itemgetter(0)):
+                    _shout_or_drop(driver, group, [content for _, content in run])
+                self.capacity = 0
+            elif not driver.shout_mixed(groups, contents) or machine.lossless.is_any_held(members):
+                self.capacity = 0
+            else:
+                self.admitted.update(members)
+            del pending[: len(taken)]
+            self.flushed_since_check += len(taken)
+        return True
+
+
+def _shout_or_drop(driver: Driver, group: str, contents: Sequence[Content]) -> None:
+    """Send shouts without waiting. A plain peer with a full queue loses them."""
+    for peer, settled in driver.shout_many(group, contents, care=FORCED)[1]:
+        driver.shed(peer)
+        driver.bundle(peer, group, contents[settled:])
+
+
 def _shout_skipping(
-    driver: Driver, group: str, contents: Sequence[Content], waiting: Container[PeerId]
+    driver: Driver, group: str, contents: Sequence[Content], waiting: Container[PeerId], care: Care = BEST_EFFORT
 ) -> tuple[int, list[tuple[PeerId, int]]]:
     """Send messages to all members of a group except those in ``waiting``, which have earlier messages outstanding.
 
     Returns the number of messages that were sent, and a list of (member, number accepted) for the members that didn't
     get all of them.
     """
-    driver.miss_shouts(group, len(contents))
+    driver.keep_for_absent(group, contents, care)
     sent, behind = 0, []
     for members in driver.machine.bundles.members(group, contents):
         for peer in members:
-            settled, sent_here = (0, 0) if peer in waiting else driver.bundle(peer, group, contents)
+            settled, sent_here = (0, 0) if peer in waiting else driver.bundle(peer, group, contents, care=care)
             sent += sent_here
             if settled < len(contents):
                 behind.append((peer, settled))
@@ -260,6 +345,8 @@ class Batches:
         self._sent_to = ""
         self._run_length = 0
         """Number of consecutive small messages that were sent in quick succession."""
+        self._changes = 0
+        """How often the group has changed in the present run of lossless shouts in quick succession."""
         self._large_sent_at = 0.0
         """The time at which the latest large message was sent; 0 while one is being sent."""
         self._large_run_length = 0
@@ -276,7 +363,7 @@ class Batches:
         waiting = sum(send_batch.waiting for send_batch in self.all)
         return Fates(offered=waiting, in_flight=waiting)
 
-    def record_whisper(self, peer: PeerId, content: Content) -> None:
+    def record_whisper(self, peer: PeerId, content: Content, care: Care) -> None:
         """Remember that a message was sent without a batch. If enough messages were sent in quick succession, open a
         batch for the next messages.
         """
@@ -288,9 +375,9 @@ class Batches:
                 if not self._close(send_batch):
                     return
             with optional("batches"):
-                self._begin(PeerBatch(peer, len(content[0]), self._on_late_append), now)
+                self._begin(PeerBatch(peer, len(content[0]), self._on_late_append, care), now)
 
-    def record_shout(self, group: str, content: Content, began: float, reached: int) -> None:
+    def record_shout(self, group: str, content: Content, began: float, reached: int, care: Care = BEST_EFFORT) -> None:
         """Remember that a message was sent to ``reached`` members of a group without a batch. If enough messages were
         sent in quick succession, open a batch for the next ones.
 
@@ -298,11 +385,24 @@ class Batches:
         start of this one.
         """
         now = clock.now()
-        if self._extend_run(group, content, began, now, reached):
+        is_close, is_other_group = began - self._sent_at <= _MAX_GAP_SECONDS, self._sent_to not in ("", group)
+        self._changes = self._changes + is_other_group if is_close and care else 0
+        if self._changes > _CHANGES_TO_MIX and len(content) == 1 and len(content[0]) <= MAX_SMALL_MESSAGE_BYTES:
+            self._changes = 0
+            self.mix(len(content[0]), group)
+        elif self._extend_run(group, content, began, now, reached):
             able, others = map(len, self._driver.machine.bundles.members(group))
             if able + others and all(self._close(send_batch) for send_batch in self.all):
                 with optional("batches"):
-                    self._begin(GroupBatch(group, len(content[0]), self._on_late_append, able, others), now)
+                    self._begin(GroupBatch(group, len(content[0]), self._on_late_append, able, others, care), now)
+
+    def mix(self, size: int, group: str) -> MixedBatch | None:
+        """Replace all batches by one for shouts to several groups, if that can take the shouts to ``group``."""
+        mixed = MixedBatch(size, self._on_late_append)
+        if mixed.admit(self._driver, group) and all(self._close(send_batch) for send_batch in self.all):
+            with optional("batches"):
+                self._begin(mixed, clock.now())
+        return mixed if self.groups.get("") is mixed else None
 
     def begin_large(self, *, is_packed: bool = False) -> bool:
         """Record that we start to send a large message. Returns whether it follows the previous one in quick
@@ -319,7 +419,7 @@ class Batches:
         """Record the time at which we finished sending a large message. This needs no lock."""
         self._large_sent_at = clock.now()
 
-    def record_large(self, large: LargeSending, peer: PeerId, group: str, content: Content) -> None:
+    def record_large(self, large: LargeSending, peer: PeerId, group: str, content: Content, care: Care) -> None:
         """Record that a large message was sent. If many were sent in quick succession, and all receivers use shared
         memory, open a batch for the next ones.
         """
@@ -337,13 +437,13 @@ class Batches:
                 and not self.groups
                 and large.takes_batch(peer, group, _MAX_SHARED_BATCH_BYTES, _MAX_SHARED_MESSAGE_BYTES)
             ):
-                self._begin_shared(large, peer, group, size)
+                self._begin_shared(large, peer, group, size, care)
 
-    def _begin_shared(self, large: LargeSending, peer: PeerId, group: str, size: int) -> None:
-        send_batch = PeerBatch(peer, size, self._on_late_append)
+    def _begin_shared(self, large: LargeSending, peer: PeerId, group: str, size: int, care: Care) -> None:
+        send_batch = PeerBatch(peer, size, self._on_late_append, care)
         if group:
             able, others = map(len, self._driver.machine.bundles.members(group))
-            send_batch = GroupBatch(group, size, self._on_late_append, able, others)
+            send_batch = GroupBatch(group, size, self._on_late_append, able, others, care)
         send_batch.widen(size, partial(large.join, peer, group, min_slot_bytes=_MAX_SHARED_BATCH_BYTES))
         self._begin(send_batch, clock.now())
 
@@ -362,7 +462,12 @@ class Batches:
         self._sent_at, self._sent_to = now, group
         return self._run_length > max(_MESSAGES_TO_OPEN // scale, _MIN_MESSAGES_TO_OPEN)
 
+    def _is_held(self, send_batch: PeerBatch) -> bool:
+        return bool(send_batch.care) and self._driver.machine.lossless.is_held(send_batch.group)
+
     def _begin(self, send_batch: PeerBatch, now: float) -> None:
+        if self._is_held(send_batch):
+            return
         send_batch.max_message_bytes = min(send_batch.max_message_bytes, self._driver.machine.outgoing.large)
         if not self.open and not self.groups:
             self._interval = _CHECK_INTERVAL
@@ -373,6 +478,8 @@ class Batches:
 
     def flush_batch(self, send_batch: PeerBatch) -> bool:
         """Flush a batch. Returns False if some messages are left because a recipient's send queue is full."""
+        if self._is_held(send_batch):
+            send_batch.capacity = 0
         done = send_batch.flush(self._driver)
         if not done:
             # Some messages are left. If the batch was closed, open it again, so that the timer retries them.
@@ -407,7 +514,7 @@ class Batches:
         return [one.peer for one in self.all if not self.flush_batch(one) and not isinstance(one, GroupBatch)]
 
     def shout_skipping(
-        self, group: str, contents: Sequence[Content], full: Sequence[PeerId]
+        self, group: str, contents: Sequence[Content], full: Sequence[PeerId], care: Care
     ) -> tuple[int, list[tuple[PeerId, int]]]:
         """Send messages to a group, skipping members for which earlier messages still wait in a batch.
 
@@ -415,7 +522,7 @@ class Batches:
         number accepted) for the members that didn't get all of them.
         """
         waiting = {peer for send_batch in self.groups.values() for peer in send_batch.backlog}
-        return _shout_skipping(self._driver, group, contents, waiting.union(full))
+        return _shout_skipping(self._driver, group, contents, waiting.union(full), care)
 
     def postpone_check(self) -> bool:
         """If the sending thread is keeping all batches flushed by itself, set the timer again and return True.

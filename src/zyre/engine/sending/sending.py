@@ -15,17 +15,24 @@ from typing import Final, TypeAlias
 
 from zyre.core.driver import Driver, Sink
 from zyre.core.host import Lifecycle, why_not
-from zyre.core.messaging.outcome import Outcome
+from zyre.core.messaging.outcome import BEST_EFFORT, FORCED, Care, Outcome
 from zyre.core.newest.wire import is_skippable
 from zyre.engine import clock
 from zyre.engine.background_thread import EngineAlarm
 from zyre.engine.direct.links import DirectLinks
-from zyre.engine.sending.batching import MAX_BATCHED_ARRAY_BYTES, Batches, PeerBatch
+from zyre.engine.sending.batching import (
+    MAX_BATCHED_ARRAY_BYTES,
+    MAX_SMALL_MESSAGE_BYTES,
+    Batches,
+    MixedBatch,
+    PeerBatch,
+)
 from zyre.engine.sending.large_sending import LargeSending
 from zyre.engine.sending.waiting_senders import FullLinks
 from zyre.identity import NOBODY, PeerId
 from zyre.large_content import LARGE_FROM
 from zyre.process.hard_exit import flush_at_hard_exit
+from zyre.support.system.pace import Pace
 from zyre.wire.bundle import Content
 
 __all__ = ["Calling", "Sending"]
@@ -44,6 +51,10 @@ _Reached: TypeAlias = tuple[int, tuple[PeerId, ...]]
 
 def _is_large(content: Content) -> bool:
     return (len(content[0]) if len(content) == 1 else sum(map(len, content))) >= LARGE_FROM
+
+
+def _idle_time() -> float:
+    return time.monotonic() - time.thread_time()
 
 
 class Sending:
@@ -74,6 +85,8 @@ class Sending:
         self.peer_batches, self.group_batches = self.send_batches.open, self.send_batches.groups
         self._lock = lock
         self._driver = driver
+        self._pace: Pace | None = None
+        """Created when a lossless shout first meets a full queue, because it costs two system calls for each shout."""
         self._live = driver.machine.outgoing.live
         self._followers, self._far_followers = driver.machine.near_followers
         self._direct_links = direct_links
@@ -138,21 +151,21 @@ class Sending:
 
     # -- one message ---------------------------------------------------------------------------------------------
 
-    def _whisper(self, peer: PeerId, content: Content) -> Outcome:
+    def _whisper(self, peer: PeerId, content: Content, care: Care = BEST_EFFORT) -> Outcome:
         """Send a message to one peer. The caller holds the lock."""
         send_batch = self.peer_batches.get(peer)
         if send_batch is not None:
-            if send_batch.take(content):
+            if send_batch.care is care and send_batch.take(content):
                 return _SENT
             if not self.send_batches.flush_batch(send_batch):
                 return _BLOCKED
-            if send_batch.take(content):
+            if send_batch.care is care and send_batch.take(content):
                 return _SENT
         elif self.group_batches and not self.send_batches.flush_for_peer(peer):
             return _BLOCKED
-        outcome = self._driver.whisper(peer, content)
+        outcome = self._driver.whisper(peer, content, care)
         if send_batch is None and outcome is _SENT:
-            self.send_batches.record_whisper(peer, content)
+            self.send_batches.record_whisper(peer, content, care)
         return outcome
 
     def join(self, peer: PeerId, group: str, parts: Sequence[bytes | memoryview]) -> bytes | memoryview:
@@ -164,15 +177,15 @@ class Sending:
             self.send_batches.begin_large(is_packed=True)
             return self._large.join(peer, group, parts)
 
-    def whisper_nowait(self, peer: PeerId, content: Content) -> Outcome:
+    def whisper_nowait(self, peer: PeerId, content: Content, care: Care = BEST_EFFORT) -> Outcome:
         with self._lock:
             if self.lifecycle is not _RUNNING:
                 self._require_running("whisper")
             if _is_large(content) and self._large is not None:
-                return self._whisper_large(self._large, peer, content)
-            return self._whisper(peer, content)
+                return self._whisper_large(self._large, peer, content, care)
+            return self._whisper(peer, content, care)
 
-    def whisper(self, peer: PeerId, content: Content) -> bool:
+    def whisper(self, peer: PeerId, content: Content, care: Care = BEST_EFFORT) -> bool:
         with self._lock:
             if self.lifecycle is not _RUNNING:
                 self._require_running("whisper")
@@ -180,18 +193,18 @@ class Sending:
             if (len(content[0]) if len(content) == 1 else sum(map(len, content))) >= LARGE_FROM and self._large:
                 if not self._prepare(self._large, peer, ""):
                     return False
-                outcome = self._whisper_large(self._large, peer, content)
+                outcome = self._whisper_large(self._large, peer, content, care)
                 self._large.links.take_over()
             elif self.peer_batches or self.group_batches:
-                outcome = self._whisper(peer, content)
+                outcome = self._whisper(peer, content, care)
             else:
-                outcome = self._driver.whisper(peer, content)
+                outcome = self._driver.whisper(peer, content, care)
                 if outcome is _SENT:
-                    self.send_batches.record_whisper(peer, content)
+                    self.send_batches.record_whisper(peer, content, care)
                     return True
         self._push()
         if outcome is _BLOCKED:
-            outcome = self._retry(peer, partial(self._whisper, peer, content), reads=_is_large(content))
+            outcome = self._retry(peer, "", care, partial(self._whisper, peer, content, care), reads=_is_large(content))
         return outcome is _SENT
 
     def tell(self, peers: Sequence[PeerId], content: Content) -> list[PeerId]:
@@ -235,40 +248,57 @@ class Sending:
             self._direct_links.push()
             self.send_batches.end_large()
 
-    def _whisper_large(self, large: LargeSending, peer: PeerId, content: Content) -> Outcome:
+    def _whisper_large(self, large: LargeSending, peer: PeerId, content: Content, care: Care) -> Outcome:
         self.send_batches.begin_large()
-        outcome = self._whisper(peer, content)
-        self._end_large(large, peer, "", content)
+        outcome = self._whisper(peer, content, care)
+        self._end_large(large, peer, "", content, care)
         return outcome
 
-    def _end_large(self, large: LargeSending, peer: PeerId, group: str, content: Content) -> None:
-        self.send_batches.record_large(large, peer, group, content)
+    def _end_large(self, large: LargeSending, peer: PeerId, group: str, content: Content, care: Care) -> None:
+        self.send_batches.record_large(large, peer, group, content, care)
         if self.peer_batches or self.group_batches:
             flush_at_hard_exit(self)
 
-    def shout_nowait(self, group: str, content: Content) -> tuple[int, tuple[PeerId, ...]]:
+    def shout_nowait(self, group: str, content: Content, care: Care = BEST_EFFORT) -> _Reached:
+        is_paced = care and (self._pace is None or self._pace.begin(sum(map(len, content))))
         with self._lock:
             self._require_running("shout")
             if _is_large(content) and self._large is not None:
-                return self._shout_large(self._large, group, content)[1]
-            return self._add_shout(group, content) or self._shout(group, content)
+                content, reached = self._shout_large(self._large, group, content, care)
+            else:
+                reached = self._add_shout(group, content, care) or self._shout(group, content, care)
+            if is_paced and reached[1]:
+                reached = self._leave_behind(group, content, reached)
+        if care and self._pace is not None:
+            self._pace.end()
+        return reached
 
-    def _shout_large(self, large: LargeSending, group: str, content: Content) -> tuple[Content, _Reached]:
+    def _leave_behind(self, group: str, content: Content, reached: _Reached) -> _Reached:
+        """If any member has taken a shout, send it to the others without waiting for them; see ``Pace``."""
+        if self._pace is None:
+            self._pace = Pace(_idle_time)
+        sent, blocked = reached
+        rest = tuple(peer for peer in blocked if not sent or self._shout_to(peer, group, content, FORCED) is _BLOCKED)
+        return sent + len(blocked) - len(rest), rest
+
+    def _shout_large(self, large: LargeSending, group: str, content: Content, care: Care) -> tuple[Content, _Reached]:
         """Send a large shout. Returns the frames as sent, possibly in shared memory, and the result. The caller needs
         these frames to retry for members with full queues.
         """
         self.send_batches.begin_large()
-        sent, reached = content, self._add_shout(group, content)
+        sent, reached = content, self._add_shout(group, content, care)
         if reached is None:
             sent = large.share(group, content)
-            reached = self._shout(group, sent)
-        self._end_large(large, NOBODY, group, content)
+            reached = self._shout(group, sent, care)
+        self._end_large(large, NOBODY, group, content, care)
         return sent, reached
 
-    def _add_shout(self, group: str, content: Content) -> _Reached | None:
+    def _add_shout(self, group: str, content: Content, care: Care) -> _Reached | None:
         """Add a shout to its group's open batch. Returns None if there is no such batch, or if the batch refuses it."""
         send_batch = self.group_batches.get(group)
         if send_batch is None:
+            return self._add_mixed(group, content) if care and self.group_batches else None
+        if send_batch.care is not care:
             return None
         # A group's batch is also delivered to peers that follow the group by a pattern without being members. These
         # peers may get only the program's own shouts, so keep requests and the messages of services out of the batch.
@@ -278,7 +308,18 @@ class Sending:
             return send_batch.members, ()
         return None
 
-    def _shout(self, group: str, content: Content) -> _Reached:
+    def _add_mixed(self, group: str, content: Content) -> _Reached | None:
+        """Add a lossless shout to a batch for several groups. If the open batch is for one other group, replace it."""
+        if len(content) != 1 or len(content[0]) > MAX_SMALL_MESSAGE_BYTES or not is_skippable(content):
+            return None
+        mixed = self.group_batches.get("") or self.send_batches.mix(len(content[0]), group)
+        if not isinstance(mixed, MixedBatch) or not mixed.admit(self._driver, group):
+            return None
+        if (members := mixed.take_for(group, content)) is None and self.send_batches.flush_batch(mixed):
+            members = mixed.take_for(group, content)
+        return None if members is None else (members, ())
+
+    def _shout(self, group: str, content: Content, care: Care) -> _Reached:
         began = clock.now()
         full = self.send_batches.flush_all() if self.peer_batches or self.group_batches else ()
         # In a live group, only the newest message matters. So send this one at once, even if that overtakes older
@@ -286,57 +327,68 @@ class Sending:
         if group in self._live and is_skippable(content):
             return self._driver.shout(group, content)
         if full or self.group_batches:
-            sent, behind = self.send_batches.shout_skipping(group, [content], full)
+            sent, behind = self.send_batches.shout_skipping(group, [content], full, care)
             return sent, tuple(peer for peer, _ in behind)
-        reached = self._driver.shout(group, content)
-        self.send_batches.record_shout(group, content, began, reached[0])
+        reached = self._driver.shout(group, content, care)
+        self.send_batches.record_shout(group, content, began, reached[0], care)
         return reached
 
-    def _shout_to(self, peer: PeerId, group: str, content: Content) -> Outcome:
+    def _shout_to(self, peer: PeerId, group: str, content: Content, care: Care) -> Outcome:
         """Send a message for a group to one member. The caller holds the lock."""
         if not self.send_batches.flush_for_peer(peer):
             return _BLOCKED
-        return self._driver.shout_to(peer, group, content)
+        return self._driver.shout_to(peer, group, content, care)
 
-    def shout_to_nowait(self, peer: PeerId, group: str, content: Content) -> Outcome:
+    def shout_to_nowait(self, peer: PeerId, group: str, content: Content, care: Care = BEST_EFFORT) -> Outcome:
         with self._lock:
             self._require_running("shout")
-            return self._shout_to(peer, group, content)
+            outcome = self._shout_to(peer, group, content, care)
+        if care and self._pace is not None:
+            self._pace.end()
+        return outcome
 
-    def shout(self, group: str, content: Content) -> int:
-        is_large = _is_large(content)
+    def shout(self, group: str, content: Content, care: Care = BEST_EFFORT) -> int:
+        size = len(content[0]) if len(content) == 1 else sum(map(len, content))
+        is_large, is_paced = size >= LARGE_FROM, care and (self._pace is None or self._pace.begin(size))
         with self._lock:
             self._require_running("shout")
             if not is_large or self._large is None:
-                sent, blocked = self._add_shout(group, content) or self._shout(group, content)
+                reached = self._add_shout(group, content, care) or self._shout(group, content, care)
             elif self._prepare(self._large, NOBODY, group):
-                content, (sent, blocked) = self._shout_large(self._large, group, content)
+                content, reached = self._shout_large(self._large, group, content, care)
                 self._large.links.take_over()
             else:
                 return 0
+            sent, blocked = self._leave_behind(group, content, reached) if is_paced and reached[1] else reached
         if is_large:
             self._push()
         for peer in blocked:
-            outcome = self._retry(peer, partial(self._shout_to, peer, group, content), reads=is_large)
-            sent += outcome is _SENT
+            send = partial(self._shout_to, peer, group, content, care)
+            sent += self._retry(peer, group, care, send, reads=is_large) is _SENT
+        if care and self._pace is not None:
+            self._pace.end()
         return sent
 
     # -- many messages -------------------------------------------------------------------------------------------
 
-    def bundle_nowait(self, peer: PeerId, group: str, contents: Sequence[Content]) -> tuple[int, int]:
+    def bundle_nowait(
+        self, peer: PeerId, group: str, contents: Sequence[Content], care: Care = BEST_EFFORT
+    ) -> tuple[int, int]:
         with self._lock:
             self._require_running("shout" if group else "whisper")
             if not self.send_batches.flush_for_peer(peer):
                 return 0, 0
-            return self._driver.bundle(peer, group, contents)
+            return self._driver.bundle(peer, group, contents, care=care)
 
-    def shout_many_nowait(self, group: str, contents: Sequence[Content]) -> tuple[int, list[tuple[PeerId, int]]]:
+    def shout_many_nowait(
+        self, group: str, contents: Sequence[Content], care: Care = BEST_EFFORT
+    ) -> tuple[int, list[tuple[PeerId, int]]]:
         with self._lock:
             self._require_running("shout")
             full = self.send_batches.flush_all()
             if (full or self.group_batches) and group not in self._live:
-                return self.send_batches.shout_skipping(group, contents, full)
-            return self._driver.shout_many(group, contents)
+                return self.send_batches.shout_skipping(group, contents, full, care)
+            return self._driver.shout_many(group, contents, care=care)
 
     # -- reliable and durable messages ---------------------------------------------------------------------------
 
@@ -396,9 +448,9 @@ class Sending:
         unsent = self._direct_links is not None and self._direct_links.has_unsent()
         return unsent or self._driver.machine.has_queued
 
-    def _retry(self, peer: PeerId, send: Callable[[], Outcome], *, reads: bool) -> Outcome:
+    def _retry(self, peer: PeerId, group: str, care: Care, send: Callable[[], Outcome], *, reads: bool) -> Outcome:
         """Retry ``send`` until the peer's queue accepts the message. After the send timeout, drop messages to this
-        peer.
+        peer, unless they are numbered.
 
         With ``reads``, this thread reads the peer's acknowledgements while it waits. Senders of large messages do
         that, because they have taken over reading from the background thread.
@@ -410,7 +462,8 @@ class Sending:
                 if outcome is not _BLOCKED:
                     return outcome
                 if (left := deadline - time.monotonic()) <= 0:
-                    self._driver.shed(peer)
+                    self._driver.shed(peer, group, care)
+                    deadline = time.monotonic() + self.send_timeout
                 elif reads and self._large is not None:
                     reads = self._large.read_from(peer, min(left, _POLL_INTERVAL))
                 else:
@@ -419,9 +472,9 @@ class Sending:
                     self.full_links.wait(left)
         return Outcome.ABSENT
 
-    def start_dropping(self, peer: PeerId) -> None:
+    def start_dropping(self, peer: PeerId, group: str = "", care: Care = BEST_EFFORT) -> None:
         with self._lock:
-            self._driver.shed(peer)
+            self._driver.shed(peer, group, care)
 
     def on_capacity(self, waker: Callable[[], object]) -> None:
         with self._lock:

@@ -21,7 +21,7 @@ import zmq
 from zyre.engine.threads import HAS_GIL
 from zyre.large_content import LARGE_FROM, LargeFrames
 from zyre.process.allocator import keep_memory
-from zyre.wire import bundle, chunk, zre
+from zyre.wire import bundle, chunk, lossless, zre
 
 __all__ = ["COUNTED_FROM", "LAST", "MORE", "LargeSends", "carries_payload", "with_large"]
 
@@ -191,7 +191,7 @@ class LargeSends:
 
 #: Types of messages that carry the program's data. Their content frames are forwarded to it without being decoded.
 _PAYLOAD_MESSAGE_IDS: Final = tuple(
-    bytes((message_id,)) for message_id in (zre.WHISPER, zre.SHOUT, chunk.WHOLE, bundle.BUNDLE)
+    bytes((message_id,)) for message_id in (zre.WHISPER, zre.SHOUT, chunk.WHOLE, bundle.BUNDLE, lossless.NUMBERED)
 )
 _MESSAGE_ID: Final = slice(2, 3)
 

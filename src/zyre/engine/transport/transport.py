@@ -48,6 +48,7 @@ from zyre.large_content import LARGE_FROM
 from zyre.refusals import RefusalCode
 from zyre.wire.bundle import BUNDLE
 from zyre.wire.discovery.knock import QUESTION, QUESTION_ID
+from zyre.wire.lossless import NUMBERED, has_many
 from zyre.wire.security.bare_hello import unwrap_bare
 from zyre.wire.zre import HELLO, PING, identity_frame
 
@@ -75,8 +76,9 @@ _MESSAGE_ID = slice(2, 3)
 _HELLO = bytes((HELLO,))
 _PLAIN_IDENTITY = 1
 _BUNDLE = bytes((BUNDLE,))
+_NUMBERED = bytes((NUMBERED,))
 _PING = bytes((PING,))
-_NEEDS_ACTION = FIRST_MESSAGE_IDS | {_BUNDLE, QUESTION_ID, _PING}
+_NEEDS_ACTION = FIRST_MESSAGE_IDS | {_BUNDLE, _NUMBERED, QUESTION_ID, _PING}
 
 _log = logging.getLogger("zyre")
 
@@ -507,7 +509,7 @@ class ZmqTransport:
                         frames[0] = b""
                 messages.append(frames)
                 if (message_id := content[_MESSAGE_ID]) in _NEEDS_ACTION:
-                    if message_id == _BUNDLE:  # a bundle contains many messages, which is enough for one call
+                    if message_id == _BUNDLE or has_many(content):  # many messages, which is enough for one call
                         break
                     if message_id == QUESTION_ID:
                         if content == QUESTION:

@@ -26,9 +26,9 @@ from typing import Final, NamedTuple
 
 from zyre.core.host import PEER_POLL_INTERVAL, Host, Lifecycle, Waker, is_name, wait_for_discovery
 from zyre.errors import NodeStopped, ZyreError
+from zyre.requests.time_limit import TimeLimit
 from zyre.roster import Peer, Roster, preferred
 from zyre.services.meeting.search import STALL_TIMEOUT, FirstPeers, poll_interval
-from zyre.services.meeting.time_limit import TimeLimit
 from zyre.support.haste import is_in_haste
 from zyre.support.signals import ShieldedLock
 

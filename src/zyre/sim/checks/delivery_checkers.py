@@ -62,7 +62,7 @@ class ReliableDelivery(Checker):
         for node in world.nodes:
             ledger = node.machine.counters.ledger
             confirmed[node.uuid] += ledger.ends[Fate.DELIVERED] - node.machine.durable.delivered
-            confirmed[node.uuid] -= node.machine.transfers.delivered
+            confirmed[node.uuid] -= node.machine.transfers.delivered + ledger.delivered_without_receipt
             posted[node.uuid] += ledger.posted
         for peer, count in posted.items():
             arrived = [told for (_, sender), told in self._arrived.items() if sender == peer]

@@ -208,6 +208,7 @@ class ReportedLosses(Checker):
         nodes = world.alive
         if world.network.blocked or any(node.host.stalled or not node.box.is_sound for node in nodes):
             self._troubled_at = world.now()
+        self._troubled_at = max((self._troubled_at, *(node.host.resumed_at for node in nodes)))
         due = world.now() - _LOSS_REPORT_TIMEOUT_FACTOR * max(
             (node.host.profile.config.timing.expired for node in nodes), default=0.0
         )

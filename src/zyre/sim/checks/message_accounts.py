@@ -37,7 +37,7 @@ from zyre.identity import NOBODY, PeerId
 from zyre.roster import Peer
 from zyre.sim.checks.checkers import KEPT, Checker, is_large
 from zyre.sim.checks.numbered_messages import number_of
-from zyre.wire import bundle, gaps, zre
+from zyre.wire import bundle, gaps, lossless, zre
 from zyre.wire.bundle import Content
 from zyre.wire.direct import LINK
 from zyre.wire.extensions import decode_extension
@@ -51,6 +51,7 @@ __all__ = ["MessageAccounts", "Recipients", "GreetingLimit"]
 
 _MODULUS = 65536
 _DATA = (Whisper, Shout, Gap)
+_UNNUMBERED_IDS: Final = {lossless.WHISPER: zre.WHISPER, lossless.SHOUT: zre.SHOUT, lossless.BUNDLE: bundle.BUNDLE}
 _amounts = attrgetter(*(field.name for field in fields(Fates)))
 
 #: An expected Whisper, Shout or Gap event, as its type, its sender and a payload. The payload is the content of a
@@ -121,6 +122,8 @@ class MessageAccounts(Checker):
         if message_id == zre.HELLO or known is None:
             return
         self._expect_gap(world, node, identity, previous, sequence)
+        if message_id == lossless.NUMBERED:
+            message_id, header = _unwrapped(node, known.uuid, header)
         if message_id == zre.WHISPER and len(header) > zre.HEADER_SIZE:
             self._expect_newest(node, known.uuid, decode_extension(Stamp, header), tuple(content))
         # programs do not get the messages of built-in services
@@ -171,8 +174,9 @@ class MessageAccounts(Checker):
             peer = node.peers[identity[1:IDENTITY_SIZE]]
             gap = f"number {sequence} of {peer.name} after {previous}"
             self.fail(world, f"{node.name} got {gap}, but the network lost no message in between")
-        if not backwards:
-            self._due[node].append((Gap, PeerId.parse(identity[1:IDENTITY_SIZE]), missed))
+        sender = PeerId.parse(identity[1:IDENTITY_SIZE])
+        if not backwards and not node.machine.gaps.is_retransmitting(sender):
+            self._due[node].append((Gap, sender, missed))
 
     def on_events(self, world: World, node: SimNode, events: list[Event]) -> None:
         due = self._due.pop(node, [])
@@ -180,6 +184,7 @@ class MessageAccounts(Checker):
             entry
             for event in events
             if isinstance(event, _DATA) and not isinstance(event, KEPT) and event.via is None
+            if not (isinstance(event, Gap) and event.groups)  # the sender has reported this loss itself
             # Skip large messages: they arrive in chunks, and LargeMessages checks them. A node without extensions sends
             # them in one piece, and then they are in ``due``.
             if (entry := _entry(event)) in due or not (is_large(node, event) or self._is_live(event))
@@ -223,7 +228,7 @@ class MessageAccounts(Checker):
         lost = 0
         for node in world.nodes:
             fates = node.host.statistics().fates
-            waiting_here = sum(record.queue.messages for record in node.machine.directory if record.queue)
+            waiting_here = sum(record.queue.unnumbered for record in node.machine.directory if record.queue)
             taken = node.transport.data_taken + node.machine.counters.ledger.posted + waiting_here
             taken += node.machine.counters.ledger.relayed
             # A stopping node in a large cluster hands the messages that it was holding to links that may be full. It
@@ -235,7 +240,7 @@ class MessageAccounts(Checker):
                     world, f"the statistics of {node.name} do not add up: {fates}, but its links accepted {taken}"
                 )
             # A node that hosts guests (browser pages or devices) also counts their messages, so skip this check for it.
-            given = node.host.sending.given + node.machine.newest_sender.resent
+            given = node.host.sending.given + node.machine.newest_sender.resent + node.machine.counters.ledger.adopted
             if fates.offered != given and not node.machine.guests.is_used:
                 self.fail(world, f"{node.name} sent {node.host.sending.given} messages, but its statistics are {fates}")
             kept = node.machine.counters.ledger.ends
@@ -268,6 +273,7 @@ _GIVEN: Final[dict[str, Callable[..., tuple[Iterable[PeerId], str, Sequence[Cont
     "bundle": lambda node, peer, group, contents: ((peer,), group, contents),
     "shout_bundle": lambda node, group, contents: (_members(node, group), group, contents),
     "post": lambda node, peer, ticket, group, content: ((peer,), group, (content,)),
+    "begin_reliable_shout": lambda node, group, content: (_members(node, group), group, (content,)),
     "keep": lambda node, peer, ticket, group, content, ttl: ((peer,), group, (content,)),
 }
 
@@ -276,7 +282,12 @@ def _members(node: SimNode, group: str) -> list[PeerId]:
     """The receivers of a group that the node knows of, plus the placeholder NOBODY, which records that the message was
     addressed to the group as a whole.
     """
-    return [NOBODY, *(peer.uuid for peer in node.host.receivers(group))]
+    absent = node.machine.lossless.absent.peers
+    return [
+        NOBODY,
+        *(peer.uuid for peer in node.host.receivers(group)),
+        *(one for one in absent if absent[one].wants(group)),
+    ]
 
 
 def _identities_at(world: World, node: SimNode) -> Iterator[PeerId]:
@@ -379,6 +390,16 @@ def _have_interfaces(world: World, node: SimNode, identity: bytes) -> bool:
 
 def _follows_another(world: World, node: SimNode) -> bool:
     return any(other.box is node.box and not other.alive for other in world.nodes)
+
+
+def _unwrapped(node: SimNode, sender: PeerId, header: bytes) -> tuple[int, bytes]:
+    """Return the id and the first frame of the best-effort message that a NUMBERED stands for. The id is 0 if the node
+    will not deliver such a message, for example because it is a duplicate."""
+    flags, kind, _, _, stream, number = lossless.STAMP.unpack_from(header, zre.HEADER_SIZE)
+    receiver = node.machine.lossless_receiver
+    known_stream, position = receiver.position_of(sender)
+    is_next = number == (position if stream == known_stream else 0) and not receiver.refuses(kind, flags)
+    return _UNNUMBERED_IDS.get(kind, 0) if is_next else 0, header[lossless.STAMP.size :]
 
 
 def _carried(frames: Sequence[bytes]) -> int:

@@ -21,7 +21,6 @@ from zyre.errors import DecodeError
 from zyre.events import Enter, Event, Exit, Gap, Join, Leader, Leave, Shout, Updated
 from zyre.support.plain_text import safe_join
 from zyre.wire import (
-    batch,
     bundle,
     chunk,
     circuits,
@@ -30,8 +29,8 @@ from zyre.wire import (
     gaps,
     incarnations,
     indirect_probe,
+    lossless,
     relay,
-    reliable,
     roster,
     state_sync,
     zre,
@@ -73,9 +72,15 @@ _COMMANDS = {
     indirect_probe.SEEN: "SEEN",
     delivery_reports.TALLY: "TALLY",
     delivery_reports.TALLIED: "TALLIED",
-    batch.BATCH: "BATCH",
-    reliable.OPEN: "OPEN",
-    reliable.ACK: "ACK",
+    **lossless.MESSAGE_NAMES,
+}
+_NUMBERED_KINDS: Final = {
+    lossless.LOST: "LOST",
+    lossless.RELIABLE: "RELIABLE",
+    lossless.WHISPER: "WHISPER",
+    lossless.SHOUT: "SHOUT",
+    lossless.BUNDLE: "BUNDLE",
+    lossless.MIXED: "BUNDLE",
 }
 #: Liveness probes, acknowledgements and the upkeep of circuits. An idle network has hardly any other messages, so
 #: charts leave these out.
@@ -83,7 +88,7 @@ _HOUSEKEEPING: Final = frozenset(
     bytes((message_id,))
     for message_id in (
         *(zre.PING, zre.PING_OK, indirect_probe.ENQUIRE, indirect_probe.SEEN, state_sync.CHECK, state_sync.CONFIRM),
-        *(delivery_reports.TALLY, delivery_reports.TALLIED, reliable.ACK, durable.HAVE, chunk.CHUNKED),
+        *(delivery_reports.TALLY, delivery_reports.TALLIED, lossless.ACK, durable.HAVE, chunk.CHUNKED),
         circuits.CIRCUIT,
     )
 )
@@ -128,6 +133,10 @@ def describe_message(frames: Sequence[bytes]) -> str:
     try:
         message_id, sequence = zre.unpack_header(frames[0])
         name = _COMMANDS.get(message_id, f"id {message_id}")
+        if message_id == lossless.NUMBERED and len(frames[0]) >= zre.HEADER_SIZE + lossless.STAMP.size:
+            kind = lossless.STAMP.unpack_from(frames[0], zre.HEADER_SIZE)[1]
+            group = f" {zre.decode_shout_group(frames[0][lossless.STAMP.size :])}" if kind == lossless.SHOUT else ""
+            return f"{_NUMBERED_KINDS.get(kind, name)} {sequence}{group}"
         if message_id in (zre.JOIN, zre.LEAVE):
             return f"{name} {sequence} {zre.decode_group_change(frames[0]).group}"
         if message_id == zre.SHOUT:
