@@ -765,6 +765,8 @@ class Host(ABC):
 
     def begin_reliable_shout(self, group: str, content: Content) -> Roster:
         """See ``Driver.begin_reliable_shout``."""
+        if not self.machine.lossless.absent.peers:
+            return self.receivers(group)
         with self.calling("shout") as driver:
             return driver.begin_reliable_shout(group, content)
 

@@ -83,7 +83,10 @@ class Reliable(Part):
             stream.has_waiters = True
             return Outcome.BLOCKED
         collected = self._collect(stream, ticket, group, content, size, flags)
-        stream.burst_length = stream.burst_length + 1 if now - stream.posted_at <= _MAX_BURST_GAP else 0
+        if now - stream.posted_at <= _MAX_BURST_GAP:
+            stream.burst_length += 1
+        else:  # a long burst survives one gap, such as the time in which another thread handles an acknowledgement
+            stream.burst_length = _MIN_BURST_MESSAGES + 1 if stream.burst_length > 2 * _MIN_BURST_MESSAGES else 0
         stream.posted_at = now
         is_complete = len(collected.contents) >= _FULL_BATCH_MESSAGES or collected.size >= self._batch_bytes
         if is_complete or stream.burst_length <= _MIN_BURST_MESSAGES:
