@@ -96,7 +96,7 @@ class LosslessSender(Part):
         """The absent peers that have probably died, and for which messages are still kept."""
         self._ids = 0
         self._now = 0.0
-        """The time of the last periodic check. Exits have no time of their own."""
+        """The time of the last periodic check."""
         self._is_check_scheduled = False
 
     def start(self, locality: Locality, now: float) -> None:
@@ -107,6 +107,11 @@ class LosslessSender(Part):
 
     def timer_handlers(self) -> Mapping[type, ReportHandler]:
         return {_Due: self._on_due}
+
+    @property
+    def _exit_time(self) -> float:
+        """Exits have no time of their own. This is the latest one possible, so that nothing expires early."""
+        return self._now + self._timing.tally
 
     def _connected(self, peer: PeerId) -> PeerRecord | None:
         record = self._directory.by_id.get(peer)
@@ -190,7 +195,7 @@ class LosslessSender(Part):
         if (absentee := self.absent.peers.get(peer)) is None:
             return None
         if peer not in self.streams:
-            self._begin(peer, absentee.incarnation).on_exit(self._now)
+            self._begin(peer, absentee.incarnation).on_exit(self._exit_time)
         return self.streams[peer]
 
     def post_to_absent(self, peer: PeerId, entry: Entry) -> bool:
@@ -408,7 +413,7 @@ class LosslessSender(Part):
         self._await_entries(self)
         patterns = self._groups.followers.by_id.get(peer.uuid) or self._directory.listed_followers.by_id.get(peer.uuid)
         self.absent.begin(peer.uuid, incarnation, frozenset(peer.groups), patterns)
-        self._departures[peer.uuid] = _Departure(self._own_hello.networks, self._now + self._timing.keep)
+        self._departures[peer.uuid] = _Departure(self._own_hello.networks, self._exit_time + self._timing.keep)
         if reason in _PROBABLE_DEATHS:
             self._dying[peer.uuid] = None
 
@@ -422,7 +427,7 @@ class LosslessSender(Part):
         if (stream := self.streams.get(peer)) is None or stream.absent_since is not None:
             return
         if peer in self.absent.peers or stream.receipts:
-            stream.on_exit(self._now)
+            stream.on_exit(self._exit_time)
             self.buffer.trim()
             self._delivery.wake_waiting()
         else:
