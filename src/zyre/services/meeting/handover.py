@@ -93,7 +93,8 @@ class Handover:
         try:
             # These loops decide themselves when the writes have stalled, so each step counts as progress.
             for now in self._wait_for_first_member(waits, has_overtime, has_timeout=end.timeout is not None):
-                yield Rest(_describe(lost()), now, STALL_TIMEOUT)
+                is_partial = end.timeout is not None and not trusts_sent and any(one.slow_members(now) for one in waits)
+                yield Rest(_describe(lost()) or (_NOT_EVERYWHERE if is_partial else ""), now, STALL_TIMEOUT)
             for now in self._wait_for_slow_members(waits, has_overtime):
                 yield Rest(_describe(lost()) or ("" if trusts_sent else _NOT_EVERYWHERE), now, STALL_TIMEOUT)
         finally:  # record the losses even if Ctrl-C has interrupted the wait
