@@ -87,6 +87,7 @@ class RealStage(Stage):
     """Runs scenarios in network namespaces."""
 
     slowness = SLOWNESS
+    is_lossless = True
 
     def __init__(self):
         super().__init__()

@@ -306,7 +306,10 @@ def resets(stage):
     assert fates.offered == sent + 1
     assert fates.delivered <= len(b.saw("Whisper", a)) <= fates.delivered + fates.unknown
     nobody_left(stage, a, b)
-    assert b.lost(a), "no reset did any harm, so nothing was tested"
+    if stage.is_lossless:
+        assert (fates.delivered, b.lost(a)) == (sent + 1, 0)
+    else:
+        assert b.lost(a), "no reset did any harm, so nothing was tested"
 
 
 @scenario

@@ -127,6 +127,8 @@ class Stage(ABC):
 
     slowness = 1.0
     """Factor for the deadlines of `wait`."""
+    is_lossless = False
+    """Whether the actors whisper in the default mode, and not in the mode best_effort."""
 
     def __init__(self):
         self.actors = []

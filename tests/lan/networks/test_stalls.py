@@ -24,9 +24,9 @@ def test_a_change_passes_a_broken_link_without_a_periodic_question(network, tmp_
     meet(*nodes)
     for node in nodes:
         node.ask("state = node.state('ALL')")
-    writer.wait("node.whisper('B', 'hello') and node.peers['B'].link == 'direct'")
+    writer.wait("node.whisper('B', 'hello', mode='best_effort') and node.peers['B'].link == 'direct'")
     record = "node._host.machine.directory.by_id[node.peers['B'].uuid]"
-    writer.wait(f"node.whisper('B', 'hello') and {record}.counters.asked_at")
+    writer.wait(f"node.whisper('B', 'hello', mode='best_effort') and {record}.counters.asked_at")
     writer.ask(ENDLESS_PAUSE)
     writer.ask("state['scene'] = 1; state.sync()")
     rule = f"ip saddr {writer.computer.address} ip protocol tcp drop"
