@@ -12,7 +12,7 @@ __all__ = ["running_calls"]
 
 #: Generators get this many seconds to finish before they are aborted. The time is short, because they may be endless.
 _STREAM_GRACE_PERIOD: Final = 0.25
-#: Seconds for calls whose callers have stopped waiting.
+#: Seconds for which an end waits for a call after its caller has given up.
 _CANCELLED_GRACE_PERIOD: Final = 0.5
 
 

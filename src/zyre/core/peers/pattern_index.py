@@ -74,7 +74,7 @@ class PatternIndex:
         return any(tests == max_tests or _matches(name, one) for tests, one in enumerate(self._candidates(name)))
 
     def _candidates(self, name: str) -> Iterator[str]:
-        """The patterns whose literals are all part of a name."""
+        """The patterns that may match, because the name contains all of their literals."""
         if is_own_group(name):
             return
         parts = (name[start : start + length] for length in self._lengths for start in range(len(name) - length + 1))

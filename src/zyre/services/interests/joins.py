@@ -56,7 +56,7 @@ class Joins:
         self._needs_all = False
         """Whether some sender ignores patterns."""
         self._changed: set[str] = set()
-        """The groups that somebody has joined or left since the last update."""
+        """The groups that were joined or left since the last update."""
         self._have_peers_changed = True
         self._is_update_due = False
         self._has_warned = False

@@ -56,7 +56,7 @@ class Confirmations:
         return message.event
 
     def adopt(self, event: Event) -> None:
-        """Let the calling reader continue with an event whose reader was interrupted."""
+        """Let the calling reader continue with the event of an interrupted reader."""
         with self._lock:
             for message in self.in_hand:
                 if message.event is event:
@@ -76,7 +76,7 @@ class Confirmations:
             message.confirm(message.event)
 
     def take_abandoned(self) -> Durable | None:
-        """Give the calling reader a message whose reader has failed. Returns None if there is none."""
+        """Give the calling reader the message of a failed reader. Returns None if there is none."""
         with self._lock:
             failed = (message for message, work in list(self.in_hand.items()) if work.has_ended and work.has_failed)
             return None if (message := next(failed, None)) is None else self.hand_out(message)
