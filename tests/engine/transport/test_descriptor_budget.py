@@ -120,11 +120,16 @@ def process(virtual, monkeypatch):
 def test_reserved_descriptors_count_once_until_they_are_open_or_five_seconds_old(process):
     assert process.budget.take(600)
     process.used += 200
-    assert (process.budget.take(69), process.budget.are_scarce) == (False, False)
-    assert process.budget.take(68)
-    assert (process.budget.take(1), process.budget.are_scarce) == (False, True)
+    assert [process.budget.take(count) for count in (69, 68, 1)] == [False, True, False]
     process.sleep(5.0)
     assert [process.budget.take(count) for count in (469, 468)] == [False, True]
+
+
+@pytest.mark.parametrize(("used", "are_scarce"), [(600, False), (601, True)])
+def test_descriptors_are_scarce_when_less_than_a_quarter_is_free(process, used, are_scarce):
+    process.used = used
+    assert process.budget.take(1)
+    assert process.budget.are_scarce is are_scarce
 
 
 @pytest.mark.parametrize(("seconds", "count", "is_counted"), [(0.5, 300, False), (0.5, 301, True), (1.0, 1, True)])

@@ -1,6 +1,6 @@
 """Decides whether a node connects to all peers (a full mesh), or only to its neighbours (a sparse mesh).
 
-A node becomes sparse if it has more than ``Limits.mesh`` peers, or if its process has used seven eighths of its file
+A node becomes sparse if it has more than ``Limits.mesh`` peers, or if its process has used three quarters of its file
 descriptors. It also becomes sparse for a short time if many nodes start at once, because the cluster is then likely to
 exceed the limit soon.
 """
