@@ -66,6 +66,7 @@ def behave_like_macos():
         for name in names:
             if hasattr(module, name):
                 delattr(module, name)
+    os.process_cpu_count = os.cpu_count  # as without sched_getaffinity
     socket.socket.bind, socket.socket.sendto = _bind, _sendto
     select.poll, os.lseek = _Poll, _lseek
     sys.addaudithook(_refuse_names)

@@ -43,6 +43,7 @@ def behave_like_windows():
         for name in names:
             if hasattr(module, name):
                 delattr(module, name)
+    os.process_cpu_count = os.cpu_count  # as without sched_getaffinity
     sys.modules["msvcrt"] = SimpleNamespace(LK_UNLCK=0, LK_NBLCK=2, locking=_lock_region)
     socket.SO_EXCLUSIVEADDRUSE = socket.SO_KEEPALIVE  # any option without an effect
     os.dup, os.fstat = _without_sockets(os.dup), _without_sockets(os.fstat)

@@ -117,7 +117,9 @@ def test_a_blocked_member_blocks_the_sender_without_loss(crew):
 
 
 @pytest.mark.parametrize(
-    "crew", [{"config": NodeConfig(limits=SMALL_QUEUES, timing=Timing(send_patience=patience(0.2)))}], indirect=True
+    "crew",
+    [{"config": NodeConfig(mode="best_effort", limits=SMALL_QUEUES, timing=Timing(send_patience=patience(0.2)))}],
+    indirect=True,
 )
 def test_after_a_timeout_only_the_blocked_member_loses_messages(crew):
     alice, bob, carol = crew
