@@ -7,7 +7,7 @@ import pytest
 import zyre
 from tests.support import loops
 from tests.support.loops import LOOPS
-from tests.support.nodes import drain, expect, in_threads, meeting
+from tests.support.nodes import drain, expect, in_threads, meeting, until
 from tests.support.patience import PATIENCE
 from zyre.clock.machine import Reading
 from zyre.clock.schedule import Schedule, Timed
@@ -68,7 +68,7 @@ def test_waiting_messages_are_limited_and_leave_at_their_moments(monkeypatch):
     monkeypatch.setattr("zyre.clock.schedule.MAX_SCHEDULED_MESSAGES", 3)
     monkeypatch.setattr("zyre.clock.schedule.MAX_SCHEDULED_BYTES", 10)
     schedule, peer = Schedule(), zyre.PeerId("A" * 32)
-    schedule.ahead = 1
+    schedule.ahead = lambda group: 1
     messages = [Timed(5, peer, "bob", "", (bytes(size),), is_ours=size == 6) for size in (6, 5, 4, 0, 0)]
     assert ([schedule.add(message) for message in messages], schedule.dropped) == ([1, 0, 1, 1, 0], 2)
     schedule.move(2, b"")
@@ -104,6 +104,30 @@ def test_a_message_that_arrives_too_late_says_so(lan):
     event = expect(bob, zyre.Whisper)
     assert event.late == pytest.approx(5, abs=0.1)
     assert event.content == (b"now",)
+
+
+@pytest.mark.parametrize("pattern", ["WALL", "W*"])
+@pytest.mark.parametrize("ahead", [2, -5])
+def test_a_subscription_gets_a_shout_at_its_moment_or_late(lan, pattern, ahead):
+    alice, bob = lan.node("alice"), lan.node("bob")
+    subscription = bob.subscribe(pattern)
+    ready(lan, alice, bob)
+    began = lan.now
+    assert alice.shout("WALL", "7", at=alice.clock.now() + ahead) == 1
+    assert (subscription.get(10).value, lan.now - began) == (7, pytest.approx(max(0, ahead), abs=0.01))
+
+
+def test_a_real_subscription_gets_no_shout_early():
+    with meeting("alice", "bob") as (alice, bob):
+        subscription = bob.subscribe("WALL")
+        in_threads(alice.clock.wait, bob.clock.wait)
+        alice.group("WALL").wait_for(1, timeout=PATIENCE)
+        until(lambda: alice.clock.timescale == bob.clock.timescale and alice.clock.peers)
+        for _ in range(3):
+            start = alice.clock.now() + 0.1
+            alice.shout("WALL", "7", at=start)
+            assert subscription.get(PATIENCE).value == 7
+            assert bob.clock.now() >= start
 
 
 def test_a_message_waits_although_its_sender_dies(lan):

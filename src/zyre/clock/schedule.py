@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import heapq
-from collections.abc import Container
+from collections.abc import Callable, Container
 from itertools import count
 from typing import Final, NamedTuple
 
@@ -44,8 +44,8 @@ class Schedule:
     """The waiting messages, ordered by their moments."""
 
     def __init__(self) -> None:
-        self.ahead = 0.0
-        """Messages for the program of this node are taken out this number of seconds before their moments, so that its
+        self.ahead: Callable[[str], float] = lambda group: 0.0
+        """Returns how many seconds before its moment a message for the program of this node is taken out, so that its
         thread can wake up in time."""
         self.dropped = 0
         """Number of messages that were dropped, because too many were waiting."""
@@ -64,7 +64,7 @@ class Schedule:
         return True
 
     def _entry(self, number: int, message: Timed) -> tuple[float, int, Timed]:
-        return message.moment if message.is_ours else message.moment - self.ahead, number, message
+        return message.moment - (0.0 if message.is_ours else self.ahead(message.group)), number, message
 
     @property
     def next_moment(self) -> float:

@@ -117,7 +117,9 @@ class Clock:
         if isinstance(host, NodeHost):
             self._event_queue = host.event_queue
             self._event_queue.held = HeldEvents(self.now)
-            self._machine.schedule.ahead = _AHEAD
+            # Only the event queue can hold a message back. A subscription would deliver it at once.
+            runtime = runtime_of(node)
+            self._machine.schedule.ahead = lambda group: 0.0 if group and runtime.subscriptions_of(group) else _AHEAD
         self._system: SystemTime | None = None
         """The clock of the operating system, if this node follows it."""
         self._next_measurement = NEVER

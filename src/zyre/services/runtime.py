@@ -7,7 +7,7 @@ internals, which programs do not see, and ``service_of`` returns another service
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sized
 from functools import partial
 from typing import TYPE_CHECKING, Any, Protocol, cast
 
@@ -58,6 +58,8 @@ class Runtime:
         """Starts tasks in the program's event loop. None until an ``AsyncNode`` has started."""
         self.on_loop: list[Callable[[], object]] = []
         """Functions that are called whenever ``tasks`` has been set."""
+        self.subscriptions_of: Callable[[str], Sized] = lambda topic: ()
+        """Returns the node's subscriptions that match a topic."""
         self._calls_guard = threading.Lock()
         self._services_guard = threading.RLock()  # reentrant, because a new service may create another one
         host.before_exit = self.last_messages.finish_alone
@@ -83,7 +85,7 @@ class Runtime:
 
     def report_failure(self, error: Exception) -> None:
         """Pass an error that occurred in the background to the program: ``run`` raises it, or else the node's orderly
-        end. While one error waits, further ones are ignored. Any thread may call this, even with the node's lock."""
+        end. See ``Failures`` for several errors. Any thread may call this, even with the node's lock."""
         self.last_messages.failures.report(error)
 
     def real_host(self, what: str) -> NodeHost:

@@ -12,7 +12,7 @@ from typing import Any, Final
 from zyre import large_content
 from zyre.core.host import Closed, why_ended
 from zyre.core.lossless.entry import MESSAGE_OVERHEAD_BYTES
-from zyre.events import Enter, Event, Exit, Gap, ReliableShout, Shout, Updated
+from zyre.events import DurableShout, Enter, Event, Exit, Gap, Shout, Updated
 from zyre.identity import PeerId
 from zyre.peer_versions import speaks_other_protocol, upgrade_advice
 from zyre.requests.wire import MAGIC
@@ -30,13 +30,8 @@ from zyre.wire.lossless import ANY_GROUP
 
 __all__ = ["Router", "router_of"]
 
-#: The event classes that subscriptions receive, each with a function that returns an event's frames. Durable shouts are
-#: left in the event queue, because a program acknowledges them by reading the next event.
-_FRAMES_OF: Final[dict[type, Callable[[Shout], large_content.Frames]]] = {
-    Shout: attrgetter("content"),
-    ReliableShout: attrgetter("content"),
-    large_content.Shout: attrgetter("frames"),
-}
+_CONTENT: Final = attrgetter("content")
+_FRAMES: Final = attrgetter("frames")
 _SENDER: Final = attrgetter("peer")
 _TOPIC: Final = attrgetter("group")
 #: If a program has joined a group and also subscribes to it, the shouts are events as well. As long as the program has
@@ -56,6 +51,7 @@ class Router:
         self._host = self.runtime.host
         self.routes = Routes()
         self.retained = Retained(self.runtime, lambda topic: self.routes[topic])
+        self.runtime.subscriptions_of = self.routes.__getitem__
         self._brake = Brake(self.runtime)
         self._unfollow: dict[Reader, Callable[[], None]] = {}
         self._absent_senders: dict[PeerId, None] = {}
@@ -122,7 +118,8 @@ class Router:
         """Queue the subscribed shouts, and return the events that the program must get."""
         rest: list[Any] = []
         for kind, alike in groupby(events, type):
-            if kind in _FRAMES_OF:
+            # Durable shouts stay in the event queue, because a program acknowledges them by reading the next event.
+            if issubclass(kind, Shout) and kind is not DurableShout:
                 for _, shouts in groupby(alike, _SENDER):
                     rest += self._route_all(list(shouts))  # type: ignore[arg-type]
             else:
@@ -134,7 +131,7 @@ class Router:
         if len(shouts) == 1 or len(topics := set(map(_TOPIC, shouts))) == 1:
             return self._route(shouts)
         routes = {topic: self.routes[topic] for topic in topics}
-        contents = list(map(_FRAMES_OF[type(shouts[0])], shouts))
+        contents = _contents_of(shouts)
         are_events = not all(routes.values()) or any(map(self._host.driver.has_program_joined, topics))
         if are_events or any(map(_is_request, contents)):
             return [event for _, run in groupby(shouts, _TOPIC) for event in self._route(list(run))]
@@ -166,7 +163,7 @@ class Router:
         readers = routes[first.group]
         if not readers and not routes.was_subscribed(first.group):
             return shouts
-        contents = list(map(_FRAMES_OF[type(first)], shouts))
+        contents = _contents_of(shouts)
         if any(map(_is_request, contents)):  # requests to a group travel as shouts, but are not published values
             if len(shouts) == 1:
                 return shouts
@@ -274,6 +271,11 @@ def _warn_of_protocol(reader: Reader, peer: Peer) -> None:
             reader.warn_soon(_NO_PATTERNS, reader.pattern, upgrade_advice([peer]))
         elif HEADER in peer.headers:
             reader.warn_soon(_NO_RETAINED, reader.pattern, upgrade_advice([peer]))
+
+
+def _contents_of(shouts: list[Shout]) -> list[large_content.Frames]:
+    """The frames of shouts that have the same class. Large frames are not copied."""
+    return list(map(_FRAMES if type(shouts[0]) is large_content.Shout else _CONTENT, shouts))
 
 
 def _is_request(frames: large_content.Frames) -> bool:
