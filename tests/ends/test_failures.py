@@ -30,6 +30,17 @@ def test_run_raises_the_first_failure_at_once_and_only_once(lan):
     node.stop()
 
 
+def test_the_losses_of_each_subscription_and_sender_are_summed_up_and_raised(lan):
+    node = lan.node("display")
+    for pattern, sender, count in (("a", "x", 1), ("b", "x", 2), ("a", "y", 4), ("a", "y", 8), ("a", "x", None)):
+        runtime_of(node).report_failure(zyre.MessagesLost(pattern, sender, sender, count))
+    with pytest.raises(zyre.MessagesLost, match="'b' has lost 2"):
+        node.run(1)
+    with pytest.raises(zyre.MessagesLost, match="'a' has lost 12 of the messages of 'y'") as raised:
+        node.stop()
+    assert "'a' may have lost messages of 'x'" in raised.value.__notes__[0]
+
+
 def test_a_thread_with_the_lock_of_the_node_wakes_run():
     with zyre.Node(**ALONE) as node:
 

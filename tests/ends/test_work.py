@@ -230,6 +230,17 @@ def test_a_lossless_whisper_to_a_paused_receiver_is_named(lan, nodes):
         node.stop()
 
 
+@pytest.mark.parametrize("seconds", [0, 10])
+def test_a_whisper_that_is_too_large_for_its_receiver_is_named(lan, seconds):
+    node = lan.node("camera")
+    lan.node("board", config=zyre.NodeConfig(limits=zyre.Limits.within("16 MB")))
+    lan.run_for(3)
+    node.whisper("board", bytes(8_000_000))
+    lan.run_for(seconds)
+    with pytest.raises(zyre.Unfinished, match="too large for the limits of board"):
+        node.stop()
+
+
 @pytest.mark.parametrize("end", ["crashes", "ends"])
 def test_a_lossless_whisper_is_not_owed_to_a_receiver_that_no_longer_runs(lan, nodes, end):
     node, peer = nodes

@@ -530,17 +530,21 @@ class PeerRefused(NamedTuple):
 class Pressure(NamedTuple):
     """Backpressure: reports whether the application reads its messages fast enough. ``high`` is True if it is too slow,
     so that peers should send less, and False when it has caught up. ``asleep`` means that it does not read at all.
-    ``is_full`` means that the event queue would have to drop further messages."""
+    ``is_full`` means that the event queue would have to drop further messages. ``is_waiting`` means that the
+    application has long read nothing, because it waits for a receiver."""
 
     high: bool
     asleep: bool = False
     is_full: bool = False
+    is_waiting: bool = False
 
 
 class SubscriptionsFull(NamedTuple):
     """The patterns of the subscriptions for which publishers should wait. Each report replaces the previous one."""
 
     patterns: tuple[str, ...]
+    is_waiting: bool = False
+    """Whether one of them has long been unread, because the application waits for a receiver."""
 
 
 class Dropped(NamedTuple):

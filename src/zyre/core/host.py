@@ -485,6 +485,10 @@ class Host(ABC):
     def now(self) -> float:
         """The time in seconds by which timeouts are measured."""
 
+    def is_held_up(self, idle: float) -> bool:
+        """Whether a reader that has made no progress for ``idle`` seconds may be waiting for a slow receiver."""
+        return self.machine.lossless.waits.explains(idle, self.protocol_time())
+
     @abstractmethod
     def unadjusted_time(self) -> float:
         """Time in seconds by a clock of this computer that is never set or corrected. It drifts, and continues while

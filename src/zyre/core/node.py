@@ -313,7 +313,12 @@ class NodeMachine:
     def _make_reports(self, shared: Shared, is_overloaded: Callable[[], bool]) -> None:
         """Create the components that tell senders which messages have arrived."""
         self.lossless_receiver = receiver = LosslessReceiver(
-            shared, self._access_control, self.dispatch, self.bundles, self._membership.await_entries
+            shared,
+            self._access_control,
+            self.dispatch,
+            self.bundles,
+            self.lossless.waits,
+            self._membership.await_entries,
         )
         self.gaps.numbering_peers = receiver.streams
         checks = (

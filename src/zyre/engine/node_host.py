@@ -193,6 +193,7 @@ class NodeHost(Host):
             trickle_read=self._read_while_paused,
             report=self._report_guarded,
             limits_bytes=self.machine.limits_bytes,
+            is_held_up=self.is_held_up,
         )
         self.event_queue = self._backpressure.event_queue
         self.event_queue.own_name = profile.name

@@ -22,7 +22,7 @@ class Run:
 
     def check(self) -> None:
         """Raise the node's failure, if there is one."""
-        if self._failures.first is not None and (failure := self._failures.take()) is not None:
+        if self._failures and (failure := self._failures.take()) is not None:
             raise failure
 
     @contextmanager
@@ -42,7 +42,7 @@ class Run:
         """Call ``waker`` if a failure or SIGTERM comes during the block. Yields False if one has come already."""
         self._failures.watch(waker)
         try:
-            yield self._failures.first is None and not self.is_terminated
+            yield not self._failures and not self.is_terminated
         finally:
             self._failures.unwatch(waker)
 

@@ -94,7 +94,9 @@ class Callback[T]:
     def warn_if_stuck(self) -> None:
         """Warn once if a new item has to wait for a call that hangs. The caller may hold the node's lock."""
         called_at = self._called_at
-        if called_at is not None and not self._is_known_as_stuck and self._host.now() > called_at + STUCK_AFTER:
+        if called_at is None or self._is_known_as_stuck:
+            return
+        if (busy := self._host.now() - called_at) > STUCK_AFTER and not self._host.is_held_up(busy):
             self._is_known_as_stuck = True
             text = "the callback %s has not returned for over %g seconds, and stands in %s. Until it returns, %s wait"
             self._host.spawn(lambda: _log.warning(text, self.definition, STUCK_AFTER, self._place(), self._what))
@@ -245,9 +247,12 @@ class Callback[T]:
 
     def _describe_rest(self) -> Rest:
         what = f"the callback {self.definition} for {self._what}, with {len(self._feed):,} more waiting"
-        if (called_at := self._called_at) is not None and self._host.now() > called_at + _GRACE_PERIOD:
+        now, progress = self._host.now(), float(self._handled)
+        if (called_at := self._called_at) is not None and now > called_at + _GRACE_PERIOD:
             what += f" (it stands in {self._place()})"
-        return Rest(what, self._handled, FUNCTION_TIMEOUT if self._can_run else 0.0)
+            if self._host.is_held_up(now - called_at):  # waiting for a slow receiver is progress, too
+                progress = now
+        return Rest(what, progress, FUNCTION_TIMEOUT if self._can_run else 0.0)
 
     @property
     def _can_run(self) -> bool:

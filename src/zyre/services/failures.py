@@ -3,33 +3,39 @@
 from __future__ import annotations
 
 from zyre.core.host import Waker
+from zyre.errors import MessagesLost
 
 __all__ = ["Failures"]
 
 
 class Failures:
-    """The first error that the program has not got yet.
+    """The errors that the program has not got yet: the losses of each subscription and sender, and the first other one.
 
     Each change is one atomic operation on a dict. There is no lock, so that a signal handler may call the methods, and
     so may a thread that holds the node's lock.
     """
 
     def __init__(self) -> None:
-        self._first: dict[None, Exception] = {}
+        self._errors: dict[object, Exception] = {}
         self._wakers: dict[Waker, bool] = {}
 
-    @property
-    def first(self) -> Exception | None:
-        return self._first.get(None)
+    def __bool__(self) -> bool:
+        return bool(self._errors)
 
     def report(self, error: Exception) -> None:
-        """Keep an error, unless an earlier one is still here."""
-        self._first.setdefault(None, error)
+        if not isinstance(error, MessagesLost):
+            self._errors.setdefault(None, error)
+        else:
+            key = error.pattern, error.peer
+            while self._errors.setdefault(key, error) is not error:
+                if isinstance(earlier := self._errors.pop(key, None), MessagesLost):
+                    count = None if earlier.count is None or error.count is None else earlier.count + error.count
+                    error = MessagesLost(error.pattern, error.sender, error.peer, count)
         self.wake()
 
     def take(self) -> Exception | None:
-        """Return the error, and forget it."""
-        return self._first.pop(None, None)
+        """Return one of the errors, and forget it."""
+        return next(filter(None, (self._errors.pop(key, None) for key in self._errors.copy())), None)
 
     def wake(self) -> None:
         """Wake the threads and tasks that wait in ``run``."""

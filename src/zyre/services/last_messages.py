@@ -67,9 +67,10 @@ class LastMessages:
         # Import these modules when the first node is created. At module level, they would make ``import zyre`` load
         # the whole core. On first use, it would delay the program's first shout.
         from zyre.services.meeting.first_messages import FirstMessages
-        from zyre.services.unsent import unsent_messages
+        from zyre.services.unsent import refused_whispers, unsent_messages
 
         self.add_work(Work.MESSAGES, partial(unsent_messages, host))
+        self.add_work(Work.MESSAGES, partial(refused_whispers, host))
         self._first = FirstMessages(host)
         self._is_first_used = False
         host.expects_peers = self._expects_peers
@@ -260,13 +261,14 @@ class LastMessages:
     def _settle(self, end: End, *, keeps: bool) -> Exception | None:
         """Return the error that an orderly end raises. With ``keeps``, it stays for another caller."""
         unfinished = Unfinished(self._host.machine.name, end.unfinished) if end.unfinished else None
-        earlier = self.failures.take()
-        if not end.is_orderly:
-            for error in filter(None, (earlier, unfinished)):
+        errors = list(filter(None, (*iter(self.failures.take, None), unfinished)))
+        if not errors or not end.is_orderly:
+            for error in errors:
                 _log.warning("%s", error)
             return None
-        if earlier is not None and unfinished is not None:
-            earlier.add_note(str(unfinished))
-        if (failure := earlier or unfinished) is not None and keeps:
+        failure, *others = errors
+        for error in others:
+            failure.add_note(str(error))
+        if keeps:
             self.failures.report(failure)
         return failure

@@ -14,7 +14,7 @@ from zyre.services.ending import PEER_TIMEOUT, End, Rest, Steps
 from zyre.wire import zre
 from zyre.wire.lossless import READING
 
-__all__ = ["unsent_messages"]
+__all__ = ["refused_whispers", "unsent_messages"]
 
 #: Seconds for which an end waits for a peer that takes none of its best-effort messages.
 _BEST_EFFORT_TIMEOUT: Final = 2.0
@@ -67,6 +67,13 @@ def unsent_messages(host: Host, end: End) -> Steps:
             return
         names = ", ".join(sorted((gone | now.chosen).values()))
         yield Rest(names and f"the whispers to {names}", moves, patience)
+
+
+def refused_whispers(host: Host, end: End) -> Steps:
+    """Make the program fail if a peer has refused one of its whispers."""
+    while True:
+        names = ", ".join(host.ask(lambda machine: sorted(machine.lossless.refusers.values())))
+        yield Rest(names and f"the whispers that are too large for the limits of {names}", None, 0.0)
 
 
 def _look(host: Host) -> _Unsent:

@@ -58,7 +58,7 @@ class SimHost(Host):
         "_alarm_missed", "_error", "_files", "_on_events", "_scheduler", "before_exit", "box", "doubted_at", "driver",
         "endpoint", "event_queue", "event_reader", "expects_peers", "lifecycle", "machine", "name",
         "owner", "profile", "ready", "resumed_at", "sending", "stalled", "started_at", "stop_with_services",
-        "stopped_at", "store", "transport", "_is_asleep",
+        "stopped_at", "store", "transport", "_is_asleep", "_is_waiting",
     )  # fmt: skip
 
     lifecycle: Lifecycle
@@ -101,7 +101,7 @@ class SimHost(Host):
             config.limits, scheduler.agenda.now, scheduler.new_parker, self._on_backpressure, self._on_taken
         )
         self.event_queue.sheds_oldest = config.when_full == "drop_oldest"
-        self._is_asleep = False
+        self._is_asleep = self._is_waiting = False
         self.event_queue.drops.on_unreported = lambda sender: self._call_later(REPORT_DELAY, self._report_drops)
         self.transport = SimTransport(
             network,
@@ -277,25 +277,32 @@ class SimHost(Host):
         agenda, event_queue = self._scheduler.agenda, self.event_queue
         agenda.at(agenda.now(), self._report_pressure)
         if event_queue.has_backpressure and not event_queue.is_full:
-            self._check_reader(-1)
+            self._check_reader(-1, agenda.now())
         elif not event_queue.has_backpressure:
-            self._is_asleep = False
+            self._is_asleep = self._is_waiting = False
 
     def _report_pressure(self) -> None:
-        self.on_report(Pressure(self.event_queue.has_backpressure, self._is_asleep, self.event_queue.is_full))
+        event_queue = self.event_queue
+        self.on_report(Pressure(event_queue.has_backpressure, self._is_asleep, event_queue.is_full, self._is_waiting))
 
-    def _check_reader(self, read: int) -> None:
+    def _check_reader(self, read: int, read_at: float) -> None:
         """While the event queue applies backpressure, check periodically that the program still reads events.
 
-        ``read`` is the number of events that it had read at the previous check. If it reads none for ``Timing.stall``
-        seconds, report to the node that the program is stuck.
+        ``read`` is the number of events that it had read at the time ``read_at``. If it makes no progress for
+        ``Timing.stall`` seconds, report to the node that the program is stuck.
         """
         agenda, event_queue = self._scheduler.agenda, self.event_queue
-        if event_queue.has_backpressure and read == event_queue.read:
+        if not event_queue.has_backpressure:
+            return
+        now, is_idle, was_waiting = agenda.now(), read == event_queue.read, self._is_waiting
+        self._is_waiting = is_idle and self.is_held_up(now - read_at)
+        if is_idle and not self._is_waiting:
             self._is_asleep = True
+        else:
+            check = partial(self._check_reader, event_queue.read, read_at if is_idle else now)
+            agenda.at(now + self.profile.config.timing.stall, check)
+        if is_idle or was_waiting:
             self._report_pressure()
-        elif event_queue.has_backpressure:
-            agenda.at(agenda.now() + self.profile.config.timing.stall, partial(self._check_reader, event_queue.read))
 
     def _report_drops(self) -> None:
         if self.stalled:

@@ -24,7 +24,7 @@ class Brake:
         self._thread = WorkThread(self._host, self._advance, self._host.now)
         self._slow: set[Reader] = set()
         """Changed only with the node's lock held."""
-        self._reported: tuple[str, ...] = ()
+        self._reported = SubscriptionsFull(())
 
     def check(self, reader: Reader) -> None:
         """Begin to hold the publishers back if ``reader`` needs that. The caller holds the node's lock."""
@@ -35,7 +35,8 @@ class Brake:
     def _advance(self) -> float:
         with self._host.calling("subscribe") as driver:
             self._slow = {reader for reader in self._slow if reader.is_slow()}
-            if (patterns := tuple(sorted({reader.pattern for reader in self._slow}))) != self._reported:
-                self._reported = patterns
-                driver.on_report(SubscriptionsFull(patterns))
+            patterns = tuple(sorted({reader.pattern for reader in self._slow}))
+            if (report := SubscriptionsFull(patterns, any(map(Reader.is_waiting, self._slow)))) != self._reported:
+                self._reported = report
+                driver.on_report(report)
         return self._host.now() + _POLL_INTERVAL if patterns else NEVER

@@ -98,15 +98,20 @@ class Reader(Feed[Any]):
         return len(self._items) + (self.backlog.messages or len(self.backlog))
 
     def _is_stalled(self, now: float) -> bool:
-        """Whether messages have waited for ``Timing.stall`` seconds, in which the program has taken none."""
+        """Whether messages have waited for ``Timing.stall`` seconds, in which the program has neither taken one, nor
+        waited for a receiver of its own."""
         position = self._batches_read, len(self._items)
         if position != self._position or not (self._items or self.backlog.messages):
             self._position, self._moved_at = position, now
-        return now >= self._moved_at + self._stall
+        return now >= self._moved_at + self._stall and not self._host.is_held_up(now - self._moved_at)
 
     def is_slow(self) -> bool:
         """Whether publishers should wait for this subscription."""
         return self.backlog.is_filling and not self._is_stalled(self._host.now())
+
+    def is_waiting(self) -> bool:
+        """Whether a slow subscription would count as stalled if the program did not wait for a receiver."""
+        return self._host.now() >= self._moved_at + self._stall
 
     def is_full(self) -> bool:
         """Whether the node's own publishers should wait. They do so later than others, because the publishing thread

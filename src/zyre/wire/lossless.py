@@ -10,6 +10,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Final, NamedTuple
 
 from zyre.errors import DecodeError
+from zyre.identity import PeerId
 from zyre.wire.bundle import Content, decode_bundle, encode_bundle
 from zyre.wire.codec import Number1, Number4, ShortStr
 from zyre.wire.extensions import decode_extension, encode_extension
@@ -78,6 +79,8 @@ class Hold(NamedTuple):
 
     flags: Number1
     patterns: tuple[ShortStr, ...]
+    awaited: tuple[PeerId, ...] = ()
+    """The nodes for which the program that asks is itself waiting, directly or through others."""
 
 
 class _Losses(NamedTuple):

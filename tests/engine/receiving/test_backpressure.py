@@ -207,6 +207,7 @@ def test_a_pause_of_the_process_is_not_time_to_read(monkeypatch):
         trickle_read=lambda: None,
         report=reports.append,
         limits_bytes=lambda _: True,
+        is_held_up=lambda idle: False,
     )
     backpressure.event_queue.put([Whisper(zyre.PeerId("0" * 32), "noisy", (b"",))] * 8)
     backpressure.check([])
@@ -246,8 +247,9 @@ def test_a_sip_reads_one_message_of_each_peer():
 def flooded(messages, largest=1, **config):
     """The backpressure of a node with unread messages, and its calls. The queue has room for 70, and 10 in reserve."""
     limits, calls = Limits(mailbox_messages=80, mailbox_bytes=160_000, inbox_messages=10), Mock()
+    config, calls.is_held_up = NodeConfig(limits=limits, **config), lambda idle: False
     made = backpressure.Backpressure(
-        NodeConfig(limits=limits, **config), print, calls.read_on, calls.sip, calls.tell, lambda sender: False
+        config, print, calls.read_on, calls.sip, calls.tell, lambda sender: False, lambda idle: calls.is_held_up(idle)
     )
     made.engine = instant_engine()
     for _ in range(messages):
@@ -277,6 +279,21 @@ def test_a_program_is_asleep_after_five_whole_seconds_without_reading(virtual):
         time.ring(made.alarm)
         assert (time.at, calls.tell.call_args.args) == (at, (Pressure(True, is_asleep),))
     assert flooded(50, when_full="drop_oldest")[0].alarm.deadline == NEVER
+
+
+def test_a_program_is_not_asleep_while_it_waits_for_a_receiver(virtual):
+    time = virtual(backpressure)
+    made, calls = flooded(50)
+    calls.is_held_up = lambda idle: idle < 12
+    for at, report in ((105.0, Pressure(True, is_waiting=True)), (110.0, Pressure(True, is_waiting=True))):
+        time.ring(made.alarm)
+        assert (time.at, calls.tell.call_args.args) == (at, (report,))
+    made.event_queue.get_nowait()
+    for at, is_waiting in ((115.0, False), (120.0, True), (125.0, True)):
+        time.ring(made.alarm)
+        assert (time.at, calls.tell.call_args.args) == (at, (Pressure(True, is_waiting=is_waiting),))
+    time.ring(made.alarm)
+    assert calls.tell.call_args.args == (Pressure(True, asleep=True),)
 
 
 @pytest.mark.parametrize(("largest", "is_paused"), [(1000, True), (1001, False)])

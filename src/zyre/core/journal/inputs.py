@@ -370,7 +370,7 @@ _REPORTS: Final[Mapping[str, Callable[[Any], Report]]] = {
     "RouteFound": lambda value: RouteFound(*value),
     "NotPersisted": lambda value: NotPersisted(*value),
     "Dropped": lambda value: Dropped(PeerId.parse(value[0]), value[1]),
-    "SubscriptionsFull": lambda value: SubscriptionsFull(tuple(value[0])),
+    "SubscriptionsFull": lambda value: SubscriptionsFull(tuple(value[0]), *value[1:]),
     "Taken": lambda value: Taken(PeerId.parse(value[0]), *value[1:]),
     "DirectAccepted": lambda value: DirectAccepted(value[0], value[1], b""),
     "DirectWritten": lambda value: DirectWritten(*value),

@@ -11,6 +11,7 @@ congestion control.
     stream     the sender's state for one peer
     sender     sends, retransmits, and decides when a program must wait
     receiver   delivers in order, and asks senders to hold back
+    waits      tells a program that waits for a slow receiver from one that hangs
     buffer     bounds the memory of all that waits for absent and slow peers
     absent     the shouts that absent subscribers will get when they return
     mixed      shouts to different groups in one entry

@@ -6,6 +6,7 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from typing import Final
 
+from zyre.core.newest.wire import is_skippable
 from zyre.core.peers.lag import is_urgent
 from zyre.payload import Join
 from zyre.wire import batch, bundle, lossless, zre
@@ -55,6 +56,11 @@ class Entry:
         """How many queues keep this entry in the ``Buffer``."""
         self.serial = 0
         """The age of the entry in the ``Buffer``: older ones have lower numbers."""
+
+    @property
+    def is_whisper(self) -> bool:
+        """Whether the entry has whispers of the program, and not those of calls or services."""
+        return not self.group and self.messages > 0 and is_skippable(self.content)
 
     @property
     def losses(self) -> Mapping[str, int]:

@@ -18,6 +18,7 @@ from zyre import large_content
 from zyre.core.admission.access import AccessControl
 from zyre.core.dispatch import Dispatch
 from zyre.core.effects import Pressure, SubscriptionsFull
+from zyre.core.lossless.waits import Waits
 from zyre.core.messaging.bundles import Bundles
 from zyre.core.part import Handler, Part, ReportHandler, Shared
 from zyre.core.peers.peer import PeerRecord
@@ -70,15 +71,16 @@ class LosslessReceiver(Part):
         access_control: AccessControl,
         dispatch: Dispatch,
         bundles: Bundles,
+        waits: Waits,
         await_entries: Callable[[Part], None],
     ) -> None:
         super().__init__(shared)
         self._access_control, self._dispatch, self._bundles = access_control, dispatch, bundles
-        self._await_entries = await_entries
+        self._waits, self._await_entries = waits, await_entries
         self._max_streams = shared.profile.config.limits.peers
-        self._waits = shared.profile.config.when_full == "block"
+        self._blocks = shared.profile.config.when_full == "block"
         self.streams: dict[PeerId, IncomingStream] = {}
-        self._is_full = False
+        self._is_full = self._events_wait = self._subscription_waits = False
         self._hold = _NO_HOLD
 
     def handlers(self) -> Mapping[int, Handler]:
@@ -171,7 +173,7 @@ class LosslessReceiver(Part):
         stream = self.streams[record.peer] = IncomingStream(id, record.incarnation)
         self._await_entries(self)
         if self._hold != _NO_HOLD:
-            self._delivery.send(record, lossless.HOLD, encode_extension(self._hold))
+            self._delivery.send(record, lossless.HOLD, self._encode_hold())
         return stream
 
     def _report_gap(self, record: PeerRecord, stream: IncomingStream, attempt: int) -> None:
@@ -194,8 +196,8 @@ class LosslessReceiver(Part):
 
     def on_backpressure(self, report: Pressure, now: float) -> None:
         """Handle a change of the event queue's state."""
-        self._is_full = report.is_full
-        is_reading = report.high and self._waits and not report.asleep
+        self._is_full, self._events_wait = report.is_full, report.is_waiting
+        is_reading = report.high and self._blocks and not report.asleep
         stops_all = is_reading and report.is_full
         flags = EVERY_GROUP * stops_all | EVERY_RELIABLE * report.high | READING * is_reading
         self._set_hold(Hold(flags, self._hold.patterns))
@@ -205,6 +207,7 @@ class LosslessReceiver(Part):
                 self._report_gap(record, stream, stream.missing_in)
 
     def _on_subscriptions_full(self, report: SubscriptionsFull, now: float) -> None:
+        self._subscription_waits = report.is_waiting
         self._set_hold(Hold(self._hold.flags, tuple(report.patterns)))
 
     def _set_hold(self, hold: Hold) -> None:
@@ -212,8 +215,12 @@ class LosslessReceiver(Part):
             self._hold = hold
             self._send_hold()
 
+    def _encode_hold(self) -> bytes:
+        awaited = self._waits.awaited if self._events_wait or self._subscription_waits else ()
+        return encode_extension(self._hold._replace(awaited=awaited))
+
     def _send_hold(self) -> None:
-        fields = encode_extension(self._hold)
+        fields = self._encode_hold()
         for record, _ in self._senders():
             self._delivery.send(record, lossless.HOLD, fields)
 

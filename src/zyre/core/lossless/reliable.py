@@ -80,8 +80,9 @@ class Reliable(Part):
             return self._refuse("plain_peer", Outcome.PLAIN)
         stream = self._sender.stream_to(record)
         if self._is_full(stream, size) or (stream.hold is not None and holds_back(stream.hold, group, flags)):
-            stream.has_waiters = True
+            self._sender.waits.on_refused(stream, group, now)
             return Outcome.BLOCKED
+        self._sender.waits.on_accepted(stream, group)
         collected = self._collect(stream, ticket, group, content, size, flags)
         if now - stream.posted_at <= _MAX_BURST_GAP:
             stream.burst_length += 1

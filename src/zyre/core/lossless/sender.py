@@ -19,6 +19,7 @@ from zyre.core.lossless.absent import AbsentSubscribers
 from zyre.core.lossless.buffer import Buffer
 from zyre.core.lossless.entry import Entry
 from zyre.core.lossless.stream import Outcomes, OutgoingStream
+from zyre.core.lossless.waits import Waits
 from zyre.core.messaging.outcome import FORCED, LOSSLESS, Care, Outcome
 from zyre.core.messaging.probes import backoff
 from zyre.core.own_addresses import Locality
@@ -91,6 +92,9 @@ class LosslessSender(Part):
         self.buffer = Buffer(config.limits.buffer_bytes)
         self.absent = AbsentSubscribers(self.buffer)
         self.streams: dict[PeerId, OutgoingStream] = {}
+        self.waits = Waits(shared.profile.identity, config.timing)
+        self.refusers: dict[PeerId, str] = {}
+        """The peers that have refused a lossless whisper of the program as too large, with their names."""
         self._departures: dict[PeerId, _Departure] = {}
         self._dying: dict[PeerId, None] = {}
         """The absent peers that have probably died, and for which messages are still kept."""
@@ -171,7 +175,7 @@ class LosslessSender(Part):
         if stream is None:
             stream = self.stream_to(record)
         if stream.hold is not None and care is LOSSLESS and holds_back(stream.hold, entry.group):
-            stream.has_waiters = True
+            self.waits.on_refused(stream, entry.group, self._now)
             return _BLOCKED
         has_space = stream.size + stream.waiting_size < self._window
         is_next = has_space and stream.is_current and not self._would_overtake(record, stream, entry)
@@ -179,15 +183,17 @@ class LosslessSender(Part):
             stream.numbered.append(entry)
             stream.size += entry.size
             stream.count(entry.messages)
-            return _SENT
-        if not has_space and care is not FORCED and not stream.is_stalled:
-            stream.has_waiters = True
+        elif not has_space and care is not FORCED and not stream.is_stalled:
+            self.waits.on_refused(stream, entry.group, self._now)
             return _BLOCKED
-        stream.seal()
-        if not has_space:
-            stream.start_buffering()
-        self._keep(stream, entry)
-        self.flush(record, stream)
+        else:
+            stream.seal()
+            if not has_space:
+                stream.start_buffering()
+            self._keep(stream, entry)
+            self.flush(record, stream)
+        if self.waits.open:
+            self.waits.on_accepted(stream, entry.group)
         return _SENT
 
     def absent_stream(self, peer: PeerId) -> OutgoingStream | None:
@@ -258,6 +264,8 @@ class LosslessSender(Part):
         *_, id, number = STAMP.unpack_from(fields)
         stream = self.streams.get(record.peer)
         if stream is not None and stream.id == id and 0 <= number - stream.base < len(stream.numbered):
+            if (entry := stream.numbered[number - stream.base]).is_whisper and not entry.tickets:
+                self.refusers[record.peer] = record.name
             stream.give_up(number - stream.base, Fate.REFUSED)
             stream.rewind()
 
@@ -380,7 +388,10 @@ class LosslessSender(Part):
             elif (record := self._connected(stream.peer)) is not None:
                 self._check_present(record, stream, now)
                 is_busy = True
-        return is_busy
+        self.waits.check(self.streams, now)
+        if self.waits.open:
+            self._delivery.wake_waiting()
+        return is_busy or bool(self.waits.open)
 
     def _check_present(self, record: PeerRecord, stream: OutgoingStream, now: float) -> None:
         if stream.hold is not None and now >= stream.hold_until:

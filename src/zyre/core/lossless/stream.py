@@ -109,7 +109,7 @@ class OutgoingStream:
         if self.collected is not None and not self.collected.group and is_skippable(self.collected.contents[0]):
             return True
         entries = (one for one in chain(self.numbered, self.waiting) if one.kind == RELIABLE or not only_reliable)
-        return any(not entry.group and entry.messages and is_skippable(entry.content) for entry in entries)
+        return any(entry.is_whisper for entry in entries)
 
     # -- outcomes --------------------------------------------------------------------------------------------------
 

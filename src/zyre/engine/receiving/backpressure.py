@@ -95,6 +95,7 @@ class Backpressure:
         report: notifies the protocol code that the program reads too slowly, or has caught up.
         limits_bytes: returns whether a peer does flow control, and so limits the bytes that it sends ahead of our
             program's reading.
+        is_held_up: see ``Host.is_held_up``.
     """
 
     def __init__(
@@ -105,6 +106,7 @@ class Backpressure:
         trickle_read: Callable[[], object],
         report: Callable[[Report], None],
         limits_bytes: Callable[[bytes], bool],
+        is_held_up: Callable[[float], bool],
     ) -> None:
         self.paused = False
         self.alarm = EngineAlarm(self._on_alarm)
@@ -115,7 +117,7 @@ class Backpressure:
         self.event_queue.drops_oldest = config.when_full == "drop_oldest"
         self.engine = shared_engine()
         self._timeout = config.limits.mailbox_patience
-        self._stall = config.timing.stall
+        self._stall, self._is_held_up = config.timing.stall, is_held_up
         self._high_water_mark = config.limits.inbox_messages
         self._max_libzmq_bytes = config.limits.mailbox_bytes // _LIBZMQ_MEMORY_DIVISOR
         self._limits_bytes = limits_bytes
@@ -126,7 +128,7 @@ class Backpressure:
         self._reported = Pressure(False)
         self._asleep_at = NEVER
         """If the program has read no event by this time, it counts as asleep, and peers stop waiting for it."""
-        self._read_marker = self.event_queue.read_marker
+        self._read_marker, self._read_at = self.event_queue.read_marker, 0.0
         self._due = NEVER
         """Time to which the timer was last set."""
 
@@ -185,12 +187,20 @@ class Backpressure:
         """
         self._paused_at = now
         if self._asleep_at != NEVER:
-            self._read_marker, self._asleep_at = self.event_queue.read_marker, now + self._stall
+            self._note_reading(now)
+
+    def _note_reading(self, now: float) -> None:
+        self._read_marker, self._read_at, self._asleep_at = self.event_queue.read_marker, now, now + self._stall
 
     def _check_for_sleep(self, now: float) -> None:
-        mark, self._read_marker = self._read_marker, self.event_queue.read_marker
-        self._asleep_at = now + self._stall
-        if mark == self._read_marker:
+        if self._read_marker != self.event_queue.read_marker:
+            self._note_reading(now)
+            if self._reported.is_waiting:
+                self._send(self._reported._replace(is_waiting=False))
+        elif self._is_held_up(now - self._read_at):
+            self._asleep_at = now + self._stall
+            self._send(self._reported._replace(is_waiting=True))
+        else:
             self._asleep_at = NEVER
             self.event_queue.dropping = True
             self._send(Pressure(True, asleep=True, is_full=self.event_queue.full))
@@ -229,8 +239,10 @@ class Backpressure:
         """Tell the protocol code whether peers should slow down because our event queue is filling up. If they should,
         also set a timer to check whether the program reads any events at all.
         """
-        is_high, self._read_marker = self.event_queue.has_backpressure, self.event_queue.read_marker
-        self._asleep_at = clock.now() + self._stall if is_high and self._waits else NEVER
+        is_high = self.event_queue.has_backpressure
+        self._note_reading(clock.now())
+        if not (is_high and self._waits):
+            self._asleep_at = NEVER
         self._wake_at(self.alarm.deadline)
         self._send(Pressure(is_high, is_full=self.event_queue.full))
 
