@@ -295,3 +295,13 @@ def test_a_healed_partition_brings_only_values_that_were_missed(lan, pair):
     lan.heal()
     lan.run_for(30)
     assert (values(same), values(changed)) == ([1], [1, 2])
+
+
+def test_a_new_callback_is_not_compared_with_those_of_its_own_script(lan, monkeypatch):
+    """Ten thousand subscriptions with one function took 40 seconds."""
+    compared = []
+    monkeypatch.setattr("zyre.topics.callback._replaces", lambda *readers: compared.append(readers))
+    node = lan.node("display")
+    for number in range(50):
+        node.subscribe(f"rooms/{number}", print)
+    assert compared == []

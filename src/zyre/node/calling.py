@@ -377,7 +377,7 @@ class AsyncCaller(_Requesting[Coroutine[Any, Any, "Reply"]]):
         """From now on, use the event loop of ``runner`` for the services that are coroutine functions."""
         self._node_runtime.runner = runner
         self._node_runtime.tasks = TaskStarter()
-        for function in self._node_runtime.on_loop:
+        for function in self._node_runtime.on_loop.copy():
             function()
         if (calls := self._node_runtime.made_calls) is not None:
             calls.runner = runner

@@ -70,7 +70,7 @@ class Callback[T]:
         runtime.last_messages.add_work(Work.CALLBACKS, self._rest)
         self._is_armed = False
         """Whether the thread or task is running, or is set to start when the next item arrives."""
-        runtime.on_loop.append(self._arm)
+        runtime.on_loop[self._arm] = None
         # If an ``AsyncNode`` has no event loop yet, we cannot start a task. The items then stay in the feed, and the
         # node calls ``_arm`` when it gets its loop.
         if runtime.tasks is not None or not runtime.is_async:
@@ -88,7 +88,7 @@ class Callback[T]:
         """Stop calling the function, and close the feed. A call that is already running is not interrupted."""
         self._is_closed = True
         self._runtime.last_messages.remove_work(self._rest)
-        self._runtime.on_loop = [known for known in self._runtime.on_loop if known != self._arm]
+        self._runtime.on_loop.pop(self._arm, None)
         self._feed.close()
 
     def warn_if_stuck(self) -> None:

@@ -56,7 +56,7 @@ class Runtime:
         """Runs the coroutine functions that answer requests, in the program's event loop."""
         self.tasks: TaskStarter | None = None
         """Starts tasks in the program's event loop. None until an ``AsyncNode`` has started."""
-        self.on_loop: list[Callable[[], object]] = []
+        self.on_loop: dict[Callable[[], object], None] = {}
         """Functions that are called whenever ``tasks`` has been set."""
         self.subscriptions_of: Callable[[str], Sized] = lambda topic: ()
         """Returns the node's subscriptions that match a topic."""

@@ -56,9 +56,8 @@ def attach(router: Router, reader: Reader, function: Callable[[Any], object]) ->
     if reader.annotation is Any:
         reader.expect(annotation)
     callback = reader.callback = Callback(router.runtime, reader, function, f"the messages to {reader.pattern!r}")
-    routes = router.routes
-    for other in routes.readers() if callback.definition.is_distinct else routes.by_pattern.get(reader.pattern, ()):
-        if other is not reader and _replaces(reader, other):
+    for other in router.routes.add_callback(reader, callback.definition):
+        if _replaces(reader, other):
             router.remove(other)
     host = router.runtime.host
     callback.before_stop = partial(_warn_if_early, router.runtime, reader)

@@ -7,6 +7,7 @@ from typing import Final
 from zyre.core.peers.pattern_index import PatternIndex
 from zyre.support.patterns import has_wildcard, selects_group
 from zyre.support.signals import ShieldedLock
+from zyre.support.system.definitions import Definition
 from zyre.topics.reader import Reader
 
 __all__ = ["Routes"]
@@ -22,6 +23,8 @@ class Routes(dict[str, tuple[Reader, ...]]):
     def __init__(self) -> None:
         super().__init__()
         self.by_pattern: dict[str, tuple[Reader, ...]] = {}
+        self._by_callback: dict[tuple[str, str], dict[object, dict[Reader, None]]] = {}
+        """The subscriptions with callbacks, by the name and the origin of their ``Definition``."""
         self._wildcards = PatternIndex()
         self._closed: tuple[str, ...] = ()
         self._lock = ShieldedLock()
@@ -44,9 +47,25 @@ class Routes(dict[str, tuple[Reader, ...]]):
                 self._wildcards.add(reader.pattern)
             self.clear()
 
+    def add_callback(self, reader: Reader, definition: Definition) -> list[Reader]:
+        """Note the callback of a subscription. Returns the subscriptions with callbacks that it may redefine."""
+        with self._lock:
+            by_origin = self._by_callback.setdefault(definition.name, {})
+            by_origin.setdefault(definition.origin, {})[reader] = None
+            return [other for origin, others in by_origin.items() if origin != definition.origin for other in others]
+
+    def _remove_callback(self, reader: Reader, definition: Definition) -> None:
+        by_origin = self._by_callback.get(definition.name, {})
+        readers = by_origin.get(definition.origin, {})
+        readers.pop(reader, None)
+        if not readers:
+            by_origin.pop(definition.origin, None)
+
     def remove(self, reader: Reader) -> None:
         pattern = reader.pattern
         with self._lock:
+            if reader.callback is not None:
+                self._remove_callback(reader, reader.callback.definition)
             if others := tuple(other for other in self.by_pattern.get(pattern, ()) if other is not reader):
                 self.by_pattern[pattern] = others
             else:

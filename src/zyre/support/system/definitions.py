@@ -40,6 +40,16 @@ class Definition:
         """
         return self._name.isidentifier()
 
+    @property
+    def name(self) -> tuple[str, str]:
+        """Only a definition with the same name can repeat this one."""
+        return self._module, self._name
+
+    @property
+    def origin(self) -> tuple[int, ...]:
+        """Identifies one run of a cell, script or module. No definition with the same origin repeats this one."""
+        return id(self._spec), id(self._top_level_code), id(self._top_level_names or None)
+
     def repeats(self, earlier: Definition) -> bool:
         """Whether this is the ``earlier`` definition once more, perhaps after an edit."""
         if (self._module, self._name) != (earlier._module, earlier._name):
