@@ -290,7 +290,6 @@ class NodeHost(Host):
         """Collect the timers of this node and its parts. ``start`` registers them with the engine."""
         self._closing = EngineAlarm(self._close)
         """Retries closing the sockets if a thread was still reading them."""
-        """Stops a node that the program has dropped, as soon as its last messages are sent."""
         self._alarms = [self._alarm, self._closing, *self._alarms_of_parts()]
 
     def _alarms_of_parts(self) -> list[EngineAlarm]:

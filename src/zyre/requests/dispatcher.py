@@ -142,9 +142,9 @@ class Calls:
         self._is_watched = False
         self._received_at_check = 0
         self._is_finishing = False
+        """Whether the node is about to stop, so that it accepts no more requests."""
         self.needed_to_end: set[str] = set()
         """The services that an ending node still offers, because it needs them to finish its own work."""
-        """Whether the node is about to stop, so that it accepts no more requests."""
         self._stopped = False
         self._defect: BaseException | None = None
         self._idle: list[Parker] = []

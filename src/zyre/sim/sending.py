@@ -45,7 +45,6 @@ class SimSending:
         """Number of messages that the program has handed to the node, counted once for each receiver. Checkers compare
         this number with the node's own statistics.
         """
-        """Whether the node is about to stop, and accepts no more messages of its program."""
         self.on_blocked: Callable[[PeerId], object] = lambda peer: None
         """Called with the peer when a best-effort message cannot be sent because the queue to that peer is full."""
         self._driver = driver
