@@ -192,6 +192,13 @@ def test_a_full_disk_is_reported_and_a_mended_one_is_not(scores, monkeypatch):
         assert texts(log.read()) == ["one", "two", "three"]
 
 
+def test_the_end_of_a_lone_node_names_records_that_the_disk_has_refused(tmp_path, monkeypatch):
+    monkeypatch.setattr("zyre.eventlog.disk.Disk._append", refuse)
+    node = zyre.Node("billing", store=tmp_path / "log.db", interface="lo", port=0)
+    with pytest.raises(zyre.Unfinished, match="SCORES"), node:
+        node.eventlog("SCORES").append("one")
+
+
 def test_files_are_removed_with_their_records(tmp_path, monkeypatch):
     monkeypatch.setattr("zyre.eventlog.disk.MAX_FILE_BYTES", 10_000)
     log = Log(tmp_path)

@@ -157,6 +157,8 @@ def test_a_kept_whisper_to_an_unknown_name_is_reported(lan, caplog):
     assert receipt.wait(5) is zyre.Fate.REFUSED
     lan.run_for(1)
     assert "is lost: 'bbo' is not the name of a peer" in caplog.text
+    with pytest.raises(zyre.Unfinished, match="'bbo' is not the name"):
+        node.stop()
 
 
 def test_the_kept_messages_are_limited(lan, caplog):

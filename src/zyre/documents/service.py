@@ -203,8 +203,9 @@ class Documents:
         exchange, file = self._machine.groups.get(name), self._files.get(name)
         if exchange is None or not exchange.has_written or self._is_over.is_set():
             return []
-        is_kept = (file is not None and not file.failure) or name in self.for_guests
-        return [Writes(f"the document {name!r}", partial(self._answers_after_sending, name), is_kept)]
+        has_failed = file is not None and bool(file.failure)
+        is_kept = (file is not None and not has_failed) or name in self.for_guests
+        return [Writes(f"the document {name!r}", partial(self._answers_after_sending, name), is_kept, has_failed)]
 
     def _all_writes(self) -> list[Writes]:
         return [one for name in list(self._documents) for one in self._writes(name)]

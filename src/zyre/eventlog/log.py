@@ -130,8 +130,9 @@ class EventLog(SharedData):
         The list is empty if the program has appended nothing. In an agreed log, records on the local disk don't count
         as safe, because only a majority of the voters makes them so.
         """
-        is_kept = (isinstance(self._disk, Disk) and not self._disk.failure) or self._is_for_guests
-        return [Writes(self._subject, self._last_answers, is_kept)] if self._number else []
+        has_failed = isinstance(self._disk, Disk) and bool(self._disk.failure)
+        is_kept = (isinstance(self._disk, Disk) and not has_failed) or self._is_for_guests
+        return [Writes(self._subject, self._last_answers, is_kept, has_failed)] if self._number else []
 
     # -- appending -------------------------------------------------------------------------------------------------
 

@@ -72,6 +72,7 @@ class LastMessages:
         self.add_work(Work.MESSAGES, partial(unsent_messages, host))
         self.add_work(Work.MESSAGES, partial(refused_whispers, host))
         self._first = FirstMessages(host)
+        self.add_work(Work.MESSAGES, self._first.rest)
         self._is_first_used = False
         host.expects_peers = self._expects_peers
 

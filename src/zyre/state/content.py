@@ -595,8 +595,9 @@ class Content:
     def writes(self) -> list[Writes]:
         """Return what ``Handover`` needs to delay closing or exit until another member has the program's writes. The
         list is empty if the program has written nothing to this state."""
-        is_kept = ((file := self._file) is not None and not file.failure) or self.is_for_guests
-        return [Writes(self._subject, self._last_answers, is_kept)] if self._has_written else []
+        has_failed = (file := self._file) is not None and bool(file.failure)
+        is_kept = (file is not None and not has_failed) or self.is_for_guests
+        return [Writes(self._subject, self._last_answers, is_kept, has_failed)] if self._has_written else []
 
     def close(self) -> None:
         """Close the state on this node; see ``State.close``."""

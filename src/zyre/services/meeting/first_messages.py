@@ -28,6 +28,7 @@ from zyre.core.host import PEER_POLL_INTERVAL, Host, Lifecycle, Waker, is_name, 
 from zyre.errors import NodeStopped, ZyreError
 from zyre.requests.time_limit import TimeLimit
 from zyre.roster import Peer, Roster, preferred
+from zyre.services.ending import End, Rest, Steps
 from zyre.services.meeting.search import STALL_TIMEOUT, FirstPeers, poll_interval
 from zyre.support.haste import is_in_haste
 from zyre.support.signals import ShieldedLock
@@ -78,6 +79,7 @@ class FirstMessages:
         self._tasks: deque[_Task] = deque()
         self._tasks_until: float | None = None
         self._has_warned = False
+        self._failure = ""
         self._checked_names: set[str] = set()
         self._cut_short: set[tuple[str, str]] = set()
         """The receivers for which a request has stopped waiting. Later requests to them do not wait again."""
@@ -151,8 +153,8 @@ class FirstMessages:
     def keep(
         self, send: Callable[[], object], size: int, group: str = "", name: str = "", limit: TimeLimit | None = None
     ) -> None:
-        """Queue a message: a background thread calls ``send`` when the peers are discovered. If that fails, a warning
-        reports the loss. ``size`` is the number of bytes in the message."""
+        """Queue a message: a background thread calls ``send`` when the peers are discovered. If that fails, the end of
+        the node reports the loss. ``size`` is the number of bytes in the message."""
         # Turn off the fast path for repeated whispers. It bypasses this queue, so the next whisper would overtake this
         # message.
         self._host.driver.flooded = None
@@ -180,6 +182,11 @@ class FirstMessages:
         if not self._has_warned:
             self._has_warned = True
             _log.warning("a message that %r sent right after its start is lost: %s", self._host.machine.name, cause)
+
+    def rest(self, end: End) -> Steps:
+        """Make the program fail if a queued message has raised an error, which its caller could not get."""
+        while self._failure:
+            yield Rest(self._failure, None, 0.0)
 
     def early_roster(self, peers: Roster, on_wait: Callable[[], None]) -> Roster:
         """Wrap the peers of a node that has just started, so that looking one up by name first waits for discovery. A
@@ -251,6 +258,7 @@ class FirstMessages:
             except NodeStopped:
                 self.warn_of_loss("the node has stopped too early; stop(timeout=60) gives it more time")
             except ZyreError as error:
+                self._failure = self._failure or f"a message that it sent right after its start ({error})"
                 self.warn_of_loss(error)
             except Exception:
                 _log.exception("a kept message was not sent")

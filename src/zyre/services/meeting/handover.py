@@ -87,7 +87,7 @@ class Handover:
         trusts_sent = end.timeout is not None and end.timeout < REPLY_TIMEOUT
 
         def lost() -> dict[str, None]:
-            at_risk = (wait for wait in waits if (wait.is_at_risk and not wait.is_alone) or wait.is_stranded)
+            at_risk = (wait for wait in waits if (wait.is_at_risk and not _may_vanish(wait)) or wait.is_stranded)
             return self._lost | {wait.writes.subject: None for wait in at_risk if not (trusts_sent and wait.is_sent)}
 
         try:
@@ -99,7 +99,7 @@ class Handover:
                 yield Rest(_describe(lost()) or ("" if trusts_sent else _NOT_EVERYWHERE), now, STALL_TIMEOUT)
         finally:  # record the losses even if Ctrl-C has interrupted the wait
             self._lost = dict.fromkeys(islice(lost(), _MAX_NAMED_OBJECTS + 1))
-            alone = (wait.writes.subject for wait in waits if wait.is_at_risk and wait.is_alone)
+            alone = (wait.writes.subject for wait in waits if wait.is_at_risk and _may_vanish(wait))
             self._unshared = dict.fromkeys(islice(chain(self._unshared, alone), _MAX_NAMED_OBJECTS + 1))
 
     def _wait_for_first_member(
@@ -140,6 +140,11 @@ class Handover:
             now = self._host.unadjusted_time()
 
 
+def _may_vanish(wait: WriteWait) -> bool:
+    """Whether the program can have used the data only for itself, and only while it runs."""
+    return wait.is_alone and not wait.writes.has_failed_store
+
+
 def _describe(subjects: Collection[str]) -> str:
     if not subjects:
         return ""
@@ -148,7 +153,7 @@ def _describe(subjects: Collection[str]) -> str:
     )
     return (
         f"the last writes to {names}: no other member has taken them, so they are lost (let a program that uses the "
-        "same data run beside this one, or keep the data in a file with store=)"
+        "same data run beside this one, or keep the data with store= on a disk that has space)"
     )
 
 

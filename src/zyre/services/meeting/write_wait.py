@@ -57,6 +57,8 @@ class Writes(NamedTuple):
     is_kept: bool
     """Whether the writes are useful without another member, because they are in a store or were meant for this node
     too. If so, we wait only for known members, and don't search for others."""
+    has_failed_store: bool = False
+    """Whether the program has asked to store the writes, but the disk has refused them."""
 
 
 class WriteWait:
