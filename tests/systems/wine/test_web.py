@@ -13,6 +13,7 @@ from tests.pages.host import Guest, below, enter
 from tests.pages.test_vote import choose, result, table
 from tests.support.nodes import expect, until
 from tests.support.patience import PATIENCE
+from tests.web.http_client import unlock
 from zyre.cli import READY_PAGES
 
 from .computer import windows_path
@@ -108,8 +109,10 @@ def test_private_files_stay_private_under_their_other_names(laptop, computer, tm
     short = short.strip().rpartition("\\")[2]
     assert "~" in short
     names = [short, "SITE.ENV", "site.env.", "site.env ", "site.env::$DATA", "nul", "con", "C:/windows/win.ini", "a*"]
-    site = laptop.web(tmp_path).url.partition("#")[0]
+    link = laptop.web(tmp_path).url
+    site = link.partition("#")[0]
     with Guest(laptop.web("photos", tmp_path).url) as mia:
+        unlock(mia.http, link)
         assert mia.http.get(site + "PUBLIC.TXT").text == mia.file("PUBLIC.TXT").text == "text"
         for name in map(quote, names):
             assert (mia.http.get(site + name).status_code, mia.file(name).status_code) == (404, 404), name
