@@ -250,7 +250,7 @@ class SwitchToDirect(NamedTuple):
 
 class CheckDirect(NamedTuple):
     """Ask the operating system whether the peer acknowledges the data on a direct connection. If it does not, the I/O
-    layer reports DirectStalled."""
+    layer reports DirectStalled. The core asks this in place of a deferred delivery report."""
 
     link: int
 

@@ -266,9 +266,20 @@ def test_records_that_only_trickle_in_count_as_withheld(pair, progress, is_stall
 
 @pytest.mark.parametrize("connect", ["encrypted"], indirect=True)
 def test_the_number_of_records_is_told_only_after_a_new_one(pair):
-    assert not pair[0].must_announce
+    assert pair[0].take_announcement() is None
     pair[0].send((b"", b""))
-    assert pair[0].must_announce
+    assert [pair[0].take_announcement() for _ in range(2)] == [1, None]
+
+
+@pytest.mark.parametrize("connect", ["encrypted"], indirect=True)
+def test_records_with_only_messages_of_services_are_told_every_eighth_time(pair):
+    told = []
+    for check in range(10):
+        pair[0].send((b"", b""))
+        if check < 9:
+            pair[0].defer()
+        told.append(pair[0].take_announcement())
+    assert told == [*[None] * 7, 8, None, 10]
 
 
 @pytest.mark.parametrize("other_frames", [(b"header", b"whisper"), (b"header", b"a", b"b"), (b"header", bytes(70_000))])

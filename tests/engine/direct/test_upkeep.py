@@ -16,7 +16,8 @@ from zyre.engine.direct.states import FREE, INTACT, REFUSED, WATCHED
 @pytest.fixture
 def connection():
     """An open encrypted connection on which all is well."""
-    made = Mock(EncryptedConnection, link=1, is_open=True, state=WATCHED, must_announce=False, written=3, acked=0)
+    made = Mock(EncryptedConnection, link=1, is_open=True, state=WATCHED, acked=0)
+    made.take_announcement.return_value = None
     made.has_unsent = False
     made.fileno, made.is_stalled = lambda: 7, lambda is_reading: False
     made.writer, made.reader = Mock(state=FREE, unsent=[]), Mock(state=INTACT, acked=0)
@@ -43,7 +44,7 @@ def links(virtual, connection, reports):
 
 
 def test_new_records_of_an_open_connection_are_told_once_a_second(links, connection, reports):
-    for connection.must_announce, connection.is_open in ((False, True), (True, True), (True, False)):
+    for connection.take_announcement.return_value, connection.is_open in ((None, True), (3, True), (4, False)):
         links._check_alarm.callback()
     assert (reports, links._check_alarm.deadline) == ([DirectWritten(1, 3)], 101.0)
 

@@ -374,6 +374,8 @@ class DirectLinks:
 
     def check(self, link: int) -> None:
         connection = self.connections.get(link)
+        if isinstance(connection, self._encrypted):
+            connection.defer()
         if connection is not None and connection.is_open and may_be_stalled(connection.socket):
             self._engine.call_soon(partial(self._report_with_lock, DirectStalled(link)))
 
@@ -519,9 +521,8 @@ class DirectLinks:
                 self._check_alarm.set(clock.now() + _RECORD_CHECK_INTERVAL)
                 if connection.is_stalled(is_reading=is_reading and connection.state is WATCHED):
                     self._report(DirectLost(link, is_attacked=True))
-                elif connection.must_announce and link in self._dealers.direct:
-                    connection.announced = connection.written
-                    self._report(DirectWritten(link, connection.announced))
+                elif link in self._dealers.direct and (written := connection.take_announcement()) is not None:
+                    self._report(DirectWritten(link, written))
 
     # -- in the thread that reads the inbox ----------------------------------------------------------------------------
 
