@@ -192,6 +192,7 @@ class PypiZre:
 
 
 CONTESTANTS: dict[str, tuple[Callable[[str, str, str], Any], str]] = {
+    "ours, lossless": (Ours, "lossless"),
     "ours, best_effort": (Ours, "best_effort"),
     "ours, reliable": (Ours, "reliable"),
     "ours, durable": (Ours, "durable"),

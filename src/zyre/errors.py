@@ -350,7 +350,7 @@ class MessagesLost(ZyreError):
         return (
             f"the subscription to {self.pattern!r} {lost} of {self.sender!r}, because this program has read too slowly "
             "or was cut off for too long. Catch zyre.MessagesLost to read on, or subscribe with newest=True if only "
-            "the latest value counts"
+            "the latest value counts. If one value takes longer than 5 s to process, raise Timing.stall"
         )
 
 
