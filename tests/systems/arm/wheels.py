@@ -10,6 +10,8 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from pathlib import Path
 
+from packaging.requirements import Requirement
+
 from tests.systems.arm.debian import output_of
 from tests.systems.arm.machines import native_root
 
@@ -60,7 +62,8 @@ def _system_packages_as_wheels(machine):
 
 
 def _compile(machine, environment):
-    missing = [name for name in machine.compiled if not any(machine.outside(WHEELS).glob(f"{name}-*.whl"))]
+    wanted = map(Requirement, machine.compiled)
+    missing = [one for one in wanted if not any(machine.outside(WHEELS).glob(f"{one.name}-*.whl"))]
     if not missing:
         return
     native = native_root(machine.root.release)
@@ -76,8 +79,8 @@ def _compile(machine, environment):
         "_PYTHON_HOST_PLATFORM": f"linux-{machine.uname}",
     }
 
-    def build(name):
-        _native_pip(machine, settings, "wheel", "--no-deps", "--no-binary", name, "-w", WHEELS, name)
+    def build(one):
+        _native_pip(machine, settings, "wheel", "--no-deps", "--no-binary", one.name, "-w", WHEELS, str(one))
 
     with ThreadPoolExecutor() as pool:
         list(pool.map(build, missing))
