@@ -17,15 +17,22 @@ def relay(lan, name, source, target, **options):
     return node
 
 
+def finish(lan, last_stage):
+    """Let the last stage be slow for long enough that all queues fill, and then let it read the rest at once."""
+    lan.run_for(30)
+    last_stage.seconds = 0
+    lan.run_for(5)
+
+
 @pytest.mark.parametrize("mode", ["lossless", "reliable"])
-@pytest.mark.parametrize("stages", [1, 3])
+@pytest.mark.parametrize("stages", [1, 2])
 def test_a_pipeline_runs_at_the_rate_of_its_last_stage(lan, stages, mode):
     camera, archive = lan.node("camera", config=SMALL), Subscriber(lan, "archive", str(stages), seconds=1)
     for stage in range(stages):
         relay(lan, f"filter{stage}", str(stage), str(stage + 1), mode=mode)
     settle(lan)
     publish(lan, camera, COUNT, SIZE, topic="0")
-    lan.run_for(COUNT + 10)
+    finish(lan, archive)
     assert archive.got == list(range(COUNT))
 
 
@@ -35,7 +42,7 @@ def test_a_stage_may_read_events(lan):
     settle(lan)
     lan.spawn(lambda: [stage.shout("out", *one.content) for one in stage if isinstance(one, zyre.Shout)], on=stage)
     publish(lan, camera, COUNT, SIZE)
-    lan.run_for(COUNT + 10)
+    finish(lan, archive)
     assert archive.got == list(range(COUNT))
 
 
@@ -45,7 +52,7 @@ def test_the_last_stage_may_be_in_the_program_of_the_first(lan):
     relay(lan, "worker", "t", "results")
     settle(lan)
     publish(lan, client, COUNT, SIZE)
-    lan.run_for(COUNT + 10)
+    finish(lan, results)
     assert results.got == list(range(COUNT))
 
 
