@@ -23,7 +23,6 @@ from zyre.services import knocking, reach
 from zyre.services.tree import wire as tree
 from zyre.services.tree.machine import BRANCH
 from zyre.state import wire as state
-from zyre.topics import wire as topics
 from zyre.wire import (
     batch,
     bundle,
@@ -46,6 +45,7 @@ from zyre.wire import (
     state_sync,
     zre,
 )
+from zyre.wire import retained as topics
 from zyre.wire.discovery import beacon, gossip, introductions, sealed_beacon, zgossip
 from zyre.wire.elections import leases, polls, terms
 from zyre.wire.extensions import decode_extension, encode_extension

@@ -31,7 +31,7 @@ from zyre.services.work_thread import WorkThread
 from zyre.support.patterns import selects_group
 from zyre.topics.backlog import Batch
 from zyre.topics.reader import Reader
-from zyre.topics.wire import HEADER, Ask, Check, Latest, Value, decode, encode
+from zyre.wire.retained import HEADER, Ask, Check, Latest, Value, decode, encode
 from zyre.wire.services import RETAINED
 
 if TYPE_CHECKING:

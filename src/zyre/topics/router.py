@@ -25,8 +25,8 @@ from zyre.topics.backpressure import Brake
 from zyre.topics.reader import Reader
 from zyre.topics.retained import Retained
 from zyre.topics.routes import Routes
-from zyre.topics.wire import HEADER
 from zyre.wire.lossless import ANY_GROUP
+from zyre.wire.retained import HEADER
 
 __all__ = ["Router", "router_of"]
 
