@@ -31,6 +31,7 @@ from zyre.core.elections.election_messages import Elections
 from zyre.core.elections.lease_voting import Leases
 from zyre.core.elections.polling.large_groups import LargeGroups
 from zyre.core.guests.routing import new_guest_relay
+from zyre.core.guests.table import GuestRecord
 from zyre.core.io_layer import Signer
 from zyre.core.lossless.mixed import MixedShouts
 from zyre.core.lossless.receiver import LosslessReceiver
@@ -593,9 +594,11 @@ class NodeMachine:
         """See ``OwnHello.networks``."""
         return self._own_hello.networks
 
-    def may_get_kept(self, record: PeerRecord, group: str, networks: set[str]) -> bool:
+    def may_get_kept(self, peer: PeerRecord | GuestRecord, group: str, networks: set[str]) -> bool:
         """Whether a peer may get a retained value of a group; see ``kept_values``."""
-        return not self._groups.excludes(record, group) and may_get_kept(record, networks, self._own_hello, self.trust)
+        node = self.directory.by_id.get(peer.peer.via) if isinstance(peer, GuestRecord) else peer
+        is_excluded = self._groups.excludes(peer, group)
+        return not is_excluded and may_get_kept(node, networks, self._own_hello, self.trust, peer)
 
     def is_private(self, group: str) -> bool:
         return group in self._groups.private

@@ -9,7 +9,7 @@ from zyre.errors import InvalidName
 from zyre.valid_names import check_group
 from zyre.wire.services import MARK, RETAINED
 
-__all__ = ["HEADER", "Ask", "Check", "Latest", "Value", "decode", "encode"]
+__all__ = ["HEADER", "Ask", "Check", "Latest", "Value", "decode", "encode", "is_about_retained", "topic_of_value"]
 
 #: A node has this header if it has retained values.
 HEADER: Final = "zyre-retains"
@@ -70,6 +70,17 @@ def decode(frames: Sequence[bytes]) -> Ask | Value | Check | Latest | None:
     if kind == _CHECK:
         return Check(number, topic)
     return Value(number, topic, content) if kind == _VALUE else Latest(number, topic, content)
+
+
+def is_about_retained(content: Sequence[bytes | memoryview]) -> bool:
+    """Whether a whisper is one of these messages."""
+    return len(content) > 1 and content[0] == _ENVELOPE
+
+
+def topic_of_value(content: Sequence[bytes]) -> str | None:
+    """Return the topic if a whisper has a retained value, and otherwise None."""
+    message = decode(content[1:2]) if is_about_retained(content) else None
+    return message.topic if isinstance(message, Value | Latest) else None
 
 
 def _string(text: str) -> bytes:

@@ -74,6 +74,7 @@ def is_service_message(content: Sequence[bytes | memoryview]) -> bool:
 
 def stays_in_network(content: Sequence[bytes | memoryview]) -> bool:
     """Whether a message must not cross a bridge, because it belongs to a service that works only within one network.
-    That holds for all services except file transfers (FILES) and queries about lost messages (FIRSTS).
+    That holds for all services except file transfers (FILES), queries about lost messages (FIRSTS), and retained
+    values (RETAINED).
     """
-    return is_service_message(content) and content[0][-1] not in (FILES, FIRSTS)
+    return is_service_message(content) and content[0][-1] not in (FILES, FIRSTS, RETAINED)
