@@ -34,6 +34,7 @@ from zyre.guests.feed import EventFeed
 from zyre.guests.guest import Guest
 from zyre.guests.peer_calls import is_reply, is_request
 from zyre.identity import GuestId, PeerId
+from zyre.large_content import frames_of
 from zyre.requests.admission import require_more_than_name
 from zyre.roster import Peer, Roster
 from zyre.services.runtime import ServiceNode, runtime_of
@@ -41,6 +42,7 @@ from zyre.support.frozen_dict import FrozenDict
 from zyre.valid_names import check_collection, check_group, check_headers, check_name
 from zyre.wire.extensions import application_headers
 from zyre.wire.guests import DEVICE, JSON_HEADER, STRANGER_HEADER
+from zyre.wire.retained import is_about_retained
 
 if TYPE_CHECKING:
     from zyre.core.guests.table import GuestRecord
@@ -339,7 +341,10 @@ class Guests:
 
     def _pass_to_one(self, uuid: PeerId, event: Event) -> None:
         guest = self._here.get(uuid)
-        if guest is not None:
+        if guest is not None and isinstance(event, Whisper) and is_about_retained(frames_of(event)):
+            if guest._json_mark is not None:  # only pages and devices have subscriptions
+                self._feed.put(event, (guest,))
+        elif guest is not None:
             if isinstance(event, Whisper) and _is_page(guest) and not (self._is_paired(event.peer) or is_reply(event)):
                 return
             self._feed.put(event, (guest,))

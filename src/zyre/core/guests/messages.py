@@ -17,6 +17,7 @@ from zyre.core.dispatch import Dispatch, ForGuests
 from zyre.core.effects import DeliverEvents
 from zyre.core.guests import initial_loss
 from zyre.core.guests.numbers import KnownNumbers, Stream
+from zyre.core.guests.retained import may_pass
 from zyre.core.guests.retransmission import RetransmissionBuffer, SentMessage, ShoutNumbers
 from zyre.core.guests.table import GuestRecord, GuestTable, shout_of, whisper_of
 from zyre.core.guests.visibility import lists_as_private
@@ -32,6 +33,7 @@ from zyre.version import PROTOCOL
 from zyre.wire import zre
 from zyre.wire.bundle import Content
 from zyre.wire.guests import SENDER, RelayedShout, RelayedWhisper, encode
+from zyre.wire.retained import is_about_retained
 from zyre.wire.services import is_service_message, stays_in_network
 
 __all__ = ["GuestMessages"]
@@ -233,6 +235,8 @@ class GuestMessages(Component):
         sender = self._own(guest)
         if sender is None or stays_in_network(content):
             return self._absent()
+        if not may_pass(content, sender, peer, self._table, self._groups, self._directory):
+            return Outcome.SENT
         if peer == self._identity:
             self.on_whisper(sender, peer, content, number)
             return Outcome.SENT
@@ -256,6 +260,7 @@ class GuestMessages(Component):
         # Queries and replies about lost messages get no number, because their own loss must not be reported as a gap.
         is_about_initial_loss = initial_loss.is_about_initial_loss(content)
         begins_here = guest.is_far and (sender is None or not sender.is_far) and not is_about_initial_loss
+        begins_here &= not is_about_retained(content)  # a bridge drops these if their topic doesn't cross
         if begins_here:
             number = self._numbers.next((origin, guest.peer), content)
         if guest.peer.via == self._identity:
@@ -334,9 +339,14 @@ class GuestMessages(Component):
     ) -> bool:
         """Handle a whisper from or to a guest. Returns False if the receiver is neither this node nor one of its
         guests."""
+        if not may_pass(content, sender, receiver, self._table, self._groups, self._directory):
+            return True
         if receiver == self._identity and isinstance(sender, GuestRecord):
             if initial_loss.is_about_initial_loss(content):
                 self._on_initial_loss(sender, None, content)
+            elif is_about_retained(content):  # it has no number, which would end the sender's stream of whispers
+                if (receive := self._dispatch.service_receivers.get(content[0][-1])) is not None:
+                    receive(sender.peer, content[1:])
             elif self._is_new(sender.peer, "", number):
                 self._arrive((sender.peer, ""), number, content)
         elif (guest := self._own(receiver)) is None:
