@@ -5,6 +5,9 @@ A node with retained values announces that in a header, and subscribers query it
 patterns. A reply is a lossless whisper, so it never overtakes a shout. A subscriber that has received the shout can
 therefore drop the reply as a duplicate; see ``Reader.add_retained``.
 
+Pages, devices and nodes behind bridges exchange the same messages with a publisher, as guests; see
+``guest_subscribers`` and ``zyre.guests.retained``.
+
 Strangers get a value only in the networks in which it was published; see ``core.admission.kept_values``.
 
 A subscriber that has another value from the same publisher cannot tell whether that is older or newer than the reply.
@@ -25,12 +28,15 @@ from zyre.core.peers.groups import permits
 from zyre.core.timers import NEVER
 from zyre.events import Shout
 from zyre.identity import PeerId
+from zyre.peer_versions import speaks_other_protocol
 from zyre.roster import Peer
 from zyre.services.runtime import Runtime
 from zyre.services.work_thread import WorkThread
-from zyre.support.patterns import selects_group
+from zyre.support.patterns import has_wildcard, selects_group
 from zyre.topics.backlog import Batch
+from zyre.topics.guest_subscribers import GuestSubscribers, guest_may_get
 from zyre.topics.reader import Reader
+from zyre.wire import guests
 from zyre.wire.retained import HEADER, Ask, Check, Latest, Value, decode, encode
 from zyre.wire.services import RETAINED
 
@@ -44,9 +50,11 @@ __all__ = ["Retained"]
 _POLL_INTERVAL: Final = 0.01
 #: Maximum number of received messages that wait to be handled. Further messages are dropped.
 _MAX_PENDING: Final = 100_000
-#: Maximum number of messages that are handled, and of values that are sent to each peer, in one step. The step holds a
+#: Maximum number of messages that are handled in one step, and of values that are sent to each node. The step holds a
 #: lock that ``publish`` needs, so it must be short.
 _MAX_MESSAGES_PER_STEP: Final = 200
+#: The same limit for all guests together. A gateway cannot make a publisher wait, so this also sets the pace for it.
+_MAX_GUEST_VALUES_PER_STEP: Final = 100
 
 
 class _Kept(NamedTuple):
@@ -68,12 +76,15 @@ def _permitted(peer: PeerId, topic: str, machine: NodeMachine) -> PeerRecord | N
 
 
 def _may_get(peer: PeerId, topic: str, value: _Kept, machine: NodeMachine) -> bool:
+    if (guest := machine.guests.table.by_id.get(peer)) is not None:
+        return guest_may_get(guest, topic, value.networks, machine)
     record = _permitted(peer, topic, machine)
     return record is not None and machine.may_get_kept(record, topic, value.networks)
 
 
 def _may_give(peer: PeerId, topic: str, machine: NodeMachine) -> bool:
-    record = _permitted(peer, topic, machine)
+    # The certificate of a guest's gateway was checked when the value arrived.
+    record = machine.guests.table.by_id.get(peer) or _permitted(peer, topic, machine)
     return record is not None and machine.views.accepts(record, topic)
 
 
@@ -97,6 +108,8 @@ class Retained:
         self._inbox: deque[tuple[PeerId, Sequence[bytes], float]] = deque()
         self._queries: deque[tuple[PeerId, Ask | Check]] = deque()
         self._has_header = False
+        self._guests = self._host.machine.guests.table.by_id
+        self._guest_subscribers = GuestSubscribers(self._host.machine.guests.table, self._on_guest_subscription)
         with self._host.calling("publish") as driver:
             driver.pass_service(RETAINED, self._receive)
 
@@ -107,8 +120,10 @@ class Retained:
         shout. The caller must call ``end`` afterwards."""
         if not self._has_header and self._host.machine.extensions:
             self._host.set_header(HEADER, "1")
-            self._has_header = True
         with self.lock:
+            if not self._has_header and self._host.machine.extensions:
+                self._host.subscribe(self._guest_subscribers, lambda machine: None)
+                self._has_header = True
             self._sending[topic] += 1
 
     def end(self, topic: str, frames: tuple[bytes, ...], *, was_sent: bool) -> None:
@@ -129,15 +144,21 @@ class Retained:
                 reader.add_retained(batch, value.published_at)
                 self._last_messages.count_receivers(topic, 1)
 
+    def _on_guest_subscription(self, guest: PeerId, pattern: str) -> None:
+        self._receive(guest, encode(Ask(pattern))[1:])
+
     def _on_ask(self, peer: PeerId, pattern: str) -> None:
-        topics = [topic for topic in (*self._values, *self._sending) if selects_group(pattern, topic)]
+        if has_wildcard(pattern):
+            topics = [topic for topic in (*self._values, *self._sending) if selects_group(pattern, topic)]
+        else:
+            topics = [pattern] if pattern in self._values or pattern in self._sending else []
         self._owed.setdefault(peer, {}).update(dict.fromkeys(map(_Query, topics)))
 
-    def _answer(self, peer: PeerId, queries: dict[_Query, None]) -> None:
-        """Send a peer up to ``_MAX_MESSAGES_PER_STEP`` of the values that it has asked for, and remove the finished
-        queries from ``queries``."""
+    def _answer(self, peer: PeerId, queries: dict[_Query, None], limit: int) -> None:
+        """Send a peer up to ``limit`` of the values that it has asked for, and remove the finished queries from
+        ``queries``."""
         ready = (query for query in queries if not self._is_in_flight(query.topic))
-        for query in list(islice(ready, _MAX_MESSAGES_PER_STEP)):
+        for query in list(islice(ready, limit)):
             topic, token = query
             value = self._values.get(topic) if token is None or topic in self.latest else None
             # ``host.ask`` also flushes the batched shouts, so the reply cannot overtake them.
@@ -185,7 +206,11 @@ class Retained:
 
     def _send(self, peer: PeerId, message: Ask | Value | Check | Latest) -> bool:
         """Returns False if the queue to the peer is full."""
-        return self._host.sending.whisper_nowait(peer, encode(message), LOSSLESS) is not Outcome.BLOCKED
+        frames, guest = encode(message), self._guests.get(peer)
+        if guest is not None and guest.peer.via != self._host.machine.identity:
+            # A plain whisper to a guest could overtake the shouts that wait in the lossless stream to its gateway.
+            peer, frames = guest.peer.via, (*guests.encode(guests.RelayedWhisper(guests.SENDER, peer.octets)), *frames)
+        return self._host.sending.whisper_nowait(peer, frames, LOSSLESS) is not Outcome.BLOCKED
 
     def _receive(self, peer: PeerId, frames: Sequence[bytes]) -> None:
         if len(self._inbox) < _MAX_PENDING:
@@ -209,17 +234,25 @@ class Retained:
         for _ in range(min(len(self._inbox), _MAX_MESSAGES_PER_STEP)):
             self._handle(*self._inbox.popleft())
         self._send_queries()
-        roster = self._host.roster
+        roster, left_for_guests = self._host.roster, _MAX_GUEST_VALUES_PER_STEP
         for peer, topics in self._owed.items():
-            self._answer(peer, topics)
+            if peer in self._guests:
+                before = len(topics)
+                self._answer(peer, topics, left_for_guests)
+                left_for_guests -= before - len(topics)
+            else:
+                self._answer(peer, topics, _MAX_MESSAGES_PER_STEP)
         self._owed = {peer: topics for peer, topics in self._owed.items() if topics and roster.get(peer) is not None}
         return self._host.now() + _POLL_INTERVAL if self._inbox or self._queries or self._owed else NEVER
 
 
 def _retains(peer: Peer | None) -> bool:
-    """Whether a peer can be queried for retained values. A peer behind a bridge may have the header, too, but service
-    messages do not cross bridges."""
-    return peer is not None and HEADER in peer.headers and peer.via is None and bool(peer.extensions)
+    """Whether a peer can be queried for retained values."""
+    if peer is None or HEADER not in peer.headers:
+        return False
+    return (
+        bool(peer.extensions) if peer.via is None else guests.is_far(peer.headers) and not speaks_other_protocol(peer)
+    )
 
 
 def _batch_of(shout: Shout) -> Batch:
