@@ -10,7 +10,7 @@ from typing import Any, Final, NamedTuple
 from zyre.conversion import WrongValue, check_annotation, from_frames
 from zyre.errors import ForkedNodeError, MessagesLost, NodeStopped
 from zyre.events import Shout
-from zyre.identity import PeerId
+from zyre.identity import GuestId, PeerId
 from zyre.large_content import frames_of
 from zyre.services.callbacks import Callback
 from zyre.services.feed import Feed
@@ -30,6 +30,8 @@ _MAX_WARNINGS: Final = 10
 _MAX_TOPICS: Final = 100_000
 #: To detect a duplicate value cheaply, only its size and this many of its first bytes are hashed.
 _SAMPLE_BYTES: Final = 4096
+#: The time of a publication is known only up to the delays on the way, for which we allow this many seconds.
+_TIME_ERROR: Final = 2.0
 
 _log = logging.getLogger("zyre")
 
@@ -54,6 +56,8 @@ class _Last(NamedTuple):
 
 
 def _last_of(shout: Shout, time: float, key: object = None) -> _Last:
+    if type(shout.peer) is GuestId:  # not every loss behind a bridge is reported, so a sample would not do
+        return _Last(shout.peer, time, wide_hash(shout.content), False, key)
     frame = frames[-1] if (frames := frames_of(shout)) else b""
     digest = wide_hash((len(frame), bytes(frame[:_SAMPLE_BYTES])))
     return _Last(shout.peer, time, digest, len(frame) > _SAMPLE_BYTES or len(frames) > 1, key)
@@ -74,6 +78,8 @@ class Reader(Feed[Any]):
         self.began = self._host.now()
         self.dropped = self.rejected = 0
         self.last: dict[str, _Last] = {}
+        self._replaced: dict[tuple[str, PeerId], _Last] = {}
+        """The last messages that another sender's retained value has followed, by topic and sender."""
         self.senders: set[PeerId] = set()
         """The peers from which this subscription has received messages. Changed with the node's lock held."""
         self.ask_again: Callable[[PeerId], object] = lambda peer: None
@@ -149,11 +155,19 @@ class Reader(Feed[Any]):
         Returns True if the sender's last message was different. Only the sender knows which of the two is newer,
         because the times include the delays of the network.
         """
-        new = _last_of(batch.shouts[0], published_at)
+        new, topic = _last_of(batch.shouts[0], published_at), batch.shouts[0].group
         with self._guard:
-            last = self.last.get(batch.shouts[0].group)
+            last = self.last.get(topic)
             if last is not None and (last.peer == new.peer or published_at < last.time):
                 return last.peer == new.peer and last.digest != new.digest
+            if last is not None:
+                # If two senders have published at nearly the same time, a repeated reply can look like the newer one.
+                had = self._replaced.get((topic, new.peer))
+                if had is not None and had.digest == new.digest and published_at < had.time + _TIME_ERROR:
+                    return False
+                if len(self._replaced) >= _MAX_TOPICS:
+                    self._replaced.clear()
+                self._replaced[topic, last.peer] = last
             self._add(batch, new.time, self._host.now())
         self._announce()
         return False

@@ -10,6 +10,7 @@ from operator import attrgetter
 from typing import Any, Final
 
 from zyre import large_content
+from zyre.core.guests.retained import far_publishers
 from zyre.core.host import Closed, why_ended
 from zyre.core.lossless.entry import MESSAGE_OVERHEAD_BYTES
 from zyre.events import Enter, Event, Exit, Gap, ReliableShout, Shout, Updated
@@ -204,6 +205,9 @@ class Router:
             self._on_return(event)
         if (type(event) is Enter and HEADER in event.headers) or (type(event) is Updated and HEADER in event.changed):
             self._ask(event.peer)
+        if type(event) is Gap or type(event) is Enter:
+            for publisher in far_publishers(self._host.machine.guests.table, event.peer):
+                self._ask(publisher)
         return event
 
     def _on_exit(self, event: Exit) -> None:
