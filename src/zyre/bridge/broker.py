@@ -32,6 +32,7 @@ from contextlib import suppress
 from math import inf
 from typing import ClassVar, Final, NamedTuple, Protocol, Self
 
+from zyre.bridge import retained
 from zyre.bridge.broker_numbering import Numbering
 from zyre.bridge.broker_outbox import BrokerOutbox, Message
 from zyre.bridge.broker_peers import MAX_PEERS, BrokerPeers
@@ -56,6 +57,7 @@ from zyre.services.runtime import runtime_of
 from zyre.valid_names import check_collection, check_group
 from zyre.version import PROTOCOL
 from zyre.wire.guests import BROKER, NO_NODE_HEADER, ROUTE_HEADER, STRANGER_HEADER, is_far
+from zyre.wire.retained import is_about_retained
 
 __all__ = [
     "CONNECTING",
@@ -390,9 +392,12 @@ class BrokerBridge(ABC):
         there.
         """
         known = self._own_node.guest(record.uuid)
-        if self.problem or (known is not None and not known.is_at_broker and not known.groups <= record.groups):
+        if self.problem:
             return WEAKEST
-        return None
+        if known is None or known.is_at_broker:
+            return None
+        has_only_patterns = not record.groups and PATTERNS_HEADER in known.headers
+        return WEAKEST if has_only_patterns or not known.groups <= record.groups else None
 
     def _joined_groups(self) -> tuple[str, ...]:
         """Return the groups that the broker's guest must join: those given by name, and existing groups that match a
@@ -459,6 +464,7 @@ class BrokerBridge(ABC):
             far=self._uuid,
             described={},
             unreached=self._own_node.with_claim(WEAKEST),
+            pattern_there=self._crossing.pattern_there,
         ).items():
             headers = {**far.headers, ROUTE_HEADER: " ".join(far.route)} if far.route else far.headers
             if not self._trust.admits_all:
@@ -480,11 +486,16 @@ class BrokerBridge(ABC):
         peer has appeared, left or changed."""
         heard = self._own_node.take(now)
         passed = [(self._own_node.owner_of(towards), message) for message, towards, *_ in heard.passed_on if towards]
+        # A retained value that was granted to a peer behind a trunk may not be meant for the broker's clients.
+        passed = [pair for pair in passed if not (isinstance(pair[1], Whisper) and is_about_retained(pair[1].content))]
         # The broker's guest receives every shout to a connected group itself. So we ignore the shouts that other
         # bridges forward to us, and those addressed to peers behind the broker: they would be duplicates.
         for owner, message in [*(pair for pair in passed if isinstance(pair[1], Whisper)), *heard.messages]:
             if isinstance(message, Whisper) and owner is not None:
-                self._send(self._topics.whisper(message.receiver), message)
+                # The clients of the broker know only shouts, so retained values are not for its own guest.
+                is_for_clients = message.receiver == self._uuid and is_about_retained(message.content)
+                if not is_for_clients and retained.outgoing(message, self._crossing):
+                    self._send(self._topics.whisper(message.receiver), message)
             elif isinstance(message, Shout) and owner is self and self._admits(message.group):
                 self._on_shout(message, now)
         if not self._outbox.is_open:
@@ -568,7 +579,9 @@ class BrokerBridge(ABC):
             if not is_known or self._own_node.guest(sender):  # skip a duplicate if its sender has left since
                 self._deliver(shout)
         elif self._leads_to(target):
-            self._deliver(Whisper(sender, target, frames, number))
+            whisper = retained.incoming(Whisper(sender, target, frames, number), self._crossing)
+            if whisper is not None:
+                self._deliver(whisper)
 
     def _leads_to(self, receiver: PeerId) -> bool:
         """Whether the receiver of a whisper is reached through this bridge. If not, the bridge of another site delivers

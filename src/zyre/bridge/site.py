@@ -6,6 +6,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable
 from typing import Final
 
+from zyre.bridge import retained
 from zyre.bridge.outbox import Outbox, Urgency
 from zyre.bridge.route import Crossing, Selection, offered, with_patterns
 from zyre.bridge.wire import (
@@ -152,8 +153,10 @@ class Site:
             message = decode(encoded)
         if isinstance(message, Shout):
             return self._on_shout(message)
-        if isinstance(message, (Whisper, Bye)):
-            self.delivered += isinstance(message, Whisper)
+        if isinstance(message, Whisper):
+            self.delivered += 1
+            return retained.incoming(message, self.crossing)
+        if isinstance(message, Bye):
             return message
         self._on_update(message)
         return None
@@ -241,6 +244,10 @@ class Site:
             if group is None:
                 return False
             message = message if group == message.group else message._replace(group=group)
+        elif (whisper := retained.outgoing(message, self.crossing)) is None:
+            return False
+        else:
+            message = whisper
         if message.sender not in self._offered:  # the receiver must know the sender, even without a common group
             self._talkers.add(message.sender)
             self.describe(here(message.sender))
@@ -284,7 +291,10 @@ class Site:
     def _decoded(self, encoded: Iterable[bytes]) -> list[Whisper | Shout]:
         """Decode messages of the outbox. The groups get the names that they have in this site."""
         found = [message for message in map(decode, encoded) if isinstance(message, (Whisper, Shout))]
-        return [
-            message._replace(group=self._prefix + message.group) if isinstance(message, Shout) else message
+        renamed = (
+            message._replace(group=self._prefix + message.group)
+            if isinstance(message, Shout)
+            else retained.taken_back(message, self.crossing)
             for message in found
-        ]
+        )
+        return list(filter(None, renamed))

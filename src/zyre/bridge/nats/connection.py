@@ -18,8 +18,11 @@ from zyre.bridge.broker_address import refusal_of
 from zyre.bridge.broker_outbox import BrokerOutbox, Message
 from zyre.bridge.nats.subjects import is_subject
 from zyre.support.system.loop_thread import LoopThread
+from zyre.wire.services import MARK, RETAINED
 
 __all__ = ["Connection", "Server"]
+#: The beginning of a retained value.
+_RETAINED_PREFIX: Final = MARK + bytes((RETAINED,))
 
 _log = logging.getLogger("zyre")
 
@@ -235,6 +238,10 @@ class Connection:
             self._wake.set()
 
     async def _receive(self, message: Msg) -> None:
+        if message.data.startswith(_RETAINED_PREFIX):
+            # Each subscription has a task. Let the others deliver the earlier shouts, which a retained value must not
+            # overtake.
+            await asyncio.sleep(0)
         self._on_message(message)
 
     async def _on_error(self, error: Exception) -> None:
