@@ -44,6 +44,19 @@ class FakeGuest:
         return 1
 
 
+class NoPublishers:
+    """A cluster without retained values."""
+
+    def now(self):
+        return 0.0
+
+    def has_new_drops(self):
+        return False
+
+    def ask(self, peer, patterns):
+        return True
+
+
 class Rig:
     """One session, and a page that counts the frames that it gets."""
 
@@ -59,6 +72,7 @@ class Rig:
             gateway=GATEWAY,
             encode=Encoder(),
             limits=limits or WebLimits(),
+            publishers=NoPublishers(),
             latest=frozenset(latest),
             is_excluded=lambda group, peer: (group, peer) in excluded,
         )

@@ -173,3 +173,46 @@ def test_a_browser_subscribes_publishes_and_calls(browser, node, sensor, tmp_pat
         page.until("got.length === 3")
         page.run("end(), 1")
         until(lambda: not reaches(sensor, "climate/any"))
+
+
+@pytest.mark.slow
+def test_each_listener_of_a_browser_gets_a_retained_value_once(browser, node, sensor, tmp_path):
+    script = """import { join } from './zyre.js';
+        window.room = await join(['CLASS']);
+        window.listen = (name, pattern) => {
+          window[name] = [];
+          room.subscribe(pattern, (value, { retained }) => window[name].push([value, retained]));
+        }"""
+    (tmp_path / "index.html").write_text(f'<!doctype html><script type="module">{script}</script>')
+    sensor.publish("a/changed", "old", retain=True)
+    sensor.publish("a/replaced", "kept", retain=True)
+    node.publish("a/same", "own", retain=True)
+    for number in range(2000):
+        sensor.publish(f"many/{number}", number, retain=True)
+    retained = [["kept", True], ["old", True], ["own", True]]
+    with serve(node, tmp_path, groups=["*"], key="the-same-key-twice", port=0) as site:
+        page, web_port = browser.open(site.url), site.port
+        page.until("window.listen")
+        page.run("listen('first', 'a/*'), 1")
+        page.until("first.length === 3")
+        sensor.publish("a/replaced", "live")
+        page.until("first.length === 4")
+        page.run("listen('second', 'a/*'), listen('third', 'a/same'), 1")
+        page.until("second.length === 3 && third.length === 1")
+        assert sorted(page.run("second")) == retained
+
+    until(lambda: not any(peer.via for peer in sensor.peers))
+    sensor.publish("a/changed", "new", retain=True)
+    with serve(node, tmp_path, groups=["*"], key="the-same-key-twice", port=web_port):
+        page.until("first.length >= 5 && second.length >= 4")
+        page.run("listen('many', 'many/*'), 1")
+        page.until("many.length >= 2000")
+        assert sorted(value for value, _ in page.run("many")) == list(range(2000))
+        first = page.run("first")
+        assert (sorted(first[:3]), first[3:]) == (retained, [["live", False], ["new", True]])
+        assert (page.run("second")[3:], page.run("third")) == ([["new", True]], [["own", True]])
+
+        page.run("window.listen = undefined, location.reload(), 1")
+        page.until("window.listen")
+        page.run("listen('first', 'a/changed'), 1")
+        page.until("first.length === 1")

@@ -157,6 +157,8 @@ export interface Publication {
   /** The name and the uuid of the publisher. */
   sender: string;
   peer: string;
+  /** Whether the publisher has kept the value from an earlier time. */
+  retained: boolean;
 }
 
 export interface Events {

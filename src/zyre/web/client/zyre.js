@@ -123,7 +123,7 @@ async function joinAt(site, key, groups, options) {
     name = message.name;
     time.onWelcome();
     outbox.onWelcome(message, link.isHome);
-    topics.onWelcome(); // before the waiting messages, which may cause publications
+    topics.onWelcome(message.fresh); // before the waiting messages, which may cause publications
     outgoing.onWelcome({ ...message, receipts });
     mirrors.forEach((mirror) => mirror.open());
     people ??= openPeople(context, time, crowd ? undefined : firstGroup());

@@ -12,6 +12,7 @@ from typing import Any, Final, Protocol
 
 from zyre.errors import ZyreError
 from zyre.events import Collision, Event
+from zyre.guests.publishers import Publishers
 from zyre.identity import PeerId
 from zyre.node.base import BaseNode
 from zyre.services.circles import circles_of
@@ -201,6 +202,7 @@ class Gateway:
             gateway=self.node.uuid,
             encode=self._encode,
             limits=self.limits,
+            publishers=Publishers(self.node, hello.uuid),
             latest=self._latest,
             gateways=others,
             places=fields,

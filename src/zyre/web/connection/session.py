@@ -24,6 +24,8 @@ from zyre.errors import DecodeError, UsageError
 from zyre.events import Enter, Event, Exit, Join, Leave, Shout, Updated, Whisper
 from zyre.guests.fields import is_internal, plain_content, text_field
 from zyre.guests.peer_calls import PeerCalls, require_same_protocol
+from zyre.guests.publishers import Publishers
+from zyre.guests.retained import RetainedValues
 from zyre.identity import GuestId, PeerId
 from zyre.peer_versions import upgrade_advice
 from zyre.roster import Peer
@@ -81,6 +83,7 @@ class Session:
         gateway: PeerId,
         encode: Encoder,
         limits: WebLimits,
+        publishers: Publishers,
         latest: frozenset[str] = frozenset(),
         gateways: Callable[[], Record] = lambda: {"gateways": []},
         places: Mapping[str, Any] = MappingProxyType({}),
@@ -104,7 +107,10 @@ class Session:
         self._places = {name: place for name, place in places.items() if name != "upload" or not invitation.read_only}
         self._outbox = Outbox(limits)
         self._calls = PeerCalls(guest.whisper, self._outbox, limits.requests)
-        self._subscriptions = Subscriptions(guest, invitation, limits.groups, is_personal)
+        self._retained = RetainedValues(publishers)
+        self._subscriptions = Subscriptions(guest, invitation, limits.groups, is_personal, self._retained)
+        self._is_window_full = False
+        """Whether a retained value waits in the outbox, so that no further one should be added."""
         self._callees = callees or Callees()
         self._look_up = look_up
         self._turn = 0
@@ -134,6 +140,7 @@ class Session:
             self._calls.forget(page)
             self._subscriptions.clear()
         if is_fresh:
+            self._retained.doubt()
             self._restart()
         self._quiet_since = now
         self._must_confirm = False
@@ -186,12 +193,24 @@ class Session:
 
     def next_frame(self, now: float) -> Frame | None:
         """Return the next frame for the page, or None if there is none at the moment."""
-        frame = self._outbox.next()
+        frame = self._next_counted_frame()
         if frame is None and (self._must_confirm or now - self._quiet_since >= _HEARTBEAT_INTERVAL):
             self._must_confirm = False
             frame = encode_frame({"type": "ack", "got": self._received})
         if frame is not None:
             self._quiet_since = now
+        return frame
+
+    def _next_counted_frame(self) -> Frame | None:
+        if self._outbox.missed:
+            self._retained.doubt()
+        frame = self._outbox.next()
+        if frame is not None:
+            self._is_window_full = False
+        elif not self._is_window_full and (value := self._subscriptions.next_retained(self._is_hidden)) is not None:
+            self._outbox.put(value, is_message=True)
+            frame = self._outbox.next()
+            self._is_window_full = frame is None
         return frame
 
     def on_gateways(self) -> None:
@@ -242,7 +261,7 @@ class Session:
         """Replace the page's subscriptions. This is allowed for a read-only page, too: it could receive the same shouts
         by naming the groups in its ``hello``."""
         try:
-            reasons = self._subscriptions.replace(record.get("patterns"))
+            reasons = self._subscriptions.replace(record.get("patterns"), record.get("again"))
         except UsageError as error:
             reasons = [str(error)]
         for reason in reasons:
@@ -284,6 +303,7 @@ class Session:
         self.guest.shout(group, *plain_content(content), page=page)
         if record.get("echo") and page == self._page and (patterns := self._subscriptions.matching(group)):
             own = Shout(self.guest.uuid, self.guest.name, group, content)
+            self._retained.note(own.peer, group, content, patterns)
             self._outbox.put(self._encode.publication(own, patterns, is_shout=False), is_message=True)
 
     def _on_whisper(self, record: Record, content: tuple[bytes, ...], now: float) -> None:
@@ -348,6 +368,8 @@ class Session:
 
     def on_event(self, event: Event) -> None:
         """Tell the page about an event."""
+        if self._retained.take(event):
+            return
         if isinstance(event, (Whisper, Shout)):
             self._on_message(event)
         elif isinstance(event, Enter):
@@ -378,6 +400,7 @@ class Session:
         key = (event.group, event.peer) if event.group in self._latest else None
         is_joined = event.group in self.guest.groups
         if patterns := self._subscriptions.matching(event.group):
+            self._retained.note(event.peer, event.group, event.content, patterns)
             self._outbox.put(self._encode.publication(event, patterns, is_shout=is_joined), key=key, is_message=True)
         elif is_joined:
             self._outbox.put(self._encode(event), key=key, is_message=True)

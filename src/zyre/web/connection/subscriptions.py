@@ -11,11 +11,15 @@ from collections.abc import Callable
 from typing import Final
 
 from zyre.errors import DecodeError, UsageError
+from zyre.guests.retained import RetainedValues
+from zyre.identity import PeerId
 from zyre.node.protocol import MAX_GUEST_PATTERNS, is_cheap
+from zyre.support.event_json import timestamp
 from zyre.support.patterns import group_selector, has_wildcard, is_own_group
 from zyre.valid_names import check_group
 from zyre.web.access.invitation import EVERY_GROUP, Invitation
 from zyre.web.connection.tab_groups import Tab
+from zyre.web.frames import Frame, Record, encode_frame
 
 __all__ = ["Subscriptions"]
 
@@ -30,15 +34,24 @@ class Subscriptions:
     only if the page has joined it.
     """
 
-    def __init__(self, tab: Tab, invitation: Invitation, max_groups: int, is_personal: Callable[[str], bool]) -> None:
+    def __init__(
+        self,
+        tab: Tab,
+        invitation: Invitation,
+        max_groups: int,
+        is_personal: Callable[[str], bool],
+        retained: RetainedValues,
+    ) -> None:
+        self._retained = retained
         self._tab, self._invitation, self._max_groups = tab, invitation, max_groups
         self._is_personal = is_personal
         self._selectors: dict[str, Callable[[str], bool]] = {}
         self._refused: set[str] = set()
         self._by_group: dict[str, tuple[str, ...]] = {}
 
-    def replace(self, patterns: object) -> list[str]:
+    def replace(self, patterns: object, again: object = None) -> list[str]:
         """Replace the patterns with those that the page has sent, and return a reason for each newly refused one.
+        ``again`` may list patterns for which the page wants the retained values once more.
 
         Raises DecodeError if ``patterns`` is not a list of strings, and UsageError if there are too many.
         """
@@ -55,6 +68,7 @@ class Subscriptions:
         self._tell_senders(selectors)
         reasons = [reason for pattern, reason in refusals.items() if pattern not in self._refused]
         self._selectors, self._refused, self._by_group = selectors, set(refusals), {}
+        self._retained.subscribe(selectors, [one for one in selectors if isinstance(again, list) and one in again])
         return reasons
 
     def clear(self) -> None:
@@ -71,6 +85,17 @@ class Subscriptions:
                 self._by_group.clear()
             self._by_group[group] = tuple(pattern for pattern, selects in self._selectors.items() if selects(group))
         return tuple(pattern for pattern in self._by_group[group] if self._permits(pattern, group))
+
+    def next_retained(self, is_hidden: Callable[[str, PeerId], bool]) -> Frame | None:
+        """Return the frame of the next retained value, if one is due."""
+        due = self._retained.next(lambda peer, topic: () if is_hidden(topic, peer) else self.matching(topic))
+        if due is None:
+            return None
+        shout = due.shout
+        record: Record = {"type": "publication", "time": timestamp(), "peer": shout.peer, "name": shout.name}
+        record |= {"group": shout.group, "patterns": due.patterns}
+        record |= {"retained": "update" if due.is_update else "first", "age": round(due.age, 3)}
+        return encode_frame(record, shout.content)
 
     def _permits(self, pattern: str, group: str) -> bool:
         is_named = pattern == group or group in self._tab.groups
