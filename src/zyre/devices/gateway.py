@@ -22,6 +22,8 @@ from zyre.devices.states import HOST_HEADER, DeviceStates
 from zyre.errors import DecodeError, NodeStopped, UsageError, ZyreError
 from zyre.events import Collision, Event, Exit, Gap, Shout, Whisper
 from zyre.functions.directory import providers_in
+from zyre.guests.publishers import Publishers
+from zyre.guests.retained import RetainedValues, may_bring_values
 from zyre.identity import PeerId
 from zyre.node.base import BaseNode
 from zyre.peer_versions import speaks_other_protocol
@@ -54,6 +56,9 @@ class Gateway:
         self._orphans: RecentPeers[bool] = RecentPeers()
         """Guests of hosts that have died. If one of them connects, we must warn it of lost messages. We track this
         here, because a device forgets in deep sleep that it had a host."""
+        self._former_values: RecentPeers[tuple[str, RetainedValues]] = RecentPeers()
+        """For each device whose session has timed out: its ``life``, and the values that it had got. If it returns
+        without a restart, it must get only those that have changed."""
         self._searched: object = None
         self._groups: frozenset[str] = frozenset()
         self._in_flight = threading.Semaphore(_MAX_EVENTS_IN_FLIGHT)
@@ -103,7 +108,10 @@ class Gateway:
         )
         warn = partial(self._problems.report, hello.name)
         providers = partial(providers_in, host=runtime_of(self._node).host)
-        return Session(guest, hello, rights, self._states, warn, providers, partial(self._may_call, rights))
+        life, values = self._former_values.pop(rights.uuid, (None, None))
+        if values is None or life != hello.life:
+            values = RetainedValues(Publishers(self._node, rights.uuid))
+        return Session(guest, hello, rights, self._states, warn, providers, partial(self._may_call, rights), values)
 
     def _may_call(self, rights: Rights, caller: PeerId, service: str) -> bool:
         """Whether a peer may call a service of a device. A device without a key belongs to nobody, and serves all."""
@@ -124,7 +132,7 @@ class Gateway:
         self._groups = wanted
 
     def _hear(self, uuid: PeerId, event: Event) -> None:
-        if isinstance(event, Whisper | Shout | Exit | Gap | Collision):
+        if isinstance(event, Whisper | Shout | Exit | Gap | Collision) or may_bring_values(event):
             while not self._loop.is_closed() and not self._in_flight.acquire(timeout=_POLL_INTERVAL):
                 pass
             with suppress(RuntimeError):  # the event loop has ended
@@ -172,7 +180,9 @@ class Gateway:
         self._note_orphans()
         for session in tuple(self._sessions.values()):
             session.calls.expire(now)
-            if session.mailbox.answers:
+            if not session.is_asleep:
+                session.values.refill()
+            if session.mailbox.answers or len(session.mailbox):
                 session.has_output.set()
             try:
                 self._admission.rights(session.hello)
@@ -188,6 +198,8 @@ class Gateway:
         if peers is not self._searched:
             self._searched, gateways = peers, {None, self._node.uuid, *(peer.uuid for peer in peers.nodes)}
             for peer in peers:
+                if peer.via != self._node.uuid:  # another host may give the device other values
+                    self._former_values.pop(peer.uuid, None)
                 if peer.via not in gateways:
                     self._orphans[peer.uuid] = True
                 elif peer.via is not None:
@@ -206,6 +218,8 @@ class Gateway:
         if not is_handed_over and (lost := len(session.mailbox.backlog().messages)):
             self._problems.report(session.hello.name, f"has left, with {counted(lost, 'message')} still waiting")
         self._sessions.pop(session.guest.uuid, None)
+        if session.guest.is_here:
+            self._former_values[session.guest.uuid] = session.hello.life, session.values.suspend()
         if (connection := self._connections.pop(session.guest.uuid, None)) is not None:
             connection.end(why)
         session.guest.remove()

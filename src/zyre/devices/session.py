@@ -14,6 +14,7 @@ from zyre.devices.admission import KEY_ADVICE, Rights
 from zyre.devices.handover import Handover
 from zyre.devices.hello import Hello, Slot, texts_field
 from zyre.devices.mailbox import Delivery, Mailbox, first_number, message_delivery
+from zyre.devices.retained import DeviceValues
 from zyre.devices.states import DeviceStates
 from zyre.devices.subscriptions import Subscriptions
 from zyre.devices.values import decode_value, value_delivery
@@ -22,6 +23,7 @@ from zyre.events import Event, Exit, Gap, Shout, Whisper
 from zyre.guests import Guest
 from zyre.guests.fields import is_internal, number_field, plain_content, text_field
 from zyre.guests.peer_calls import PeerCalls, require_same_protocol
+from zyre.guests.retained import RetainedValues
 from zyre.identity import PeerId
 from zyre.peer_versions import upgrade_advice
 from zyre.roster import Peer, Roster, preferred
@@ -65,9 +67,10 @@ class Session:
         warn: Callable[[str], None],
         providers: Callable[[Roster], dict[str, list[Peer]]],
         may_call: Callable[[PeerId, str], bool],
+        retained: RetainedValues,
     ) -> None:
         self.guest, self.hello, self.rights, self._states, self._warn = guest, hello, rights, states, warn
-        self.mailbox = Mailbox(hello.longest, lambda reason: warn(f"a message is lost: {reason}"))
+        self.mailbox = Mailbox(hello.longest, self._on_loss)
         self._advice = "" if rights.is_vouched else KEY_ADVICE
         options = _MAX_PENDING_REQUESTS, first_number()
         self.calls = PeerCalls(
@@ -79,6 +82,7 @@ class Session:
         self.ends_at = 0.0
         self.is_asleep = False
         self._subscriptions = Subscriptions(guest, rights)
+        self.values = DeviceValues(retained, self._subscriptions, self.mailbox)
         self._providers, self._turn = providers, 0
         self._epoch = hello.life
         self._former_host: PeerId | None = None
@@ -88,6 +92,10 @@ class Session:
         self._written: dict[Slot, bytes] = {}
         """The keys that the device has written, each with its last JSON."""
         self._senders: deque[str] = deque(maxlen=_MAX_RECENT_SENDERS)
+
+    def _on_loss(self, reason: str) -> None:
+        self._warn(f"a message is lost: {reason}")
+        self.values.retained.ask_again()
 
     async def wait_for_handover(self, former_host: PeerId, now: float) -> None:
         """Wait until the former host has sent its session, has exited, or has taken too long."""
@@ -127,6 +135,7 @@ class Session:
         if has_restarted:
             self.got = 0
             self._written.clear()
+            self.values.restart(was_asleep=self.is_asleep)
         self.calls.forget(hello.life)
         self.mailbox.reconnect(hello.longest, reversed(hello.slots), has_restarted and not self.is_asleep)
         self.is_asleep, self.ends_at, self._slots = False, now + _SESSION_TIMEOUT, {}
@@ -146,6 +155,8 @@ class Session:
                     raise UsageError(f"{group} is only for paired computers{self._advice}")
                 self._states.use(self.rights.check(group))
                 self._slots |= {slot: longest for slot, longest in hello.slots.items() if slot.group == group}
+        self.values.follow(had_host=hello.had_host)
+        self.values.refill()
 
     async def loaded(self) -> None:
         """Wait until the host has the values that the device follows."""
@@ -174,6 +185,7 @@ class Session:
         self.mailbox.confirm(number_field(head, "seen", 0))
         kind = text_field(head, "type")
         if kind == "ack":
+            self.values.refill()
             return
         number = int(number_field(head, "n"))
         if number <= self.got:
@@ -187,6 +199,12 @@ class Session:
         # the device retransmits it there.
         if self.guest.is_here:
             self.got = number
+        if kind in ("join", "leave", "subscribe"):
+            self.values.follow()
+        if self.is_asleep:
+            self.values.retained.prefetch()
+        else:
+            self.values.refill()
 
     def _process(self, kind: str, head: Record, content: tuple[bytes, ...], now: float) -> None:
         match kind:
@@ -293,7 +311,9 @@ class Session:
         """Process an event of the guest."""
         if isinstance(event, Whisper | Shout) and (name := self._shown(event.name)) != event.name:
             event = replace(event, name=name)
-        if isinstance(event, Exit):
+        if self.values.retained.take(event):
+            pass
+        elif isinstance(event, Exit):
             self.calls.on_exit(event.peer)
             if event.peer == self._former_host:
                 if self._lacks_handover:
@@ -306,6 +326,8 @@ class Session:
         elif isinstance(event, Whisper | Shout) and not self.calls.take(event) and not is_internal(event.content):
             group = event.group if isinstance(event, Shout) else ""
             self.mailbox.put_message(message_delivery(event.peer, event.name, group, plain_frames(event.content)))
+        if not self.is_asleep:
+            self.values.refill()
         self.has_output.set()
 
     def next_delivery(self) -> bytes:
@@ -319,9 +341,7 @@ class Session:
             return None
         if "peer" in item.head and item.head["peer"] not in self._senders:
             self._senders.append(item.head["peer"])
-        if item.head["type"] == "shout" and (patterns := self._subscriptions.matching(item.head["group"])):
-            return Delivery(item.head | {"patterns": patterns}, item.content)
-        return item
+        return self.values.prepare(item) if item.head["type"] == "shout" else item
 
     def _value(self, slot: Slot) -> Delivery | None:
         try:

@@ -64,6 +64,17 @@ class Subscriptions:
             self._join_matching(frozenset(group for one in selectors.values() for group in filter(one, permitted)))
         self._selectors = selectors
 
+    @property
+    def names(self) -> frozenset[str]:
+        """All subscriptions: the joined groups, and the patterns."""
+        return self.joined.union(self._selectors)
+
+    def names_for(self, group: str) -> list[str]:
+        """Return those of ``names`` that get the shouts to a group."""
+        if group in self._guest.groups or self._rights.groups is None:
+            return list(dict.fromkeys([*self.joined & {group}, *self.matching(group)]))
+        return []
+
     def matching(self, group: str) -> list[str]:
         """Return the patterns that match a group."""
         return [pattern for pattern, selects in self._selectors.items() if selects(group)]

@@ -60,6 +60,15 @@ def wait_for_function(bulb, name):
     until(is_offered)
 
 
+def test_a_late_subscription_gets_the_retained_value(bulb, laptop):
+    laptop.publish("climate", 21, retain=True)
+    bulb.do("subscribe", "climate")
+    bulb.wait(bulb.messages)
+    laptop.publish("climate", 22, retain=True)
+    bulb.wait(lambda: len(bulb.messages()) > 1)
+    assert bulb.messages() == [("climate", "laptop", 21), ("climate", "laptop", 22)]
+
+
 def test_topics_in_both_directions(bulb, laptop):
     topic = 'to "é" 😀'
     bulb.do("subscribe", topic)
