@@ -3,6 +3,7 @@
 import json
 import subprocess
 import sys
+from collections import defaultdict
 from contextlib import ExitStack, closing, contextmanager
 
 import pytest
@@ -24,7 +25,7 @@ BROKERS = pytest.mark.parametrize(("start", "bridge"), [(Broker, MqttBridge), (N
 
 
 @contextmanager
-def two_clusters(broker, bridge, west=None, is_open=False, **options):
+def two_clusters(broker, bridge, west=None, is_open=False, groups=("lab-1",), **options):
     """A lamp and a camera in clusters that meet only at the broker, and the node with the camera's bridge."""
     east, west = unused_port(), west or unused_port()
     with ExitStack() as stack:
@@ -33,8 +34,8 @@ def two_clusters(broker, bridge, west=None, is_open=False, **options):
         camera = stack.enter_context(zyre.Node("camera", port=west, interface="lo", groups=["lab-1"]))
         gateway = stack.enter_context(zyre.Node("gateway", port=west, interface="lo"))
         expect(gateway, zyre.Enter, name="camera")
-        stack.enter_context(bridge(lamp, broker.url, ["lab-1"], **options))
-        standby = stack.enter_context(bridge(gateway, broker.url, ["lab-1"], **options))
+        stack.enter_context(bridge(lamp, broker.url, groups, **options))
+        standby = stack.enter_context(bridge(gateway, broker.url, groups, **options))
         until(lambda: lamp.uuid in camera.peers and camera.uuid in lamp.peers, "the peers see each other")
         yield lamp, camera, gateway, standby
 
@@ -83,6 +84,47 @@ def test_a_pattern_carries_groups_without_members_through_the_broker(start, brid
     for number in range(200):
         sensor.shout(f"lab-{number % 5}", str(number))
     assert [int(expect(display, zyre.Shout).text) for _ in range(200)] == list(range(200))
+
+
+@BROKERS
+@pytest.mark.parametrize("pattern", ["lab-*", "lab-7"])
+def test_retained_values_reach_the_subscribers_of_another_cluster(start, bridge, pattern, tmp_path, stack):
+    broker = start(tmp_path)
+    stack.callback(broker.stop)
+    east, west = unused_port(), unused_port()
+    display, sensor, gateway = (
+        stack.enter_context(zyre.Node(name, port=port, interface="lo"))
+        for name, port in (("display", east), ("sensor", west), ("gateway", west))
+    )
+    for number in range(2000):
+        sensor.publish(f"lab-{number}", number, retain=True)
+    sensor.publish("private", "secret", retain=True)
+    for node in (display, gateway):
+        stack.enter_context(bridge(node, broker.url, ["lab-*"]))
+    until(lambda: receivers(sensor, "lab-0") and display.guests, "both bridges are active")
+    expected = list(range(2000)) if pattern == "lab-*" else [7]
+    first = display.subscribe(pattern)
+    assert sorted(first.get(PATIENCE).value for _ in expected) == expected
+    second = display.subscribe("*")
+    assert sorted(second.get(PATIENCE).value for _ in range(2000)) == list(range(2000))
+    sensor.publish("lab-7", "live")
+    assert [first.get(PATIENCE).value, second.get(PATIENCE).value] == ["live", "live"]
+
+
+@BROKERS
+def test_a_retained_value_overtakes_no_shout_at_the_broker(start, bridge, tmp_path):
+    with two_clusters(start(tmp_path), bridge, groups=["lab-*"]) as (lamp, camera, _, _):
+        for number in range(300):
+            camera.publish(f"lab-t{number}", 0, retain=True)
+        with lamp.subscribe("lab-t*") as values:
+            for number in range(1, 3000):
+                camera.publish(f"lab-t{number * 7 % 300}", number, retain=True)
+            camera.publish("lab-tend", 0, retain=True)
+            got = defaultdict(list)
+            while len(got) <= 300:
+                message = values.get(PATIENCE)
+                got[message.topic].append(message.value)
+        assert [numbers for numbers in got.values() if numbers != sorted(set(numbers))] == []
 
 
 @BROKERS

@@ -313,3 +313,18 @@ def test_mistakes_are_explained(arguments, typed, message, tmp_path, port):
 @pytest.mark.parametrize(("text", "rate"), [("500k", 5e5), ("500K", 5e5), ("1.5m", 1.5e6), ("2 GB", 2e9), ("800", 800)])
 def test_a_rate_may_be_typed_in_upper_and_lower_case(text, rate):
     assert Size("").convert(text, None, None) == rate
+
+
+def test_retained_values_of_the_connected_topics_cross(sites, port):
+    bob = sites[1]
+    with zyre.Node("sensor", port=port) as sensor:
+        sensor.wait_for("office", PATIENCE)
+        sensor.publish("private", "secret", retain=True)
+        for number in range(2000):
+            sensor.publish(f"lab-t{number}", number, retain=True)
+        with bob.subscribe("*") as values:
+            messages = [values.get(PATIENCE) for _ in range(2000)]
+            assert sorted(message.value for message in messages) == list(range(2000))
+            assert {(message.sender, message.retained) for message in messages} == {("sensor", True)}
+            sensor.publish("lab-t0", "live")
+            assert values.get(PATIENCE).value == "live"

@@ -56,6 +56,9 @@ def test_a_device_has_topics_functions_and_state(client, stack, tmp_path, port, 
     bulb.do("subscribe", "climate")
     until(lambda: laptop.publish("climate", 21.5))
     bulb.wait(lambda: ("climate", "laptop", 21.5) in bulb.messages())
+    laptop.publish("mode", "eco", retain=True)
+    bulb.do("subscribe", "mode")
+    bulb.wait(lambda: ("mode", "laptop", "eco") in bulb.messages())
 
     state["light"] = True
     bulb.wait(lambda: True in bulb.changes("light"))
@@ -72,7 +75,7 @@ def test_a_bundled_page_has_messages_functions_and_stores(browser, tmp_path):
     (tmp_path / "index.html").write_text('<title>Empty</title><script type="module" src="old-zyre.js"></script>')
     with (
         meeting("desk", groups=["A"]) as node,
-        zyre.web.serve(node, tmp_path, groups=["A"], functions=["double", "add"]) as site,
+        zyre.web.serve(node, tmp_path, groups=["A", "B"], functions=["double", "add"]) as site,
     ):
         node.service("double", codec="json")(lambda request: 2 * request.json())
         node.function(name="add")(lambda a, b: a + b)
@@ -115,6 +118,9 @@ def test_a_build_of_vite_loads_its_chunks_before_and_after_it_joins(browser, tmp
 def use_topics(page, node):
     page.run("void room.subscribe('A', (value) => (window.heard = value))")
     until(lambda: node.publish("A", 21.5) and page.run("window.heard ?? null") == 21.5)
+    node.publish("B", "kept", retain=True)
+    page.run("void room.subscribe('B', (value) => (window.kept = value))")
+    page.until("window.kept === 'kept'")
     subscription = node.subscribe("A")
     page.run("void room.publish('A', { pressed: true })")
     assert subscription.get(PATIENCE).value == {"pressed": True}
