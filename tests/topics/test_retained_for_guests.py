@@ -14,6 +14,8 @@ from zyre.bridge.wire import Whisper
 from zyre.guests.publishers import Publishers
 from zyre.identity import PeerId
 from zyre.sim import Conditions, Uniform
+from zyre.topics.backlog import Batch
+from zyre.topics.router import router_of
 from zyre.web.access.invitation import Invitation
 from zyre.web.connection.event_encoder import Encoder
 from zyre.web.connection.session import Session
@@ -238,9 +240,18 @@ def test_two_publishers_of_one_moment_repeat_nothing(lan, kind):
         for publisher in (scene.sensor, other):
             publisher.publish(f"a/{number}", f"{publisher.name} {number}", retain=True)
     lan.run_for(CALM)
-    lan.weather(Conditions(delay=Uniform(0.001, 0.05)))
+    lan.weather(Conditions(Uniform(0.001, 0.05)))
     values = scene.subscribe("a/*")()
     assert len(values) == len(set(values)) >= 300
+
+
+def test_a_delayed_copy_of_a_reply_does_not_count_as_newer(lan):
+    display = lan.node("display")
+    with display.subscribe("a") as values:
+        (reader,) = router_of(display).routes["a"]
+        for sender, published_at in (("A", 1.0), ("B", 1.1), ("A", 1.2), ("A", 60.0)):
+            reader.add_retained(Batch([zyre.Shout(PeerId(sender * 32), sender, "a", (b"1",))], 1), published_at)
+        assert [message.sender for message in unread(values)] == ["A", "B", "A"]
 
 
 @ALL
