@@ -10,6 +10,7 @@ from operator import attrgetter
 from typing import Any, Final
 
 from zyre import large_content
+from zyre.core.guests.retained import far_publishers
 from zyre.core.host import Closed, why_ended
 from zyre.core.lossless.entry import MESSAGE_OVERHEAD_BYTES
 from zyre.events import DurableShout, Enter, Event, Exit, Gap, Shout, Updated
@@ -25,8 +26,8 @@ from zyre.topics.backpressure import Brake
 from zyre.topics.reader import Reader
 from zyre.topics.retained import Retained
 from zyre.topics.routes import Routes
-from zyre.topics.wire import HEADER
 from zyre.wire.lossless import ANY_GROUP
+from zyre.wire.retained import HEADER
 
 __all__ = ["Router", "router_of"]
 
@@ -201,6 +202,9 @@ class Router:
             self._on_return(event)
         if (type(event) is Enter and HEADER in event.headers) or (type(event) is Updated and HEADER in event.changed):
             self._ask(event.peer)
+        if type(event) is Gap or type(event) is Enter:
+            for publisher in far_publishers(self._host.machine.guests.table, event.peer):
+                self._ask(publisher)
         return event
 
     def _on_exit(self, event: Exit) -> None:
