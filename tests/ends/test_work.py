@@ -192,7 +192,7 @@ def test_work_that_raises_does_not_keep_other_work_from_finishing(lan, nodes):
 
 
 @pytest.mark.parametrize("fault", ["hangs", "is killed"])
-def test_a_publisher_does_not_fail_because_of_a_subscriber(lan, nodes, fault):
+def test_a_publisher_does_not_fail_because_of_a_subscriber(lan, nodes, fault, caplog):
     node, peer = nodes
     _subscription = peer.subscribe("rows")
     lan.run_for(1)
@@ -200,7 +200,34 @@ def test_a_publisher_does_not_fail_because_of_a_subscriber(lan, nodes, fault):
     began = lan.now
     with node:
         node.publish("rows", 1, mode="reliable")
-    assert lan.now - began < 6
+    assert lan.now - began < (21 if fault == "hangs" else 2)
+    assert ("without reaching 'peer'" in caplog.text) == (fault == "hangs")
+
+
+@pytest.mark.parametrize("fault", ["unplug", "stall"])
+@pytest.mark.parametrize("seconds_before", [0, 15])
+def test_the_last_values_of_a_script_outlast_a_dropout(lan, nodes, fault, seconds_before, caplog):
+    node, peer = nodes
+    rows = peer.subscribe("rows")
+    lan.run_for(1)
+    getattr(lan, fault)(peer, seconds_before + 15)
+    lan.run_for(seconds_before)
+    with node:
+        for number in range(3):
+            node.publish("rows", number)
+    assert ([rows.get(1).value for _ in range(3)], "without reaching" in caplog.text) == ([0, 1, 2], False)
+
+
+def test_an_end_does_not_wait_for_a_subscriber_that_has_long_been_away(lan, nodes):
+    node, peer = nodes
+    _subscription = peer.subscribe("rows")
+    lan.run_for(1)
+    lan.unplug(peer, FOREVER)
+    lan.run_for(75)
+    began = lan.now
+    with node:
+        node.publish("rows", 1)
+    assert lan.now - began < 1
 
 
 def test_the_end_of_a_publisher_waits_for_a_subscriber_that_pauses(lan, nodes):

@@ -69,8 +69,8 @@ class LastMessages:
         from zyre.services.meeting.first_messages import FirstMessages
         from zyre.services.unsent import refused_whispers, unsent_messages
 
-        self.add_work(Work.MESSAGES, partial(unsent_messages, host))
-        self.add_work(Work.MESSAGES, partial(refused_whispers, host))
+        for source in (unsent_messages, refused_whispers):
+            self.add_work(Work.MESSAGES, partial(source, host))
         self._first = FirstMessages(host)
         self.add_work(Work.MESSAGES, self._first.rest)
         self._is_first_used = False

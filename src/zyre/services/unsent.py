@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 from math import inf
 from typing import Final, NamedTuple
 
@@ -18,8 +19,14 @@ __all__ = ["refused_whispers", "unsent_messages"]
 
 #: Seconds for which an end waits for a peer that takes none of its best-effort messages.
 _BEST_EFFORT_TIMEOUT: Final = 2.0
+#: Seconds for which an end waits for a subscriber that is paused or cut off. A usual dropout of Wi-Fi is shorter.
+_SUBSCRIBER_TIMEOUT: Final = 20.0
+#: A subscriber counts as paused or cut off if nothing has come from it for this many seconds.
+_SILENCE: Final = 2.0
 #: The head of a large whisper.
 _WHISPER: Final = bytes([zre.WHISPER])
+
+_log = logging.getLogger("zyre")
 
 
 class _Unsent(NamedTuple):
@@ -31,6 +38,8 @@ class _Unsent(NamedTuple):
     """Those of them that lack a whisper of the program, with their names."""
     owed: list[PeerId]
     """The chosen peers that lack a reliable whisper. The program fails even if these have ended."""
+    silent: dict[PeerId, str]
+    """The paused or unreachable peers that lack a shout, with their names."""
     amount: int
     """Falls when a message or a piece of one arrives."""
     accepted: int
@@ -45,28 +54,36 @@ class _Unsent(NamedTuple):
 
 def unsent_messages(host: Host, end: End) -> Steps:
     """Wait until the peers have this node's messages. Only missing whispers make the program fail."""
-    if not (host.sending.has_unsent() or host.ask(_chosen_receivers)):
+    if not (host.sending.has_unsent() or host.ask(_has_absent_receivers)):
         return
-    first = before = _look(host)
+    now = first = before = _look(host)
     least, moves, gone = inf, 0, dict[PeerId, str]()
     is_moving = host.new_overtime()
-    while True:
-        now = _look(host)
-        # The core forgets the name of a peer that is gone.
-        now.chosen.update({peer: name for peer, name in before.chosen.items() if peer in now.chosen})
-        if now.lost > before.lost:
-            gone |= {peer: before.chosen[peer] for peer in before.owed if peer not in now.chosen}
-        before = now
-        # Count only a new minimum as progress, or a thread that keeps sending would keep the node from ending.
-        if now.amount < least:
-            least, moves, is_moving = now.amount, moves + 1, host.new_overtime()
-        elif now.accepted <= first.accepted and (now.is_read or is_moving(now.peers, ())):  # such as on a slow link
-            moves += 1
-        patience = PEER_TIMEOUT if now.chosen else now.patience if host.sending.has_unsent() else 0.0
-        if not (patience or gone):
-            return
-        names = ", ".join(sorted((gone | now.chosen).values()))
-        yield Rest(names and f"the whispers to {names}", moves, patience)
+    try:
+        while True:
+            now = _look(host)
+            # The core forgets the name of a peer that is gone.
+            now.chosen.update({peer: name for peer, name in before.chosen.items() if peer in now.chosen})
+            if now.lost > before.lost:
+                gone |= {peer: before.chosen[peer] for peer in before.owed if peer not in now.chosen}
+            # Count only a new minimum as progress, or a thread that keeps sending would keep the node from ending. But
+            # a peer that returns adds all that was kept for it.
+            if now.amount < least or before.silent.keys() - now.silent.keys():
+                least, moves, is_moving = now.amount, moves + 1, host.new_overtime()
+            elif now.accepted <= first.accepted and (now.is_read or is_moving(now.peers, ())):  # such as on a slow link
+                moves += 1
+            before = now
+            patience = PEER_TIMEOUT if now.chosen else now.patience if host.sending.has_unsent() else 0.0
+            if now.silent and end.is_orderly:
+                patience = _SUBSCRIBER_TIMEOUT
+            if not (patience or gone):
+                return
+            names = ", ".join(sorted((gone | now.chosen).values()))
+            yield Rest(names and f"the whispers to {names}", moves, patience)
+    finally:
+        if now.silent and end.is_orderly:  # these peers cannot learn what they have lost
+            names = ", ".join(map(repr, sorted(set(now.silent.values()))))
+            _log.warning("%r has ended without reaching %s with its last values", host.machine.name, names)
 
 
 def refused_whispers(host: Host, end: End) -> Steps:
@@ -87,12 +104,21 @@ def _look(host: Host) -> _Unsent:
             [record.peer for record in records if record.queue or record.name in names],
             _chosen_receivers(machine),
             machine.lossless.lacking_whispers(only_reliable=True),
+            {
+                peer: name
+                for peer, name in machine.lossless.lacking_shouts().items()
+                if (record := machine.directory.by_id.get(peer)) is None or driver.is_silent(record, _SILENCE)
+            },
             ledger.fates(records).in_flight + sum(queue.size_bytes - queue.queue[0].acked for queue in large),
             ledger.posted,
             ledger.ends[Fate.LOST] + ledger.ends[Fate.UNKNOWN],
             machine.timing.stall if machine.lossless.receivers() else _BEST_EFFORT_TIMEOUT,
             any(stream.hold.flags & READING for stream in machine.lossless.streams.values() if stream and stream.hold),
         )
+
+
+def _has_absent_receivers(machine: NodeMachine) -> bool:
+    return bool(_chosen_receivers(machine) or machine.lossless.lacking_shouts())
 
 
 def _chosen_receivers(machine: NodeMachine) -> dict[PeerId, str]:

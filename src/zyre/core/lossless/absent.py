@@ -72,6 +72,13 @@ class AbsentSubscribers:
             self._buffer.hold(self, entry)
             self._buffer.trim()
 
+    def has_missed(self, peer: PeerId) -> bool:
+        """Whether any shout for a peer was sent in its absence."""
+        if (absentee := self.peers.get(peer)) is None:
+            return False
+        totals = self._totals.items()
+        return any(total > absentee.totals.get(group, 0) for group, total in totals if _counts(absentee, group))
+
     def missed_by(self, absentee: Absentee) -> tuple[Counter[str], list[Entry]]:
         """Return how many shouts to each group a peer has lost, and the later ones that are still here."""
         entries = islice(self._entries, max(0, absentee.position - self._first), None)

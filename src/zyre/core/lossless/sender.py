@@ -74,8 +74,9 @@ class _Due(Enum):
 
 
 class _Departure(NamedTuple):
-    """This node's ``networks`` when a peer vanished, and the time after which the peer is presumed dead."""
+    """A peer's ``name``, this node's ``networks`` when it vanished, and the time after which it is presumed dead."""
 
+    name: str
     networks: set[str]
     dead_at: float
 
@@ -146,6 +147,17 @@ class LosslessSender(Part):
             for peer, stream in self.streams.items()
             if stream.has_whispers(only_reliable=only_reliable or peer in self._dying)
         ]
+
+    def lacking_shouts(self) -> dict[PeerId, str]:
+        """The peers that have not acknowledged a shout, with their names. Absent ones count only if they may be about
+        to return: they have not crashed, and have vanished less than ``Timing.keep`` ago."""
+        lacking = {peer for peer, stream in self.streams.items() if stream.has_shouts()}
+        names = {record.peer: record.name for record in filter(None, map(self._connected, lacking))}
+        for peer, departure in self._departures.items():
+            may_return = peer not in self._dying and self._now < departure.dead_at
+            if may_return and (peer in lacking or self.absent.has_missed(peer)):
+                names[peer] = departure.name
+        return names
 
     def is_held(self, group: str) -> bool:
         """Whether any peer asks the program to hold back its shouts to a group, or for "" its whispers."""
@@ -424,7 +436,9 @@ class LosslessSender(Part):
         self._await_entries(self)
         patterns = self._groups.followers.by_id.get(peer.uuid) or self._directory.listed_followers.by_id.get(peer.uuid)
         self.absent.begin(peer.uuid, incarnation, frozenset(peer.groups), patterns)
-        self._departures[peer.uuid] = _Departure(self._own_hello.networks, self._exit_time + self._timing.keep)
+        self._departures[peer.uuid] = _Departure(
+            peer.name, self._own_hello.networks, self._exit_time + self._timing.keep
+        )
         if reason in _PROBABLE_DEATHS:
             self._dying[peer.uuid] = None
 

@@ -111,6 +111,11 @@ class OutgoingStream:
         entries = (one for one in chain(self.numbered, self.waiting) if one.kind == RELIABLE or not only_reliable)
         return any(entry.is_whisper for entry in entries)
 
+    def has_shouts(self) -> bool:
+        if self.collected is not None and self.collected.group:
+            return True
+        return any(entry.group and entry.messages for entry in chain(self.numbered, self.waiting))
+
     # -- outcomes --------------------------------------------------------------------------------------------------
 
     def count(self, messages: int) -> None:
