@@ -148,13 +148,17 @@ class LosslessSender(Part):
             if stream.has_whispers(only_reliable=only_reliable or peer in self._dying)
         ]
 
+    def has_just_vanished(self, peer: PeerId) -> bool:
+        """Whether a peer has gone without a goodbye, less than ``Timing.keep`` ago."""
+        return peer in self._departures and self._now < self._departures[peer].dead_at
+
     def lacking_shouts(self) -> dict[PeerId, str]:
         """The peers that have not acknowledged a shout, with their names. Absent ones count only if they may be about
-        to return: they have not crashed, and have vanished less than ``Timing.keep`` ago."""
+        to return: they have just vanished, and have not crashed."""
         lacking = {peer for peer, stream in self.streams.items() if stream.has_shouts()}
         names = {record.peer: record.name for record in filter(None, map(self._connected, lacking))}
         for peer, departure in self._departures.items():
-            may_return = peer not in self._dying and self._now < departure.dead_at
+            may_return = peer not in self._dying and self.has_just_vanished(peer)
             if may_return and (peer in lacking or self.absent.has_missed(peer)):
                 names[peer] = departure.name
         return names

@@ -92,10 +92,12 @@ class WriteWait:
 
     @property
     def is_alone(self) -> bool:
-        """Whether this node knows of no other member, present or past, that the writes could have been meant for."""
-        answers = self._answers
-        is_awaited = answers.is_serving or answers.unserved or self.has_slow_link
-        return not (self._had_takers or is_awaited or answers.last_gone is not None)
+        """Whether this node knows of no other member that the writes could have been meant for. A member that has said
+        goodbye does not count, because shared data ends with its last member."""
+        answers, gone = self._answers, self._answers.last_gone
+        if self._had_takers or answers.is_serving or answers.unserved or self.has_slow_link:
+            return False
+        return gone is None or not self._host.machine.lossless.has_just_vanished(gone)
 
     @property
     def is_stranded(self) -> bool:
