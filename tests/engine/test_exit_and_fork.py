@@ -63,6 +63,16 @@ def test_libzmq_ends_only_after_the_last_node_has_said_goodbye(monkeypatch):
     assert [name for name, _, _ in steps.mock_calls] == ["engine.acquire", "node.stop_at_exit", "engine.call"]
 
 
+def test_libzmq_ends_only_after_a_dropped_node_has_closed_its_sockets(monkeypatch):
+    unclosed, seen = {"dropped"}, []
+    monkeypatch.setattr(exit_and_fork, "_running", [])
+    monkeypatch.setattr(exit_and_fork, "_unclosed", unclosed)
+    monkeypatch.setattr(exit_and_fork, "time", Mock(monotonic=float, sleep=lambda seconds: unclosed.clear()))
+    monkeypatch.setattr(exit_and_fork, "destroy_context", lambda: seen.append(set(unclosed)))
+    exit_and_fork._stop_all()
+    assert seen == [set()]
+
+
 @pytest.mark.not_on_windows("has no fork")
 @pytest.mark.filterwarnings("ignore:.*fork:DeprecationWarning")
 def test_a_forked_child_gives_up_the_sockets_and_the_history_of_a_node(port):

@@ -3,6 +3,7 @@
 import os
 import subprocess
 import sys
+from contextlib import nullcontext
 
 import pytest
 
@@ -37,6 +38,19 @@ def test_one_warning_names_the_writes_of_a_program_that_is_alone(lan, caplog):
     writer.stop()
     (warning,) = caplog.messages
     assert [word in warning for word in ("CLOSED", "OPEN", "store=", "READ")] == [True, True, True, False]
+
+
+@pytest.mark.parametrize(("end", "seconds", "fails"), [("stop", 1, False), ("kill", 1, True), ("kill", 70, False)])
+def test_the_last_member_fails_only_if_another_has_just_vanished(lan, end, seconds, fails):
+    """A server ended with an error, because 'zyre state' had once looked at its state."""
+    server, visitor = lan.node("server"), lan.node("visitor")
+    state, _ = server.state("SHOW"), visitor.state("SHOW")
+    lan.run_for(5)
+    visitor.stop() if end == "stop" else lan.kill(visitor)
+    lan.run_for(seconds)
+    state["a"] = 1
+    with pytest.raises(zyre.Unfinished) if fails else nullcontext():
+        server.stop()
 
 
 def test_a_write_into_a_broken_link_is_reported(lan):
@@ -179,7 +193,7 @@ def test_the_timeout_of_stop_includes_the_wait(lan):
 
 
 PROGRAM = """
-import multiprocessing, signal, sys, zyre
+import atexit, multiprocessing, signal, sys, zyre
 def main():
     node = zyre.Node(port=int(sys.argv[1]), interface="lo")
     node.start()
@@ -188,11 +202,15 @@ def main():
     node.document("G")["text"] += "23"
     {}
 """
+LAST_EDIT = """\
+    atexit.register(lambda: node.document("G")["text"].insert(0, "23"))
+    node.document("G")"""
 ENDS = {
     "return": PROGRAM.format("") + "main()",
     "exit": PROGRAM.format("sys.exit()") + "main()",
     "SIGTERM": PROGRAM.format("signal.raise_signal(signal.SIGTERM); raise AssertionError")
     + "signal.signal(signal.SIGTERM, lambda *_: sys.exit()); main()",
+    "atexit": PROGRAM.format("").replace('    node.document("G")["text"] += "23"', LAST_EDIT) + "main()",
     "fork": PROGRAM.format("") + "multiprocessing.get_context('fork').Process(target=main).start()",
 }
 

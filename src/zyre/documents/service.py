@@ -23,9 +23,9 @@ from zyre.documents.machine import DocumentMachine
 from zyre.documents.plain_values import describe_mistake
 from zyre.documents.replica import DocReplica, first_update, new_document
 from zyre.documents.shared_doc import SharedDoc, holds_transaction
+from zyre.engine.node_host import NodeHost
 from zyre.errors import InvalidConfig, NodeStopped, ObjectClosed, RecvTimeout
 from zyre.identity import PeerId
-from zyre.process.exits import at_exit, cancel_at_exit
 from zyre.services.copies.watcher import CopyWatcher
 from zyre.services.feed import Feed
 from zyre.services.group_limit import CLUSTER
@@ -37,6 +37,7 @@ from zyre.services.rights import Rights
 from zyre.services.runner import Runner
 from zyre.services.runtime import ServiceNode, runtime_of
 from zyre.services.storage.content_file import ContentFile
+from zyre.support.disk.file_threads import join_at_exit
 from zyre.support.signals import ShieldedLock
 from zyre.support.system.stuck_functions import STUCK_AFTER, place_of_thread
 from zyre.valid_names import check_text
@@ -58,8 +59,6 @@ _VERSION: Final = 1
 _SEND_POLL_INTERVAL: Final = 0.005
 #: Seconds between two checks whether the node has stopped, while a document is being closed.
 _STOP_POLL_INTERVAL: Final = 0.5
-#: Longest time in seconds that the end of the program waits for edits that are still being processed.
-_EXIT_TIMEOUT: Final = 5.0
 #: Maximum number of queued jobs that run before the timers are checked. Without a limit, a continuous stream of
 #: incoming edits would starve the timer that forwards them.
 _MAX_JOBS_BEFORE_TIMER: Final = 2000
@@ -164,7 +163,6 @@ class Documents:
         self._runner = Runner(host, _Relay(self._machine, self._jobs.put, self._check_progress), self._after)
         self._process = os.getpid()
         self._is_over = threading.Event()
-        at_exit(self._end_at_exit)
         host.spawn(self._work)
         runtime_of(node).last_messages.add(self._send_last_edits)
         runtime_of(node).last_messages.add(self._warn_of_changed_copies)
@@ -344,18 +342,6 @@ class Documents:
         documents = self._machine.groups.items()
         checked.put(any(document.has_undelivered(now) for name, document in documents if only in (None, name)))
 
-    def _end_at_exit(self) -> None:
-        """End the protocol's thread, and wait for it. Otherwise Python would kill the thread at exit, and the process
-        would crash if the thread was running code of pycrdt."""
-        if self._process == os.getpid():  # a forked process has no copy of the thread
-            # At exit, the node stops only after this function has ended the thread. So the last edits must be sent now.
-            if not self._host.lifecycle.over:
-                self._warn_of_changed_copies(0.0)
-                self._send_last_edits(REPLY_TIMEOUT)
-                self._handover.wait(self._all_writes())
-            self._jobs.close()
-            self._is_over.wait(_EXIT_TIMEOUT)
-
     def _complete_files(self, timeout: float) -> None:
         """Wait until the files are completely written, including the redundant copies of their last edits, so that the
         program can move or replace them."""
@@ -393,10 +379,11 @@ class Documents:
 
     def _work(self) -> None:
         self._thread = threading.get_ident()
+        if isinstance(self._host, NodeHost):
+            join_at_exit(threading.current_thread())  # the process would crash if Python killed it inside pycrdt
         try:
             self._process_jobs()
         finally:
-            cancel_at_exit(self._end_at_exit)
             self._is_over.set()
             with self._guard:
                 for document in self._documents.values():

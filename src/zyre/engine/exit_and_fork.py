@@ -6,6 +6,7 @@ from __future__ import annotations
 
 import os
 import sys
+import time
 import weakref
 from typing import Protocol
 
@@ -23,7 +24,7 @@ from zyre.support.disk.file_threads import wait_for_file_threads
 from zyre.support.inherited import close_inherited
 from zyre.support.signals import count_end_signals
 
-__all__ = ["has_run_several", "register", "running_hosts", "unregister"]
+__all__ = ["has_run_several", "on_closed", "register", "running_hosts", "unregister"]
 
 #: Seconds for which each node may delay the end of the program after its work, while it says goodbye to its peers.
 _STOP_TIMEOUT = 2.0
@@ -33,6 +34,7 @@ _STOP_TIMEOUT = 2.0
 _LIBZMQ_TIMEOUT = 5.0
 #: Seconds to wait at exit for file operations in background threads. Only a very slow disk needs more than a moment.
 _FILES_TIMEOUT = 5.0
+_POLL_INTERVAL = 0.005
 
 
 class _Stoppable(Protocol):
@@ -45,12 +47,15 @@ class _Stoppable(Protocol):
 
 
 _running: weakref.WeakSet[_Stoppable] = weakref.WeakSet()
+_unclosed: weakref.WeakSet[_Stoppable] = weakref.WeakSet()
+"""The running nodes, and the stopped ones that still have sockets."""
 _processes_with_several: set[int] = set()
 
 
 def register(host: _Stoppable) -> None:
     """Stop this node when the program ends."""
     _running.add(host)
+    _unclosed.add(host)
     if len(_running) > 1:
         _processes_with_several.add(os.getpid())
     _final_hook.cover_this_process()
@@ -59,6 +64,11 @@ def register(host: _Stoppable) -> None:
 def unregister(host: _Stoppable) -> None:
     """Forget a node that has stopped."""
     _running.discard(host)
+
+
+def on_closed(host: _Stoppable) -> None:
+    """Note that a stopped node has closed its sockets."""
+    _unclosed.discard(host)
 
 
 def running_hosts() -> list[object]:
@@ -101,13 +111,22 @@ def _stop_all() -> None:
     # No node is running, so we can close libzmq in this thread. Sockets that were closed earlier block that only for
     # their linger time.
     if not hosts:
+        _wait_until_closed()
         destroy_context()
         return
     engine = shared_engine()
     engine.acquire()
     for host in hosts:
         host.stop_at_exit(_STOP_TIMEOUT)
+    _wait_until_closed()
     engine.call(terminate_context, _LIBZMQ_TIMEOUT)
+
+
+def _wait_until_closed() -> None:
+    """Wait for the nodes that the background thread is stopping, because the program has dropped them."""
+    deadline = time.monotonic() + _STOP_TIMEOUT
+    while _unclosed and time.monotonic() < deadline:
+        time.sleep(_POLL_INTERVAL)
 
 
 def _abandon_after_fork() -> None:
@@ -119,6 +138,7 @@ def _abandon_after_fork() -> None:
     """
     hosts = list(_running)
     _running.clear()
+    _unclosed.clear()
     bound, connected = [], []
     for host in hosts:
         bound += host.endpoints[0]

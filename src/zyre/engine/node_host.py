@@ -40,7 +40,7 @@ from zyre.engine.direct.links import DirectLinks, other_end_of
 from zyre.engine.discovery.beacon_reader import BeaconReception
 from zyre.engine.discovery.beacon_sockets import Datagram
 from zyre.engine.earlier_nodes import warn_of_namesake, warn_of_peer_with_name
-from zyre.engine.exit_and_fork import has_run_several, register, unregister
+from zyre.engine.exit_and_fork import has_run_several, on_closed, register, unregister
 from zyre.engine.gossip.endpoint_publisher import NodeGossip
 from zyre.engine.network.dns_lookup import AddressChoice
 from zyre.engine.network.interfaces import Selection
@@ -733,6 +733,7 @@ class NodeHost(Host):
             self.circuits.close()
             self.event_reader.release()
             self._close_files()
+        on_closed(self)
         self._engine.release(*self._alarms)
 
     def stop_soon(self) -> None:

@@ -24,7 +24,7 @@ from zyre.core.host import Lifecycle, Waker
 from zyre.endpoint import Endpoint
 from zyre.engine import clock
 from zyre.engine.background_thread import EngineAlarm, shared_engine
-from zyre.engine.exit_and_fork import register, unregister
+from zyre.engine.exit_and_fork import on_closed, register, unregister
 from zyre.engine.gossip.access import HubSecurity
 from zyre.engine.gossip.sockets import GossipSockets
 from zyre.engine.receiving.event_queue import EventQueue
@@ -137,6 +137,7 @@ class GossipHost:
         finally:
             self._sockets.close()
             self.settings_file.end()
+            on_closed(self)
             self._engine.release(self._alarm, self.settings_file.alarm)
 
     def close_soon(self) -> None:

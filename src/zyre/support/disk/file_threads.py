@@ -12,7 +12,7 @@ import weakref
 from collections.abc import Callable
 from typing import Final
 
-__all__ = ["start_file_thread", "wait_for_file_threads"]
+__all__ = ["join_at_exit", "start_file_thread", "wait_for_file_threads"]
 
 _threads: Final[weakref.WeakSet[threading.Thread]] = weakref.WeakSet()
 
@@ -20,9 +20,14 @@ _threads: Final[weakref.WeakSet[threading.Thread]] = weakref.WeakSet()
 def start_file_thread(work: Callable[[], object], name: str) -> threading.Thread:
     """Call ``work`` in a new thread, and return the thread. ``work`` must return soon after its node has stopped."""
     thread = threading.Thread(target=work, name=name, daemon=True)
-    _threads.add(thread)
+    join_at_exit(thread)
     thread.start()
     return thread
+
+
+def join_at_exit(thread: threading.Thread) -> None:
+    """Make the end of the program wait for a thread that ends soon after its node has stopped."""
+    _threads.add(thread)
 
 
 def wait_for_file_threads(timeout: float) -> None:
