@@ -41,6 +41,8 @@ class _Host:
 
     def intercept(self, calls): ...
 
+    def call_soon(self, job): ...
+
     def spawn(self, job):
         return False
 

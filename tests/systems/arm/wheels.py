@@ -9,6 +9,7 @@ import shutil
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from pathlib import Path
+from zipfile import ZipFile
 
 from packaging.requirements import Requirement
 
@@ -54,6 +55,9 @@ def _system_packages_as_wheels(machine):
     for info in machine.outside("/usr/lib/python3/dist-packages").glob("*.dist-info"):
         name = machine.outside(WHEELS) / f"{info.stem}-py3-none-any.whl"
         wheels.append(Path(shutil.make_archive(name, "zip", info.parent, info.name)).replace(name))
+        if not (info / "WHEEL").exists():  # Debian removes this file
+            with ZipFile(name, "a") as wheel:
+                wheel.writestr(f"{info.name}/WHEEL", "Wheel-Version: 1.0\nRoot-Is-Purelib: true\n")
     try:
         yield
     finally:
