@@ -92,6 +92,8 @@ class LosslessSender(Part):
         self._outcomes = Outcomes(self._counters.ledger, self._delivery.settled)
         self.buffer = Buffer(config.limits.buffer_bytes)
         self.absent = AbsentSubscribers(self.buffer)
+        self.address_kept: Callable[[PeerId, list[Entry]], list[Entry]] | None = None
+        """Adapts the kept shouts for a returning gateway, because some are only for its guests; set by the node."""
         self.streams: dict[PeerId, OutgoingStream] = {}
         self.waits = Waits(shared.profile.identity, config.timing)
         self.refusers: dict[PeerId, str] = {}
@@ -517,7 +519,7 @@ class LosslessSender(Part):
             while stream.waiting:
                 stream.drop_oldest()
         stream.add_losses({group: count for group, count in lost.items() if not self._groups.excludes(peer, group)})
-        for entry in kept:
+        for entry in kept if self.address_kept is None else self.address_kept(peer.uuid, kept):
             if self._groups.excludes(peer, entry.group):
                 continue
             if may_get:
