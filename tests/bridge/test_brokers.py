@@ -55,6 +55,19 @@ def test_peers_behind_a_broker_are_strangers(start, bridge, tmp_path):
 
 
 @BROKERS
+def test_a_large_value_that_the_broker_refuses_raises_before_the_next_one(start, bridge, tmp_path):
+    with two_clusters(start(tmp_path), bridge) as (lamp, camera, _, link):
+        link._outbox._fault_of = lambda message: "too long" * (len(message.payload) > 100_000)
+        values = lamp.subscribe("lab-1", str)
+        for value in ("first", "x" * 200_000, "last"):
+            camera.publish("lab-1", value)
+        assert values.get(PATIENCE).value == "first"
+        with pytest.raises(zyre.MessagesLost) as lost:
+            values.get(PATIENCE)
+        assert (lost.value.sender, lost.value.count, values.get(PATIENCE).value) == ("camera", 1, "last")
+
+
+@BROKERS
 def test_whispers_and_requests_reach_peers_of_other_clusters(start, bridge, tmp_path):
     with two_clusters(start(tmp_path), bridge, is_open=True) as (lamp, camera, gateway, _):
         camera.whisper("lamp", "on", b"\0")

@@ -21,6 +21,7 @@ from zyre.cli.messages.bridge import _follow
 from zyre.core.guests.retransmission import ShoutNumbers
 from zyre.errors import DecodeError
 from zyre.identity import PeerId
+from zyre.requests.wire import MAGIC
 from zyre.roster import Peer
 from zyre.wire.guests import ROUTE_HEADER
 from zyre.wire.services import MARK
@@ -32,7 +33,7 @@ MESSAGES = [
     Hello(1, A, b"s" * 16, "office", ("lab-*", "*"), b"k" * 16, 7, ("in",), ()),
     Received(2**40),
     FarPeer(3, A, "größe", {"role": "camera"}, ("G", "H"), (A, B)),
-    Gone(4, A),
+    Gone(4, A, False),
     Whisper(A, B, (b"", b"x"), 2**50),
     Shout(A, "G", (b"x" * 1000,)),
     Part(True, b"data"),
@@ -130,7 +131,7 @@ def test_another_bridge_gets_the_messages_that_wait():
 def test_collected_messages_are_sent_in_the_order_of_their_numbers():
     outbox = Outbox()
     earlier, *collected = (encode(Shout(A, "G", (b"hello",), 2**62 + number)) for number in (9, 3, 1, 2))
-    gone = encode(Gone(1, A))
+    gone = encode(Gone(1, A, False))
     outbox.put(earlier, Urgency.MESSAGE)
     outbox.is_collecting = True
     for message in (gone, *collected):
@@ -219,7 +220,7 @@ def test_each_part_and_each_64th_message_is_confirmed_at_once():
 def test_outdated_and_unwanted_messages_of_the_other_bridge_are_ignored():
     site, _ = connected_sites()
     site.crossing = Crossing(Selection(outgoing=("G",)), ALL)
-    for message in (Gone(1, B), FarPeer(3, A, "a", {}, (), ()), Gone(2, A), decode(SHOUT)):
+    for message in (Gone(1, B, False), FarPeer(3, A, "a", {}, (), ()), Gone(2, A, False), decode(SHOUT)):
         assert site.receive(encode(message)) is None
     assert list(site.peers) == [A]
 
@@ -256,7 +257,7 @@ def test_long_messages_displace_no_short_ones():
     long, short = encode(Shout(A, "G", (b"x" * 2 * MAX_PART_BYTES,))), encode(Shout(A, "G", (b"x",)))
     assert outbox.put(long, Urgency.MESSAGE), "a single one may be longer than the queue"
     assert [outbox.put(long, Urgency.MESSAGE), outbox.put(short, Urgency.MESSAGE)] == [False, True]
-    assert outbox.put(encode(Gone(1, A)) + bytes(2000), Urgency.MESSAGE), "it is no whisper or shout"
+    assert outbox.put(encode(Gone(1, A, False)) + bytes(2000), Urgency.MESSAGE), "it is no whisper or shout"
 
 
 def test_many_photos_that_are_sent_together_have_room():
@@ -320,13 +321,14 @@ def test_copies_without_a_number_are_counted_for_each_way(monkeypatch):
     ("long", "short", "overtakes"),
     [
         (Shout(A, "G", (bytes(1 << 20),)), Shout(A, "G", (b"",)), False),
-        (Shout(A, "G", (bytes(2 << 20),)), Shout(A, "G", (b"",)), True),
+        (Shout(A, "G", (bytes(2 << 20),)), Shout(A, "G", (b"",)), False),
+        (Whisper(A, B, (bytes(2 << 20),)), Whisper(A, B, (MAGIC, b"")), True),
         (Shout(A, "G", (bytes(MAX_PART_BYTES),)), Shout(A, "H", (b"",)), True),
         (Shout(A, "G", (bytes(MAX_PART_BYTES),)), Shout(B, "G", (b"",)), True),
         (Whisper(A, B, (bytes(MAX_PART_BYTES),)), Whisper(A, B, (b"",)), False),
         (Whisper(A, B, (MARK, bytes(MAX_PART_BYTES))), Whisper(A, B, (b"",)), True),
-        (Shout(A, "G", (bytes(2 << 20),)), Gone(1, A), False),
-        (Shout(A, "G", (bytes(MAX_PART_BYTES),)), Gone(1, B), True),
+        (Shout(A, "G", (bytes(2 << 20),)), Gone(1, A, False), False),
+        (Shout(A, "G", (bytes(MAX_PART_BYTES),)), Gone(1, B, False), True),
     ],
 )
 def test_a_photo_is_overtaken_neither_by_its_caption_nor_by_its_senders_exit(long, short, overtakes, is_collecting):

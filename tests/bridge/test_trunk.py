@@ -59,6 +59,18 @@ def sites(listening, call, port, place):
         yield alice, bob, listening, calling
 
 
+def test_a_value_that_the_bridge_drops_raises_at_the_other_site(sites, monkeypatch):
+    alice, bob, _, _ = sites
+    monkeypatch.setattr("zyre.bridge.outbox.MAX_MESSAGE_BYTES", 200_000)
+    values = bob.subscribe("lab-1", str)
+    alice.publish("lab-1", "first")
+    alice.publish("lab-1", "x" * 300_000)
+    assert values.get(PATIENCE).value == "first"
+    with pytest.raises(zyre.MessagesLost) as lost:
+        values.get(PATIENCE)
+    assert (lost.value.sender, lost.value.count) == ("alice", 1)
+
+
 def test_far_peers_are_peers(sites):
     alice, bob, listening, _ = sites
     far = bob.peers["alice"]

@@ -16,7 +16,7 @@ from zyre.core.states import PeerState
 from zyre.endpoint import Endpoint
 from zyre.events import Enter, Event, Exit, Refused
 from zyre.identity import PeerId
-from zyre.wire import circuits, delivery_reports, incarnations, indirect_probe, state_sync, zre
+from zyre.wire import circuits, delivery_reports, incarnations, indirect_probe, lossless, state_sync, zre
 from zyre.wire.discovery import introductions
 from zyre.wire.discovery.beacon import Beacon, encode_beacon
 from zyre.wire.elections import leases, terms
@@ -46,6 +46,7 @@ def read(effect: Send) -> Sent:
     names = {
         **zre.MESSAGE_NAMES,
         **circuits.MESSAGE_NAMES,
+        **lossless.MESSAGE_NAMES,
         **introductions.MESSAGE_NAMES,
         **state_sync.MESSAGE_NAMES,
         **incarnations.MESSAGE_NAMES,

@@ -3,7 +3,7 @@
 import pytest
 
 from tests.guests.support import events_of
-from zyre import Enter, Exit, InvalidConfig, Join, Leave, Shout, UsageError, Whisper
+from zyre import Enter, Exit, Gap, InvalidConfig, Join, Leave, Shout, UsageError, Whisper
 
 
 def test_a_guest_is_a_peer_of_its_gateway(lan):
@@ -69,4 +69,5 @@ def test_messages_of_the_gateway_arrive_at_once_unless_too_many_wait(lan, monkey
     assert node.shout("CLASS", "two") == 1
     node.whisper(mia, "three")
     lan.run_for(0)
-    assert ([event.text for event in events], node.guests.dropped) == (["one", "two"], 1)
+    assert [event.text for event in events[:2]] == ["one", "two"]
+    assert (events[2:], node.guests.dropped) == ([Gap(node.uuid, "teacher", 1)], 1)

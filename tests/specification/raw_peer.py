@@ -11,6 +11,14 @@ from tests.specification.manual import LAYOUTS, VECTORS, Mismatch, pack, parse
 from tests.support.patience import PATIENCE
 
 
+def _whispered(frames):
+    """The content of a WHISPER, or of a NUMBERED with one. Raises Mismatch."""
+    with suppress(Mismatch):
+        if (numbered := parse("NUMBERED", frames)).kind == LAYOUTS["NUMBERED"].constants["WHISPER"]:
+            return numbered.content
+    return parse("WHISPER", frames).content
+
+
 class RawPeer:
     """Talks to one node. Layouts without a header of 36/ZRE travel in a WHISPER."""
 
@@ -59,7 +67,7 @@ class RawPeer:
         while time.monotonic() < deadline:
             for frames in self.unread:
                 with suppress(Mismatch):
-                    found = parse(layout, frames if LAYOUTS[layout].id else parse("WHISPER", frames).content)
+                    found = parse(layout, frames if LAYOUTS[layout].id else _whispered(frames))
                     if wanted.items() <= vars(found).items():
                         self.unread.remove(frames)
                         return found

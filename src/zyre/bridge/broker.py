@@ -38,11 +38,13 @@ from zyre.bridge.broker_outbox import BrokerOutbox, Message
 from zyre.bridge.broker_peers import MAX_PEERS, BrokerPeers
 from zyre.bridge.broker_records import Labels, PeerRecord, join_frames, read_identity, split_frames
 from zyre.bridge.broker_transit import Transit
+from zyre.bridge.dropped import renamed
 from zyre.bridge.own_node import OwnNode, Way
 from zyre.bridge.route import WEAKEST, Crossing, Selection, claim_of, offered, route_of
 from zyre.bridge.wire import FarPeer, Shout, Whisper
 from zyre.config import SAME_UUID
 from zyre.core.guests.limits import MAX_GROUPS, MAX_GROUPS_BYTES
+from zyre.core.guests.loss_notice import is_notice
 from zyre.core.guests.visibility import public_headers
 from zyre.core.host import Lifecycle
 from zyre.core.peers.followers import PATTERNS_HEADER, format_for_guest
@@ -491,6 +493,8 @@ class BrokerBridge(ABC):
         # The broker's guest receives every shout to a connected group itself. So we ignore the shouts that other
         # bridges forward to us, and those addressed to peers behind the broker: they would be duplicates.
         for owner, message in [*(pair for pair in passed if isinstance(pair[1], Whisper)), *heard.messages]:
+            if isinstance(message, Shout | Whisper) and is_notice(message.content) and not self._is_for_nodes(message):
+                continue
             if isinstance(message, Whisper) and owner is not None:
                 # The clients of the broker know only shouts, so retained values are not for its own guest.
                 is_for_clients = message.receiver == self._uuid and is_about_retained(message.content)
@@ -511,6 +515,13 @@ class BrokerBridge(ABC):
         for sender in list(self._strangers):
             self._release(sender, now)
         return heard.has_changed
+
+    def _is_for_nodes(self, message: Whisper | Shout) -> bool:
+        """Whether a notice of losses may go to the broker. Its ordinary clients would take one for a message, so it
+        must be a whisper to a node, about whispers or a connected group."""
+        if not isinstance(message, Whisper) or message.receiver == self._uuid:
+            return False
+        return renamed(message, lambda group: group if self._admits(group) else None) is not None
 
     def _on_shout(self, shout: Shout, now: float) -> None:
         sender = self._talker(shout.sender)

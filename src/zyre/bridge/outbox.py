@@ -1,7 +1,7 @@
 """The queue of messages to another bridge. Messages stay in it until that bridge has confirmed them.
 
 Long messages are sent in pieces, so that short ones can pass. But within one group, a short message waits for the same
-sender's earlier messages of up to 1 MiB.
+sender's earlier messages.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ from zyre.bridge.wire import (
 __all__ = ["CAPACITY_BYTES", "Outbox", "Urgency"]
 
 #: Size limit in bytes of the queue, including sent messages that are not confirmed. A connection with 1 Mbit/s needs a
-#: minute for so many bytes. If the queue is full, further whispers and shouts are dropped and counted.
+#: minute for so many bytes. If the queue is full, further whispers and shouts are dropped; see ``Site``.
 CAPACITY_BYTES: Final = 8 << 20
 #: Long messages have a capacity of their own, so that they can't crowd out short ones. It is this multiple of the
 #: normal capacity, enough for 60 photos at once. If no other long message is queued, one may exceed it.
@@ -92,16 +92,13 @@ class Outbox:
         """The value that ``confirmed`` will have when the latest sent message is confirmed."""
         return self.confirmed + len(self._sent) - self._retransmit_count
 
-    def put(self, encoded: bytes, urgency: Urgency) -> bool:
-        """Add a message. If the queue is full, whispers and shouts are dropped, and the result is False."""
-        is_long = len(encoded) > MAX_PART_BYTES
-        size, capacity = self._sizes[is_long], self._capacity * (_LONG_FACTOR if is_long else 1)
-        if is_message(encoded) and (
-            len(encoded) > MAX_MESSAGE_BYTES or (size + len(encoded) > capacity and not (is_long and size == 0))
-        ):
+    def put(self, encoded: bytes, urgency: Urgency, *, is_forced: bool = False) -> bool:
+        """Add a message. If the queue is full, whispers and shouts are dropped unless they are forced, and the result
+        is False."""
+        if is_message(encoded) and not (is_forced or self.has_space_for(len(encoded))):
             self.dropped += 1
             return False
-        self._sizes[is_long] += len(encoded)
+        self._sizes[len(encoded) > MAX_PART_BYTES] += len(encoded)
         if self.is_collecting and urgency is Urgency.MESSAGE:
             self._collected.append(encoded)
         else:
@@ -117,6 +114,12 @@ class Outbox:
                 row.append(encoded)
                 return
         self._waiting[urgency].append(encoded)
+
+    def has_space_for(self, size: int) -> bool:
+        """Whether the queue takes a whisper or shout of so many bytes."""
+        is_long = size > MAX_PART_BYTES
+        used, capacity = self._sizes[is_long], self._capacity * (_LONG_FACTOR if is_long else 1)
+        return size <= MAX_MESSAGE_BYTES and (used + size <= capacity or (is_long and used == 0))
 
     def next(self) -> bytes | None:
         """Return the message to send next. Returns None if no message waits, or if only long messages wait and the
@@ -208,9 +211,11 @@ class Outbox:
             yield from later
         yield from self._collected
 
-    def restart(self) -> None:
+    def restart(self) -> list[bytes]:
         """Forget all sent messages, because the other bridge has restarted, and will never confirm them. If only some
-        parts of a long message were sent, the message is sent again from its beginning."""
+        parts of a long message were sent, the message is sent again from its beginning. Returns the whispers and
+        shouts that may be lost."""
+        lost = [encoded for encoded in join(self._sent) if is_message(encoded)]
         self.lost += sum(map(completes_message, self._sent))
         self._sent.clear()
         self.confirmed = self._begun = self._bytes_in_flight = self._retransmit_count = 0
@@ -218,3 +223,4 @@ class Outbox:
         self._sizes = [0, 0]
         for encoded in self._all():
             self._sizes[len(encoded) > MAX_PART_BYTES] += len(encoded)
+        return lost

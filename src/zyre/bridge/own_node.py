@@ -12,15 +12,16 @@ from __future__ import annotations
 
 import secrets
 import threading
-from collections import Counter, deque
+from collections import Counter, defaultdict, deque
 from collections.abc import Callable, Container, Hashable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
-from typing import Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple, cast
 from weakref import WeakValueDictionary
 
 from zyre import events, large_content
+from zyre.bridge.dropped import Dropped
 from zyre.bridge.equal_shouts import EqualShouts
 from zyre.bridge.loans import Lender, Loans
 from zyre.bridge.route import STALLED, claim_of, returns, route_of
@@ -28,13 +29,14 @@ from zyre.bridge.wire import Complete, FarPeer, Message, Shout, Whisper, decode,
 from zyre.core.admission.hello import is_group
 from zyre.core.dispatch import ForGuests
 from zyre.core.driver import Driver, GuestData
+from zyre.core.guests import loss_notice
 from zyre.core.guests.limits import MAX_GROUPS, within_limit
 from zyre.core.guests.numbers import Numbers
 from zyre.core.guests.table import GuestRecord
 from zyre.core.messaging.outcome import Outcome
 from zyre.core.peers.followers import is_for_followers
 from zyre.errors import DecodeError, InvalidPeer
-from zyre.events import Collision, Enter, Event, Exit, Join, Leave, Updated
+from zyre.events import Collision, Enter, Event, Exit, Gap, Join, Leave, Updated
 from zyre.identity import PeerId
 from zyre.node.base import BaseNode
 from zyre.roster import Peer
@@ -53,9 +55,11 @@ _MEMBERSHIP = (Enter, Exit, Join, Leave, Updated)
 #: number.
 _MAX_COPY_AGE: Final = 5.0
 _MAX_COPIES: Final = 5000
-#: Maximum number of messages that wait for the bridge's thread. Further ones are dropped; the bridge's send queues
-#: couldn't hold more anyway.
+#: Maximum number of messages that wait for the bridge's thread. Further ones are replaced by notices; the bridge's
+#: send queues couldn't hold more anyway.
 _MAX_QUEUED_MESSAGES: Final = 200_000
+#: Maximum number of peers of which the bridge remembers that they have exited without a goodbye.
+_MAX_VANISHED_PEERS: Final = 2048
 
 
 class PassedOn(NamedTuple):
@@ -135,6 +139,7 @@ class _Bridges:
         self.table = driver.machine.guests.table
         self.admits = driver.machine.guests.admits
         self._directory = driver.machine.directory
+        self._is_ordered = driver.machine.guests.messages.is_ordered
         self._alone = {driver.machine.identity}
         self._numbers = Numbers(secrets.randbits(32))
 
@@ -158,7 +163,10 @@ class _Bridges:
             return None  # a guest's shout also arrives as a ForGuests event, which has its number
         if self.table.bridges(shout.group) != self._alone:
             return ForGuests(None, shout)
-        return ForGuests(None, shout, self._numbers.next((shout.peer, shout.group), large_content.frames_of(shout)))
+        frames = cast("Sequence[bytes]", large_content.frames_of(shout))
+        return ForGuests(
+            None, shout, self._numbers.next((shout.peer, shout.group), self._is_ordered(shout.group, frames))
+        )
 
     def ended(self, defect: BaseException | None) -> None:
         for bridge in self.all:
@@ -183,7 +191,10 @@ class OwnNode:
         self._gets_itself = gets_itself
         self._guard = threading.Lock()
         self._messages: deque[tuple[object, Whisper | Shout]] = deque()
+        self._overflow: defaultdict[object, Dropped] = defaultdict(Dropped)
         self._passed_on: deque[PassedOn] = deque()
+        self.vanished: dict[PeerId, None] = {}
+        """The peers that have exited without a goodbye, oldest first."""
         self._copies: deque[tuple[float, Whisper | Shout]] = deque(maxlen=_MAX_COPIES)
         self._has_changed = True
         self.dropped = 0
@@ -226,6 +237,8 @@ class OwnNode:
         for event in news:
             if isinstance(event, _MEMBERSHIP):
                 has_changed = True
+                if isinstance(event, Enter | Exit):
+                    self._note_presence(event)
                 if isinstance(event, Exit) and event.via is None:
                     self._bridges.loans.end(event.peer)
             elif isinstance(event, ForGuests) and event.guest is not None:
@@ -240,7 +253,9 @@ class OwnNode:
                         has_changed = True
                     elif not isinstance(message, Shout) or admits(message.group):
                         passed_on.append(passed)
-            elif isinstance(event, ForGuests):
+            elif isinstance(event, Gap) and event.via is None:  # a guest's also arrives as a ForGuests event
+                found += self._to_group(event, 0, 0)
+            elif isinstance(event, ForGuests) and not event.is_for_near:
                 found += self._to_group(event.event, event.number, event.edition)
         if found or has_changed or passed_on:
             with self._guard:
@@ -248,11 +263,20 @@ class OwnNode:
                 self._has_changed = self._has_changed or has_changed
             self._keep(found)
 
+    def _note_presence(self, event: Enter | Exit) -> None:
+        self.vanished.pop(event.peer, None)
+        if isinstance(event, Exit) and event.reason in ("expired", "unreachable", "crashed"):
+            self.vanished[event.peer] = None
+            if len(self.vanished) > _MAX_VANISHED_PEERS:
+                del self.vanished[next(iter(self.vanished))]
+
     def _keep(self, messages: list[tuple[object, Whisper | Shout]]) -> None:
         with self._guard:
             room = _MAX_QUEUED_MESSAGES - len(self._messages)
             self._messages.extend(messages[:room])
-            self.dropped += len(messages[room:])
+            for owner, message in messages[room:]:
+                self.dropped += 1
+                self._overflow[owner].add(message)
         self._wake()
 
     def _to_one(self, guest: PeerId, event: Event, number: int) -> Iterable[tuple[object, Whisper]]:
@@ -263,8 +287,13 @@ class OwnNode:
             self._forget(guest)
         elif isinstance(event, events.Whisper):
             yield owner, Whisper(PeerId(event.peer[:]), guest, _frames(event), number)
+        elif isinstance(event, Gap):
+            yield owner, Whisper(PeerId(event.peer[:]), guest, _notice(event.missed))
 
     def _to_group(self, event: Any, number: int, edition: int) -> Iterable[tuple[object, Shout]]:
+        for group, count in event.groups if isinstance(event, Gap) else ():
+            if group:
+                yield from self._to_group(events.Shout(event.peer, event.name, group, _notice(count)), 0, 0)
         if not isinstance(event, events.Shout):
             return
         joined, followers = self._by_group.get(event.group, ()), self._bridges.table.followers.of(event.group)
@@ -303,6 +332,8 @@ class OwnNode:
         forwarded to us because we represent their senders."""
         with self._guard:
             messages, self._messages = self._messages, deque()
+            messages += ((owner, notice) for owner, dropped in self._overflow.items() for notice in dropped.take())
+            self._overflow.clear()
             passed_on, self._passed_on = self._passed_on, deque()
             has_changed, self._has_changed = self._has_changed, False
         for message, towards, bridge, age in passed_on:
@@ -608,6 +639,11 @@ def _decoded(event: events.Whisper) -> Iterator[PassedOn]:
             if isinstance(message := decode(encoded), (Whisper, Shout, Complete, FarPeer)):
                 receiver = PeerId.parse(towards) if towards else None
                 yield PassedOn(message, receiver, event.peer, float(age[0]) if age else _MAX_COPY_AGE)
+
+
+def _notice(messages: int) -> tuple[bytes, ...]:
+    """The notice for messages that were lost on their way to this bridge."""
+    return loss_notice.encode(loss_notice.LossNotice(0, messages))
 
 
 def _frames(event: Any) -> tuple[bytes, ...]:

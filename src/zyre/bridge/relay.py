@@ -178,7 +178,9 @@ class Relay:
         return Link(self._new_site())
 
     def _new_site(self) -> Site:
-        return Site(self._own_node.identity, self._name, self._groups, self._new_session, self._prefix)
+        return Site(
+            self._own_node.identity, self._name, self._groups, self._new_session, self._prefix, self._own_node.vanished
+        )
 
     def link_to(self, hello: Hello) -> Link:
         """Return the Link for the bridge that has sent a HELLO: the earlier Link if that bridge was connected before,
@@ -315,6 +317,7 @@ class Relay:
                 owner.site.outbox.is_collecting, owner.collects_until = True, now + _HANDOVER_TIMEOUT
                 owner.site.forget_sent()
         for link in links:
+            link.site.lost.clear()
             self._catch_up(link, now)
             link.was_weak = self._is_weak(link, now)
             link.since = link.since or now
@@ -327,7 +330,7 @@ class Relay:
         if away > RECONNECT_TIMEOUT:
             return Way(link, {}, ends, are_lost=True)
         claim = WEAKEST if away > _FAILOVER_DELAY else STALLED if link.is_stalled or now < link.recovers_until else None
-        return Way(link, link.site.peers, ends, claim, admits=link.site.crossing.there)
+        return Way(link, link.site.peers, ends, claim, admits=link.site.crossing.there, lost=link.site.lost)
 
     @staticmethod
     def _is_weak(link: Link, now: float) -> bool:

@@ -3,10 +3,11 @@ without sockets, threads and clocks."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Callable, Collection, Container, Iterable
 from typing import Final
 
 from zyre.bridge import retained
+from zyre.bridge.dropped import Dropped, renamed
 from zyre.bridge.outbox import Outbox, Urgency
 from zyre.bridge.route import Crossing, Selection, offered, with_patterns
 from zyre.bridge.wire import (
@@ -28,6 +29,7 @@ from zyre.bridge.wire import (
     encode,
     is_counted,
 )
+from zyre.core.guests.loss_notice import is_notice
 from zyre.core.guests.numbers import KnownNumbers
 from zyre.errors import DecodeError
 from zyre.identity import PeerId
@@ -49,8 +51,16 @@ class Site:
     breaks."""
 
     def __init__(
-        self, own: PeerId, own_name: str, groups: Selection, new_session: Callable[[], bytes], prefix: str = ""
+        self,
+        own: PeerId,
+        own_name: str,
+        groups: Selection,
+        new_session: Callable[[], bytes],
+        prefix: str = "",
+        vanished: Container[PeerId] = (),
     ) -> None:
+        """``vanished`` has the peers of this site that have exited without a goodbye."""
+        self._vanished = vanished
         self.outbox = Outbox()
         self.name = ""
         """Name of the other bridge's node."""
@@ -58,6 +68,8 @@ class Site:
         """Identity of the other bridge's node; this node's own until the first HELLO."""
         self.peers: dict[PeerId, FarPeer] = {}
         """The peers in the other site."""
+        self.lost: set[PeerId] = set()
+        """The peers that have just vanished in the other site, and may return. ``Relay`` clears the set."""
         self.has_changed = False
         """Whether peers in the other site have changed. ``Relay`` resets this after it has processed the change."""
         self.crossing = Crossing(Selection(), Selection())
@@ -85,6 +97,7 @@ class Site:
         self._offered: dict[PeerId, FarPeer] = {}
         self._talkers: set[PeerId] = set()
         self._sent_numbers = KnownNumbers()
+        self._dropped = Dropped()
         self._stale: set[PeerId] = set()
         self._edition = 0
         self._is_new = True
@@ -111,7 +124,9 @@ class Site:
         if hello.knows == self.session:
             self.outbox.resume(hello.received)
         else:
-            self.outbox.restart()
+            for message in map(decode, self.outbox.restart()):
+                if isinstance(message, Whisper | Shout) and message.number:  # receivers know whether these have arrived
+                    self._dropped.add(message)
             for peer in self._offered.values():  # include peers that have left, because their messages may still wait
                 self._announce(peer)
             self._is_new = True
@@ -153,6 +168,8 @@ class Site:
             message = decode(encoded)
         if isinstance(message, Shout):
             return self._on_shout(message)
+        if isinstance(message, Whisper) and is_notice(message.content):
+            return renamed(message, self._name_here)
         if isinstance(message, Whisper):
             self.delivered += 1
             return retained.incoming(message, self.crossing)
@@ -165,20 +182,27 @@ class Site:
         group = self.crossing.here(shout.group)
         if group is None or not self.crossing.directions(shout.group)[1]:
             return None
-        self.delivered += 1
+        self.delivered += not is_notice(shout.content)
         return shout if group == shout.group else shout._replace(group=group)
+
+    def _name_here(self, group: str) -> str | None:
+        return self.crossing.here(group) if self.crossing.directions(group)[1] else None
 
     def _on_update(self, message: Message | None) -> None:
         """Process a message about the peers in the other site, or a confirmation."""
         self.has_changed = self.has_changed or isinstance(message, (FarPeer, Gone, Complete))
         if isinstance(message, Received):
             self.outbox.confirm(message.total)
+            if self._dropped and not self.outbox.is_half_full:
+                self._report_dropped()
         elif isinstance(message, FarPeer):
             self._on_peer(message)
         elif isinstance(message, Gone):
             known = self.peers.get(message.peer)
             if known is not None and known.edition < message.edition:
                 del self.peers[message.peer]
+                if message.is_lost:
+                    self.lost.add(message.peer)
         elif isinstance(message, Complete):
             for peer in self._stale:
                 self.peers.pop(peer, None)
@@ -210,7 +234,10 @@ class Site:
         )
         for peer in self._offered.keys() - wanted.keys():
             self._edition += 1
-            self.outbox.put(encode(Gone(self._edition, peer)), Urgency.MESSAGE)
+            self._report_dropped()
+            self.outbox.put(
+                encode(Gone(self._edition, peer, peer in unreached or peer in self._vanished)), Urgency.MESSAGE
+            )
             self._talkers.discard(peer)
             del self._offered[peer]
         for peer, far in wanted.items():
@@ -244,7 +271,7 @@ class Site:
             if group is None:
                 return False
             message = message if group == message.group else message._replace(group=group)
-        elif (whisper := retained.outgoing(message, self.crossing)) is None:
+        elif (whisper := self._translated(message)) is None:
             return False
         else:
             message = whisper
@@ -253,11 +280,27 @@ class Site:
             self.describe(here(message.sender))
         if not self.outbox.is_collecting and self._is_sent(message):
             return True
-        is_sent = self.outbox.put(encode(message), Urgency.MESSAGE)
-        self.sent += is_sent
+        encoded = encode(message)
+        if self._dropped and self.outbox.has_space_for(len(encoded)):
+            self._report_dropped(message)
+        is_sent = self.outbox.put(encoded, Urgency.MESSAGE)
+        self.sent += is_sent and not is_notice(message.content)
+        if not is_sent:
+            self._dropped.add(message)
         if self.outbox.is_collecting and self.outbox.is_half_full:
             self.send_collected()
         return is_sent
+
+    def _translated(self, whisper: Whisper) -> Whisper | None:
+        """A whisper for the other site. None if it is about a group that does not cross."""
+        if is_notice(whisper.content):
+            return renamed(whisper, self.crossing.sent_as)
+        return retained.outgoing(whisper, self.crossing)
+
+    def _report_dropped(self, before: Whisper | Shout | None = None) -> None:
+        """Queue notices in place of the dropped messages; see ``Dropped.take``."""
+        for notice in self._dropped.take(before):
+            self.outbox.put(encode(notice), Urgency.MESSAGE, is_forced=True)
 
     def _is_sent(self, message: Message | None) -> bool:
         """Record the number of a shout, and return whether we have sent the shout before. That happens when its sender

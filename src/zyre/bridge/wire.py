@@ -7,7 +7,7 @@ has 16 bytes.
                 received number-8, incoming strings, outgoing strings
     2 RECEIVED  total number-8
     3 PEER      edition number-8, peer uuid, name string, headers dictionary, groups strings, route strings
-    4 GONE      edition number-8, peer uuid
+    4 GONE      edition number-8, peer uuid, is_lost number-1
     5 WHISPER   number number-8, sender uuid, receiver uuid, content
     6 SHOUT     number number-8, sender uuid, group string, content
     7 PART      is_last number-1, a part of a message that is longer than 64 KiB
@@ -19,9 +19,10 @@ has 16 bytes.
 ``protocol`` is the number of zyre's protocol. Two bridges connect only if their numbers are equal. Otherwise a node
 could use files and shared folders of the other site, which it would not get from a node in its own network.
 
-PEER describes a peer in the sender's site, and GONE tells that it has left. A PEER overtakes waiting whispers and
-shouts, a GONE does not. So a GONE can arrive after a later PEER about the same peer. The GONE is then ignored, because
-its ``edition`` is smaller: ``edition`` counts all PEER and GONE messages.
+PEER describes a peer in the sender's site, and GONE tells that it has left or, with ``is_lost``, that it cannot be
+reached and may return. A PEER overtakes waiting whispers and shouts, a GONE does not. So a GONE can arrive after a
+later PEER about the same peer. The GONE is then ignored, because its ``edition`` is smaller: ``edition`` counts all
+PEER and GONE messages.
 
 ``groups`` of HELLO are patterns of groups that may cross in both directions. In ``incoming`` groups, the sender of the
 HELLO only receives messages from the other site; in ``outgoing`` groups, it only sends messages there.
@@ -38,6 +39,7 @@ import struct
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Annotated, Final, NamedTuple, TypeAlias
 
+from zyre.core.peers.lag import URGENT_PREFIXES
 from zyre.errors import DecodeError
 from zyre.identity import PeerId
 from zyre.peer_versions import other_version
@@ -72,8 +74,8 @@ _MESSAGES: Final = (b"\x05", b"\x06")
 _PEER, _GONE, _WHISPER, _SHOUT, _PART, _BYE = 3, 4, 5, 6, 7, 9
 #: Position of the sender in WHISPER and SHOUT, and of the peer in GONE.
 _SENDER: Final = 1 + _COUNT.size
-#: Short messages may overtake a message that is larger than this, as they may within a site. The limit is 1 MiB of
-#: content, plus an allowance for the other fields.
+#: A request may overtake a message that is larger than this, as it may within a site. The limit is 1 MiB of content,
+#: plus an allowance for the other fields.
 _MAX_ORDERED_BYTES: Final = (1 << 20) + 1024
 
 
@@ -117,6 +119,7 @@ class FarPeer(NamedTuple):
 class Gone(NamedTuple):
     edition: Number8
     peer: PeerId
+    is_lost: bool
 
 
 class Whisper(NamedTuple):
@@ -268,14 +271,17 @@ def number_of(encoded: bytes) -> int:
 def must_follow(short: bytes, long: bytes) -> bool:
     """Whether the encoded message ``short`` must stay behind ``long`` in the queue.
 
-    That is so if both have the same sender and destination, or if ``short`` is a GONE for the sender of ``long``. A
-    whisper or shout may still overtake a message above 1 MiB, or one of zyre's services, such as a piece of a file.
+    That is so if both have the same sender and destination, or if ``short`` is a GONE for the sender of ``long``. But
+    any message may overtake one of zyre's services, such as a piece of a file, and a request may overtake a message
+    above 1 MiB.
     """
     if short[0] == _GONE:
-        return long.startswith(short[_SENDER:], _SENDER)
-    if short[0] != long[0] or len(long) > _MAX_ORDERED_BYTES:
+        return long.startswith(short[_SENDER : _SENDER + 16], _SENDER)
+    if short[0] != long[0]:
         return False
     end = _WHISPER_HEAD.size if long[0] == _WHISPER else _SHOUT_HEAD.size + long[_SHOUT_HEAD.size - 1]
+    if len(long) > _MAX_ORDERED_BYTES and short.startswith(URGENT_PREFIXES, end + _SINGLE.size):
+        return False
     return short[_SENDER:end] == long[_SENDER:end] and not long.startswith(MARK, end + _SINGLE.size)
 
 

@@ -39,6 +39,8 @@ class ForGuests(NamedTuple):
     is_repeated: bool = False
     """Whether this copy of a shout is only for bridges. Other guests have already received the shout, or get it from
     the event for this node's program."""
+    is_for_near: bool = False
+    """Whether this copy of a shout is for all guests except those of bridges, which have already received it."""
 
 
 class Dispatch(Part):

@@ -282,6 +282,12 @@ class NodeMachine:
         """Whether this node keeps connections only to some peers."""
         return self.overlay.density.is_sparse
 
+    def may_lose_shouts(self, peer: PeerId) -> bool:
+        """Whether a peer's Gap without groups may concern its lossless shouts. A node of a small cluster names their
+        groups, and its other gaps concern requests, services and best-effort messages."""
+        record = self.directory.by_id.get(peer)
+        return record is None or not record.extensions or self.overlay.is_running
+
     def _follow_changes(self, now: float) -> None:
         """Handle the changes of peers and groups that an input has caused."""
         self.circuits.follow_exits(now)
@@ -295,7 +301,12 @@ class NodeMachine:
         self.newest_receiver = NewestReceiver(shared, await_entries)
         self.dispatch = Dispatch(shared, self._membership, self._access_control, self.newest_receiver)
         self.guests = new_guest_relay(
-            shared, reach, dispatch=self.dispatch, access_control=self._access_control, await_entries=await_entries
+            shared,
+            reach,
+            dispatch=self.dispatch,
+            access_control=self._access_control,
+            lossless=self.lossless,
+            await_entries=await_entries,
         )
         self._announcer = Announcer(shared)
         self.reliable = Reliable(shared, reach, self.lossless)

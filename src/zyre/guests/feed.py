@@ -6,19 +6,24 @@ import logging
 import threading
 from collections import deque
 from collections.abc import Callable, Sequence
-from typing import Final, NamedTuple, Protocol
+from dataclasses import dataclass
+from typing import Final, Protocol
 
 from zyre.core.host import Host, Parker
-from zyre.events import Event, Shout, Whisper
+from zyre.core.newest.wire import is_skippable
+from zyre.events import Event, Gap, Shout, Whisper
 from zyre.identity import PeerId
+from zyre.large_content import frames_of
+from zyre.wire.lossless import ANY_GROUP
 
 __all__ = ["EventFeed"]
 
-#: Maximum number of whispers and shouts that wait for slow ``on_event`` functions. Further ones are dropped and
-#: counted. Other events are never dropped.
+#: Maximum number of whispers and shouts that wait for slow ``on_event`` functions. Further ones are replaced by Gap
+#: events, which count towards this limit. Other events are never dropped.
 MAX_QUEUED_MESSAGES: Final = 10_000
 #: Time in seconds after which an idle thread ends.
 _IDLE_TIMEOUT: Final = 5.0
+_COUNTED: Final = (Whisper, Shout, Gap)
 
 _log = logging.getLogger("zyre")
 
@@ -35,7 +40,8 @@ class Listener(Protocol):
         """The function to call with each event; None if the guest has none."""
 
 
-class _Entry(NamedTuple):
+@dataclass(slots=True)
+class _Entry:
     event: Event
     listeners: Sequence[Listener]
     excluded: PeerId | None
@@ -52,6 +58,8 @@ class EventFeed:
         self._guard = threading.Lock()
         self._entries: deque[_Entry] = deque()
         self._messages = 0
+        self._gaps: dict[tuple[PeerId, str, PeerId | None], _Entry] = {}
+        """The waiting gaps that no message follows yet, by sender, group, and the receiver of whispers."""
         self._runs = False
         self._closed = False
         self._idle: Parker | None = None
@@ -61,12 +69,13 @@ class EventFeed:
         wait for them, so the caller may hold the node's lock."""
         if not listeners:
             return
-        is_message = isinstance(event, (Whisper, Shout))
         with self._guard:
-            if is_message and self._messages >= MAX_QUEUED_MESSAGES:
-                self.dropped += 1
+            if isinstance(event, _COUNTED) and self._messages >= MAX_QUEUED_MESSAGES:
+                self._drop(event, listeners, excluded)
                 return
-            self._messages += is_message
+            if isinstance(event, _COUNTED):
+                self._messages += 1
+                self._gaps.clear()
             self._entries.append(_Entry(event, listeners, excluded))
             idle, self._idle = self._idle, None
             starts, self._runs = not self._runs, True
@@ -74,6 +83,28 @@ class EventFeed:
             idle.wake()
         if starts and not self._host.spawn(self._run):
             self._runs = False
+
+    def _drop(self, event: Whisper | Shout | Gap, listeners: Sequence[Listener], excluded: PeerId | None) -> None:
+        """Add an event to the last gap of its sender and group, or begin a new gap."""
+        if isinstance(event, Gap):
+            group, count = event.groups[0] if event.groups else (ANY_GROUP, event.missed)
+        else:
+            self.dropped += 1
+            group, count = event.group if isinstance(event, Shout) else "", 1
+            if not is_skippable(frames_of(event)):  # a request ends with a timeout instead
+                return
+        key = event.peer, group, None if group else listeners[0].uuid
+        if key not in self._gaps and len(self._gaps) >= MAX_QUEUED_MESSAGES:
+            key = event.peer, (group := ANY_GROUP), None
+        if (entry := self._gaps.get(key)) is None:
+            entry = self._gaps[key] = _Entry(Gap(event.peer, event.name, 0), listeners, excluded)
+            self._entries.append(entry)
+            self._messages += 1
+        elif entry.listeners is not listeners:
+            entry.listeners = tuple(dict.fromkeys((*entry.listeners, *listeners)))
+        assert isinstance(entry.event, Gap)
+        count += entry.event.missed
+        entry.event = Gap(event.peer, event.name, count, ((group, count),))
 
     def close(self) -> None:
         """End the thread after it has delivered all events."""
@@ -93,7 +124,9 @@ class EventFeed:
                 if entry is None:
                     parker = self._idle = self._host.new_parker()
                 else:
-                    self._messages -= isinstance(entry.event, (Whisper, Shout))
+                    self._messages -= isinstance(entry.event, _COUNTED)
+                    if isinstance(entry.event, Gap):
+                        self._gaps.clear()
             if entry is not None:
                 for listener in entry.listeners:
                     if listener.uuid != entry.excluded:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import secrets
 import time
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final
 
 from zyre.core.admission.views import STRANGERS
@@ -42,6 +43,7 @@ from zyre.support.frozen_dict import FrozenDict
 from zyre.valid_names import check_collection, check_group, check_headers, check_name
 from zyre.wire.extensions import application_headers
 from zyre.wire.guests import DEVICE, JSON_HEADER, STRANGER_HEADER
+from zyre.wire.lossless import ANY_GROUP
 from zyre.wire.retained import is_about_retained
 
 if TYPE_CHECKING:
@@ -52,7 +54,7 @@ __all__ = ["Guests"]
 
 
 #: Events that all guests of a node get, except the guest that the event is about.
-_FOR_ALL: Final = (Enter, Exit, Join, Leave, Updated, Evasive, Silent, Returned, Gap)
+_FOR_ALL: Final = (Enter, Exit, Join, Leave, Updated, Evasive, Silent, Returned)
 #: Events that a guest gets only if it is in the event's group.
 _FOR_MEMBERS: Final = (Shout, Leader, Leaderless)
 #: Number of groups for which the listeners are cached. The pattern of a page can match any number of groups.
@@ -303,11 +305,26 @@ class Guests:
             if event.is_repeated:
                 return
             event = event.event
-        if isinstance(event, _FOR_ALL):
+        if isinstance(event, Gap):
+            self._pass_gap(event)
+        elif isinstance(event, _FOR_ALL):
             self._feed.put(event, self._members("", isinstance(event.peer, GuestId)), event.peer)
         elif isinstance(event, _FOR_MEMBERS):
             members = self._members(event.group, isinstance(event.peer, GuestId))
             self._feed.put(event, self._admitted(members, event) if isinstance(event, Shout) else members, event.peer)
+
+    def _pass_gap(self, gap: Gap) -> None:
+        """Give each guest the part of a Gap that concerns its groups. Lost whispers to this node concern none."""
+        is_of_guest = isinstance(gap.peer, GuestId)
+        if not gap.groups and self._host.machine.may_lose_shouts(gap.peer):
+            gap = replace(gap, groups=((ANY_GROUP, gap.missed),))
+        elif not gap.groups:
+            self._feed.put(gap, self._members("", is_of_guest), gap.peer)
+        for group, count in gap.groups:
+            if group:
+                members = self._members("" if group == ANY_GROUP else group, is_of_guest)
+                members = self._admitted(members, Shout(gap.peer, gap.name, group, ()))
+                self._feed.put(Gap(gap.peer, gap.name, count, ((group, count),)), members, gap.peer)
 
     def _admitted(self, guests: tuple[Guest, ...], shout: Shout) -> tuple[Guest, ...]:
         """Return those of the guests that may get a shout. A stranger gets nothing from a private group, and a page
@@ -347,6 +364,8 @@ class Guests:
         elif guest is not None:
             if isinstance(event, Whisper) and _is_page(guest) and not (self._is_paired(event.peer) or is_reply(event)):
                 return
+            if isinstance(event, Gap) and _is_page(guest) and not (event.groups[0][0] or self._is_paired(event.peer)):
+                return  # the page would not have got these whispers anyway
             self._feed.put(event, (guest,))
             if isinstance(event, Collision):  # another node has taken the guest over
                 self._end(uuid)

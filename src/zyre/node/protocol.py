@@ -18,9 +18,11 @@ from zyre.core.peers.followers import (
 from zyre.core.timers import NEVER
 from zyre.wire.extensions import application_headers
 from zyre.wire.guests import PRIVATE_GROUPS_HEADER
+from zyre.wire.lossless import ANY_GROUP
 from zyre.wire.services import WEB as WEB_SERVICE
 
 __all__ = [
+    "ANY_GROUP",
     "MAX_GUEST_PATTERNS",
     "MAX_GUEST_PATTERN_BYTES",
     "NEVER",

@@ -183,7 +183,7 @@ class Sends:
 
         This method also serves two kinds of receivers that are not in the result. Guests (peers without a node) get the
         message through their gateway: if the gateway is not a member itself, it is sent the message at once,
-        best-effort. For members that have lost their connection, the message is queued until they return.
+        without a receipt. For members that have lost their connection, the message is queued until they return.
 
         Raises InvalidConfig, and PlainPeer if no member supports the mode.
         """
@@ -212,9 +212,8 @@ class Sends:
                 raise PlainPeer(f"each member of the group {group!r}", mode, upgrade_advice(nodes))
             self._host.refuse(len(nodes) - len(able))
         if len(nodes) != len(members):
-            for gateway in dict.fromkeys(peer.via for peer in members):
-                if gateway is not None and nodes.get(gateway) is None:
-                    self._sending.shout_to_nowait(gateway, group, content)
+            for gateway in self._host.ask(lambda machine: machine.guests.messages.gateways(group, (content,))):
+                self._sending.shout_to_nowait(gateway, group, content, Care.FORCED)
         if able and len(able) == len(members):  # cache the result only if there was nothing to refuse or forward
             self._all_able = members, mode, able
         return able

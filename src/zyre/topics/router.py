@@ -238,13 +238,8 @@ class Router:
         if not gap.groups:
             for reader in self.routes.readers():
                 reader.doubt(gap.peer, None)
-            # A node of a small cluster names the topics of its lossless shouts. Its other gaps concern requests,
-            # services, best-effort messages, and the messages of its guests.
-            if record is None or not record.extensions or machine.overlay.is_running:
+            if machine.may_lose_shouts(gap.peer):
                 self._report_loss(gap.peer, gap.name, gap.missed)
-            for guest in machine.guests.table.by_id.values():
-                if guest.peer.via == gap.peer:
-                    self._report_loss(guest.peer, guest.name, None)
         if record is not None and HEADER in record.headers:
             self._ask(gap.peer)
 

@@ -77,7 +77,7 @@ def test_a_gateway_replays_without_contents(tmp_path):
 def test_a_checkpoint_has_the_messages_that_wait_for_earlier_ones_but_not_their_contents():
     driver, far, source = World(1).node("bridge", groups=["G"]).driver, PeerId("FA" * 16), Numbers(1)
     driver.put_guest(far, "far", {ROUTE_HEADER: "A B"}, ["G"], 1)
-    first, missing, third = (source.next("G", ()) for _ in range(3))
+    first, missing, third = (source.next("G") for _ in range(3))
     for number in (first, first, third):
         driver.number_message(number)
         driver.shout_from(far, "G", (b"secret",))

@@ -23,6 +23,11 @@ STREAM = "sender", "G"
         ("0 none 2", "0 none 2"),
         ("3 restarted", "3 restarted"),
         ("0 leave 4", "0 4"),
+        ("0 dropped3 4", "0 -3 4"),
+        ("dropped3 4", "-2 4"),
+        ("0 1 2 3 dropped3 4", "0 1 2 3 4"),
+        ("0 copy dropped3 1 2 3 4", "0 1 2 3 4"),
+        ("0 counted 4", "0 -2 -1 4"),
     ],
 )
 def test_a_message_waits_for_earlier_ones_only_if_they_have_another_way(steps, expected):
@@ -31,11 +36,13 @@ def test_a_message_waits_for_earlier_ones_only_if_they_have_another_way(steps, e
     order = ReorderBuffer(
         lambda stream, content: got.append(content[0].decode()), lambda sender, missed: got.append(f"-{missed}")
     )
-    numbers = {str(place): source.next("G", ()) for place in range(5)}
-    numbers |= {"long": source.next("G", [bytes(64 << 10)]), "none": 0, "restarted": Numbers(6).next("G", ())}
+    numbers = {str(place): source.next("G") for place in range(5)}
+    numbers |= {"long": source.next("G", is_ordered=False), "none": 0, "restarted": Numbers(6).next("G")}
     actions = {name: partial(order.arrive, STREAM, one, [name.encode()]) for name, one in numbers.items()}
     actions |= {name: partial(order.on_route, "sender", has_left=name == "exit") for name in ("route", "exit")}
-    actions |= {"second": partial(order.age, {"G"}), "leave": partial(order.age, ())}
+    actions |= {"second": partial(order.age, {"G"}.__contains__), "leave": partial(order.age, ().__contains__)}
+    actions["dropped3"] = partial(order.give_up, STREAM, numbers["3"], 2)
+    actions["counted"] = partial(order.give_up, STREAM, 0, 2)
     actions["copy"] = partial(order.on_duplicate, STREAM)
     for step in steps.split():
         actions[step]()
@@ -44,23 +51,19 @@ def test_a_message_waits_for_earlier_ones_only_if_they_have_another_way(steps, e
 
 def test_each_stream_counts_only_its_own_sent_messages():
     source = Numbers(1)
-    numbers = [source.next("G", ()) for _ in range(5000)]
+    numbers = [source.next("G") for _ in range(5000)]
     assert all(map(place_of, numbers))
     assert set(map(missed_between, numbers, numbers[1:])) == {0}
     assert missed_between(numbers[0], numbers[-1]) == 4998
-    source.next("H", ())
-    source.take_back("G", source.next("G", ()))
-    assert missed_between(numbers[-1], source.next("G", ())) == 0
-
-
-def test_a_message_has_a_place_up_to_63_kib_with_its_length_fields():
-    assert [place_of(Numbers(1).next("G", [bytes((63 << 10) - less)])) for less in (4, 3)] == [1, 0]
+    source.next("H")
+    source.take_back("G", source.next("G"))
+    assert missed_between(numbers[-1], source.next("G")) == 0
 
 
 def test_a_stream_beyond_the_limit_looks_like_a_restart(monkeypatch):
     monkeypatch.setattr("zyre.core.guests.numbers.MAX_STREAMS", 2)
     source = Numbers(1)
-    first, *later = (process_of(source.next(stream, ())) for stream in "GHGI")
+    first, *later = (process_of(source.next(stream)) for stream in "GHGI")
     assert [process == first for process in later] == [True, True, False]
 
 
@@ -70,7 +73,7 @@ def test_a_stream_beyond_the_limit_looks_like_a_restart(monkeypatch):
 def test_a_message_stops_waiting_when_memory_is_needed(limit, value, stream, monkeypatch):
     monkeypatch.setattr(f"zyre.core.guests.order.{limit}", value)
     got, source = [], Numbers(7)
-    first, _, waiting, last = (source.next("G", ()) for _ in range(4))
+    first, _, waiting, last = (source.next("G") for _ in range(4))
     order = ReorderBuffer(lambda stream, content: got.extend(content), lambda sender, missed: got.append(missed))
     order.arrive(STREAM, first, [b"first"])
     order.on_duplicate(STREAM)

@@ -472,7 +472,7 @@ def test_only_messages_to_other_sites_are_numbered(rig, gateway, headers, places
 @pytest.mark.parametrize("sign", ["duplicate", "new route"])
 def test_after_a_sign_of_a_second_way_a_whisper_waits_for_the_earlier_one(gateway, sign):
     source = Numbers(1)
-    first, second, third = (RelayedWhisper(MIA.octets, OWN.octets, source.next("", ())) for _ in range(3))
+    first, second, third = (RelayedWhisper(MIA.octets, OWN.octets, source.next("")) for _ in range(3))
     gateway.put(headers=FAR)
     gateway.say(first, b"1")
     if sign == "duplicate":

@@ -4,6 +4,9 @@ browser page.
 Every change gets a sequence number, the *edition*, and is sent at once, with only the changed guest. Each node
 acknowledges the change. A node that has missed a change, or has just connected, gets the list of all guests.
 
+Announcements travel in the lossless stream, so that a guest's messages arrive after its Enter and before its Exit. Only
+the list for a node that has just connected goes ahead, because the stream may still hold messages of these guests.
+
 A node that is not paired is told only of the changes that it may see; see ``visibility``. It skips the other editions,
 so its next change is sent as a whole list.
 """
@@ -13,10 +16,12 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import Final
 
+from zyre.core.guests.entries import GuestEntry
 from zyre.core.guests.limits import MAX_PAGE_BYTES
 from zyre.core.guests.table import GuestRecord, GuestTable
 from zyre.core.guests.visibility import lists_as_private, public_state
-from zyre.core.messaging.outcome import Outcome
+from zyre.core.lossless.sender import LosslessSender
+from zyre.core.messaging.outcome import FORCED, Outcome
 from zyre.core.part import Component, Shared
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.timers import NEVER
@@ -52,11 +57,13 @@ _MIN_LIST_INTERVAL: Final = 0.25
 class _Reader:
     """What one peer has acknowledged about the guests of this node, and when to retransmit the list of guests to it."""
 
-    __slots__ = ("delay", "listed_at", "acked", "retransmit_at", "sent", "shown")
+    __slots__ = ("delay", "is_informed", "listed_at", "acked", "retransmit_at", "sent", "shown")
 
     def __init__(self) -> None:
         self.acked = 0
         """Number of the last change to the list of guests that the peer has acknowledged."""
+        self.is_informed = False
+        """Whether the peer has been sent a change, or has acknowledged a list, since it has connected."""
         self.sent = 0
         """Number of the last change that was sent to the peer."""
         self.shown: dict[bytes, GuestState] = {}
@@ -70,8 +77,9 @@ class Announcements(Component):
     """Sends numbered changes of this node's guests to the other nodes. If a node does not acknowledge a change, it is
     sent the whole list of guests until it does."""
 
-    def __init__(self, shared: Shared, table: GuestTable) -> None:
+    def __init__(self, shared: Shared, table: GuestTable, lossless: LosslessSender) -> None:
         super().__init__(shared)
+        self._lossless = lossless
         profile = shared.profile
         self._identity = profile.identity
         self._table = table
@@ -135,8 +143,8 @@ class Announcements(Component):
         if reader.acked == reader.sent != 0:
             reader.delay = 1.0
             reader.retransmit_at = now + reader.delay
-        reader.sent = self.edition
-        self._delivery.offer(record, zre.WHISPER, b"", content)
+        reader.sent, reader.is_informed = self.edition, True
+        self._lossless.post(record, GuestEntry(content), FORCED)
 
     def __bool__(self) -> bool:
         """Whether this node has ever had a guest."""
@@ -167,7 +175,9 @@ class Announcements(Component):
         for number, page in enumerate(pages):
             flags = FIRST * (number == 0) | LAST * (number == len(pages) - 1)
             content = (*encode(Guests(self.edition, flags, len(states))), *page)
-            if self._delivery.offer(record, zre.WHISPER, b"", content) is not Outcome.SENT:
+            if reader.is_informed:
+                self._lossless.post(record, GuestEntry(content), FORCED)
+            elif self._delivery.offer(record, zre.WHISPER, b"", content) is not Outcome.SENT:
                 # An incomplete list is useless to the peer, so stop here. The whole list is retransmitted later.
                 return
 
@@ -178,11 +188,11 @@ class Announcements(Component):
             return
         reader = self._readers.setdefault(record.peer, _Reader())
         if message.flags & WANTS_ALL:
-            reader.acked = 0
+            reader.acked, reader.is_informed = 0, message.edition > 0
             if not now < reader.listed_at + _MIN_LIST_INTERVAL:
                 self.send_list(record, now)
         elif reader.acked < message.edition <= self.edition:
-            reader.acked, reader.delay = message.edition, 1.0
+            reader.acked, reader.delay, reader.is_informed = message.edition, 1.0, True
 
     def retransmit(self, now: float) -> bool:
         """Retransmit the list of this node's guests to peers that have not acknowledged the last change in time.

@@ -48,6 +48,9 @@ __all__ = ["Gateways", "is_within_limits"]
 #: The guests of a node are removed when the node leaves. If the node comes back, it must be asked for its guests again.
 #: So nodes that had guests are remembered after they have left, up to this number.
 _MAX_FORMER_GATEWAYS: Final = 256
+#: The list for a new connection overtakes the announcements that wait in the stream. A list that is older by more than
+#: this many changes is not one of those, but comes from another process.
+_MAX_OVERTAKEN_CHANGES: Final = 1 << 31
 #: The headers that a gateway adds to a guest's own. They don't count towards the limit, so they always fit.
 _MARKERS: Final = (JSON_HEADER, STRANGER_HEADER)
 
@@ -122,6 +125,8 @@ class Gateways(Component):
                 if not self._apply_all(record, gateway, states, now):
                     return None
                 gateway.edition = message.edition
+            return Noted(gateway.edition, 0)
+        if 0 < gateway.edition - message.edition < _MAX_OVERTAKEN_CHANGES:
             return Noted(gateway.edition, 0)
         return self._on_page(record, gateway, message, states, now)
 

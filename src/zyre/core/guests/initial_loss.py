@@ -7,10 +7,13 @@ took a snapshot of its sequence numbers, and so it can count the messages that w
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Mapping, Sequence
+from functools import partial
+from operator import eq
 from typing import Final, NamedTuple
 
-from zyre.core.guests.numbers import Numbers, Snapshot
+from zyre.core.guests.numbers import Numbers, Outgoing, Snapshot
+from zyre.core.peers.followers import Subscription
 from zyre.identity import PeerId
 from zyre.wire.codec import Codec, Number4, Number8, ShortStr
 from zyre.wire.services import FIRSTS, MARK
@@ -25,6 +28,8 @@ _AGE_TOLERANCE_SECONDS: Final = 3
 #: together may have.
 _MAX_CUT_OFF_PEERS: Final = 2048
 _MARKER: Final = MARK + bytes([FIRSTS])
+#: The key of the snapshot for a peer's patterns begins with this character, which no group's name has.
+_PATTERNS: Final = "\0"
 
 
 class Question(NamedTuple):
@@ -78,14 +83,19 @@ class JoinSnapshots:
         """Called every second."""
         self._second += 1
 
-    def on_groups(self, peer: PeerId, groups: frozenset[str] | None) -> None:
-        """Record the current groups of a peer in another site, and take a snapshot for each new group. ``groups`` is
-        None if the peer is not in another site any more."""
+    def on_groups(self, peer: PeerId, groups: frozenset[str] | None, patterns: str = "") -> None:
+        """Record the current groups and patterns of a peer in another site, and take a snapshot for each new one.
+        ``groups`` is None if the peer is not in another site any more."""
         before = self._snapshots.pop(peer, {})
         if groups is not None:
+            selectors: dict[str, Callable[[str], bool]] = {
+                group: partial(eq, group or peer) for group in ("", *sorted(groups))
+            }
+            if patterns:
+                selectors[_PATTERNS + patterns] = Subscription(patterns, None).selects
             self._snapshots[peer] = {
-                group: before.get(group) or (self._second, self._numbers.snapshot(group or peer))
-                for group in ("", *sorted(groups))
+                key: before.get(key) or (self._second, self._numbers.snapshot(selects))
+                for key, selects in selectors.items()
             }
         for group in self._cut_off.get(peer, {}).keys() - self._snapshots.get(peer, {}).keys():
             del self._cut_off[peer][group]  # the peer has left this group
@@ -99,15 +109,32 @@ class JoinSnapshots:
             if len(self._cut_off) > _MAX_CUT_OFF_PEERS:
                 del self._cut_off[next(iter(self._cut_off))]
 
+    def was_cut_off(self, peer: PeerId) -> bool:
+        return peer in self._cut_off
+
+    def total_at_joining(self, peer: PeerId, group: str, stream: Outgoing, otherwise: int) -> int:
+        """How many messages a stream had when a peer, which was cut off since, first subscribed to its group."""
+        _, snapshot = _snapshot_for(self._cut_off.get(peer, {}), group)
+        return otherwise if snapshot is None else snapshot.totals.get(stream, 0)
+
     def answer(self, sender: PeerId, receiver: PeerId, query: Question) -> Answer:
         """Count the messages that ``receiver`` has missed at the start of a stream. ``sender`` is this node or one of
         its guests."""
         number, seconds, group = query
         stream = group if group and sender == self._own else (sender, group or receiver)
         for snapshots in (self._cut_off, self._snapshots):
-            second, snapshot = snapshots.get(receiver, {}).get(group, (0, None))
+            second, snapshot = _snapshot_for(snapshots.get(receiver, {}), group)
             # Ignore a snapshot that was taken before the receiver first knew peers in other sites. It was taken for an
             # earlier process with the same identity, which may have received the messages.
             if snapshot is not None and self._second - second <= seconds + _AGE_TOLERANCE_SECONDS:
                 return Answer(number, snapshot.missed_before(stream, number), group)
         return Answer(number, 0, group)
+
+
+def _snapshot_for(snapshots: Mapping[str, tuple[int, Snapshot]], group: str) -> tuple[int, Snapshot | None]:
+    if group in snapshots:
+        return snapshots[group]
+    for key, snapshot in snapshots.items():
+        if key.startswith(_PATTERNS) and Subscription(key[1:], None).selects(group):
+            return snapshot
+    return 0, None

@@ -6,24 +6,31 @@ message seems to come from the gateway.
 
 A node sends a shout at most once to each other node. The receiving node forwards it to its program and its guests if
 they are in the group.
+
+Between nodes, these messages travel in the lossless streams. A guest never waits: if a receiver is slow or absent, the
+guest's messages go into the gateway's buffer. Requests, pieces of files and shouts to live groups are sent once.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
-from typing import Any
+from collections.abc import Callable, Sequence
+from typing import Final
 
 from zyre.core.dispatch import Dispatch, ForGuests
 from zyre.core.effects import DeliverEvents
-from zyre.core.guests import initial_loss
+from zyre.core.guests import initial_loss, loss_notice
+from zyre.core.guests.entries import GuestEntry
+from zyre.core.guests.losses import GuestLosses
 from zyre.core.guests.numbers import KnownNumbers, Stream
 from zyre.core.guests.retained import may_pass
 from zyre.core.guests.retransmission import RetransmissionBuffer, SentMessage, ShoutNumbers
-from zyre.core.guests.table import GuestRecord, GuestTable, shout_of, whisper_of
+from zyre.core.guests.table import GuestRecord, GuestTable, shout_of, stream_to, whisper_of
 from zyre.core.guests.visibility import lists_as_private
-from zyre.core.messaging.outcome import Outcome
+from zyre.core.lossless.sender import LosslessSender
+from zyre.core.messaging.outcome import BATCHED, BEST_EFFORT, FORCED, Care, Outcome
 from zyre.core.part import Component, Shared
 from zyre.core.peers.followers import is_for_followers
+from zyre.core.peers.lag import is_urgent
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.peers.reach import Reach
 from zyre.errors import DecodeError
@@ -38,6 +45,9 @@ from zyre.wire.services import is_service_message, stays_in_network
 
 __all__ = ["GuestMessages"]
 
+#: A shout to a live group with more bytes may travel in pieces, and be overtaken.
+_MAX_ORDERED_LIVE_BYTES: Final = 63 << 10
+
 
 class GuestMessages(Component):
     """Sends and receives the messages of guests. A node represents each guest, and is called its gateway."""
@@ -49,6 +59,7 @@ class GuestMessages(Component):
         *,
         table: GuestTable,
         dispatch: Dispatch,
+        lossless: LosslessSender,
         edition_of: Callable[[PeerId], int],
     ) -> None:
         super().__init__(shared)
@@ -58,24 +69,25 @@ class GuestMessages(Component):
         self._name = profile.name
         self._table = table
         self.by_group, self.followers = table.by_group, table.followers.by_id
-        self._dispatch = dispatch
+        self._dispatch, self._lossless = dispatch, lossless
         self._numbers = table.numbers
         self._edition_of = edition_of
         self._recent = RetransmissionBuffer()
-        self._shout_numbers = ShoutNumbers(self._numbers.next)
+        self._shout_numbers = ShoutNumbers(self._number_shout)
         self._known_numbers = KnownNumbers()
+        self.losses = GuestLosses(shared, table)
         self.next_number = 0
         """Number for the next message that a guest of this node sends; 0 for none. When a bridge forwards a message
         from another network, it sets this to the message's original number, so that receivers recognise duplicates."""
 
     # -- messages of this node's program -------------------------------------------------------------------------
 
-    def whisper(self, guest: PeerId, content: tuple[bytes, ...]) -> Outcome:
+    def whisper(self, guest: PeerId, content: tuple[bytes, ...], care: Care = BEST_EFFORT) -> Outcome:
         """Send a whisper of this node's program to a guest, which any node may represent."""
         record = self._table.by_id.get(guest)
-        return self._absent() if record is None else self._whisper_to(record, None, content)
+        return self._absent() if record is None else self._whisper_to(record, None, content, care=care)
 
-    def shout(self, group: str, content: tuple[bytes, ...]) -> tuple[int, list[PeerId]]:
+    def shout(self, group: str, content: tuple[bytes, ...], care: Care) -> tuple[int, list[PeerId]]:
         """Send a shout of this node's program to those members of a group that are guests.
 
         If a guest's gateway is itself a member of the group, the gateway already gets the ordinary shout, and forwards
@@ -83,13 +95,34 @@ class GuestMessages(Component):
         """
         members, reached, blocked = self._groups.receivers(group, (content,)), 0, []
         for gateway, guests in list(self._table.receivers(group, (content,)).items()):
-            outcome = Outcome.SENT if gateway in members else self.shout_to(gateway, group, content)
+            if self._is_served_later(gateway, group):
+                continue
+            outcome = Outcome.SENT if gateway in members else self.shout_to(gateway, group, content, care)
             reached += len(guests) if outcome is Outcome.SENT else 0
             if outcome is Outcome.BLOCKED:
                 blocked.append(gateway)
         return reached, blocked
 
-    def shout_to(self, gateway: PeerId, group: str, content: tuple[bytes, ...]) -> Outcome:
+    def _is_served_later(self, gateway: PeerId, group: str) -> bool:
+        """Whether a gateway has vanished, so that it gets the shouts from the buffer for absent subscribers. The shouts
+        for a bridge must still get their numbers."""
+        absentee = self._lossless.absent.peers.get(gateway)
+        return absentee is not None and absentee.wants(group) and gateway not in self._table.bridges(group)
+
+    def is_for_guests(self, absent: PeerId, group: str) -> bool:
+        """Whether a shout to a node that has vanished is for its guests, and not for its program."""
+        return absent in self._table.bridges(group) or self._table.absences.is_only_for_guests(absent, group)
+
+    def _number_shout(self, group: str, content: Sequence[bytes]) -> int:
+        return self._numbers.next(group, self.is_ordered(group, content))
+
+    def is_ordered(self, group: str, content: Sequence[bytes]) -> bool:
+        """Whether a message keeps its place among those of its sender on the way to another site."""
+        if group in self._groups.live and sum(map(len, content)) > _MAX_ORDERED_LIVE_BYTES:
+            return False
+        return not is_urgent(content)
+
+    def shout_to(self, gateway: PeerId, group: str, content: tuple[bytes, ...], care: Care = BEST_EFFORT) -> Outcome:
         """Send a shout of this node's program to the guests of one node (their ``gateway``), which is not a member of
         the group itself."""
         if gateway != self._identity and gateway not in self._table.receivers(group, (content,)):
@@ -103,13 +136,13 @@ class GuestMessages(Component):
         if gateway == self._identity:
             self._give_now(None, new_shout(self._identity, self._name, group, content), number)
             return Outcome.SENT
-        outcome = self._send_safely(gateway, RelayedShout(SENDER, group, number), content)
+        outcome = self._send_safely(gateway, RelayedShout(SENDER, group, number), content, care)
         if number and outcome is Outcome.BLOCKED:
             self._shout_numbers.take_back(group, content, gateway)
         return outcome
 
     def _send_safely(
-        self, gateway: PeerId, message: RelayedWhisper | RelayedShout, content: Sequence[bytes]
+        self, gateway: PeerId, message: RelayedWhisper | RelayedShout, content: Sequence[bytes], care: Care = FORCED
     ) -> Outcome:
         """Send a message for a guest to its gateway, the node that represents it.
 
@@ -117,11 +150,14 @@ class GuestMessages(Component):
         seconds. It is retransmitted if another bridge takes the guest over in that time.
         """
         record = self._ready(gateway)
-        outcome = Outcome.SENT if record is None else self._relay(record, message, content)
+        outcome = Outcome.SENT if record is None else self._relay(record, message, content, care)
         if message.number and outcome is Outcome.SENT:
             self._recent.keep(SentMessage(gateway, message, content))
         elif record is None:
-            return self._absent()
+            group = message.group if isinstance(message, RelayedShout) else ""
+            is_kept = care and group and self._is_lossless(group, content) and gateway not in self._table.bridges(group)
+            if not (is_kept and self._lossless.post_to_absent(gateway, GuestEntry.of(message, content))):
+                return self._absent()
         return outcome
 
     def retransmit(self, taken: Sequence[tuple[GuestRecord, PeerId]]) -> None:
@@ -145,26 +181,38 @@ class GuestMessages(Component):
         origin, name = (self._identity, self._name) if sender is None else (sender.peer, sender.name)
         if isinstance(message, RelayedShout):
             event = new_shout(origin, name, message.group, content)
-            self._give(ForGuests(None, event, message.number, is_repeated=True))
+            self._table.give(ForGuests(None, event, message.number, is_repeated=True))
         else:
             self.give(PeerId.parse(message.receiver), new_whisper(origin, name, content), message.number)
         self._delivery.effects.append(DeliverEvents())
 
-    def age(self) -> None:
+    def age(self, now: float) -> None:
         """Advance the timers for retransmission and reordering by one second. Called every second while guests are
         known."""
+        self.losses.now = now
         self._recent.age()
         self._shout_numbers.age()
         self._table.join_snapshots.age()
-        self._table.order.age(self._groups.own, self._groups.own_patterns)
+        self._table.order.age(self._table.is_wanted)
         self._send_loss_queries()
 
     def _send_loss_queries(self) -> None:
         queries = self._table.order.queries
         while queries:
             sender, query = queries.pop(0)
-            if (guest := self._table.by_id.get(sender)) is not None:
+            is_own = not query.group or ("\0" not in query.group and self._groups.is_wanted(query.group))
+            if is_own and (guest := self._table.by_id.get(sender)) is not None:
                 self._whisper_to(guest, None, initial_loss.encode(query))
+
+    def tell_returned(self, now: float) -> None:
+        """Tell the peers of other sites that have just returned what they have missed."""
+        self.losses.now, returned, self._table.returned = now, self._table.returned, []
+        for guest in filter(None, map(self._table.by_id.get, returned)):
+            guest.entered_at = now
+            for peer, notice in self._table.absences.on_far_return(guest.peer, self._ready(guest.peer.via), now):
+                sender = self._own(peer)
+                if (sender or peer == self._identity) and not self._table.withholds(guest, peer, notice.group):
+                    self._whisper_to(guest, sender, loss_notice.encode(notice))
 
     def _on_initial_loss(
         self, sender: PeerRecord | GuestRecord, receiver: GuestRecord | None, content: Sequence[bytes]
@@ -198,7 +246,14 @@ class GuestMessages(Component):
         themselves. If this node has guests in the group, it is included even if it is a member, because a node does not
         receive its own shouts."""
         members = self._reach.receivers(group, contents)
-        return [gateway for gateway in self._table.receivers(group, contents) if gateway not in members]
+        gateways = self._table.receivers(group, contents)
+        return [gateway for gateway in gateways if gateway not in members and not self._is_served_later(gateway, group)]
+
+    def is_numbered(self, peer: PeerId, group: str, care: Care) -> bool:
+        """Whether the program's whispers to a guest, or its shouts for the guests of a gateway, are lossless."""
+        if not group:
+            return (guest := self._table.by_id.get(peer)) is not None and bool(care or guest.is_far)
+        return peer in self._table.receivers(group) and bool(care or peer in self._table.bridges(group))
 
     def all_gateways(self, group: str) -> list[PeerId]:
         """The nodes with guests that get the shouts to a group."""
@@ -246,31 +301,38 @@ class GuestMessages(Component):
         if record is None:
             return self._absent()
         if not record.extensions:
-            if is_service_message(content):
+            if is_service_message(content) or loss_notice.is_notice(content):
                 return self._absent()
             if not self._is_new(sender.peer, "", number):
                 return Outcome.SENT
             return self._delivery.offer(record, zre.WHISPER, b"", content)
-        return self._relay(record, RelayedWhisper(sender.peer.octets, record.peer.octets, number), content)
+        return self._relay(
+            record, RelayedWhisper(sender.peer.octets, record.peer.octets, number), content, FORCED, is_for_program=True
+        )
 
     def _whisper_to(
-        self, guest: GuestRecord, sender: GuestRecord | None, content: tuple[bytes, ...], number: int = 0
+        self,
+        guest: GuestRecord,
+        sender: GuestRecord | None,
+        content: tuple[bytes, ...],
+        number: int = 0,
+        care: Care = FORCED,
     ) -> Outcome:
         origin, name = (self._identity, self._name) if sender is None else (sender.peer, sender.name)
-        # Queries and replies about lost messages get no number, because their own loss must not be reported as a gap.
-        is_about_initial_loss = initial_loss.is_about_initial_loss(content)
-        begins_here = guest.is_far and (sender is None or not sender.is_far) and not is_about_initial_loss
+        # Messages about losses get no number, because their own loss must not be reported as a gap.
+        begins_here = guest.is_far and (sender is None or not sender.is_far) and not _is_about_losses(content)
         begins_here &= not is_about_retained(content)  # a bridge drops these if their topic doesn't cross
         if begins_here:
-            number = self._numbers.next((origin, guest.peer), content)
+            number = self._numbers.next((origin, guest.peer), self.is_ordered("", content))
         if guest.peer.via == self._identity:
-            if is_about_initial_loss and sender is not None and not guest.is_far:
-                self._on_initial_loss(sender, guest, content)
-            elif guest.is_far or self._is_new(origin, "", number):
+            if sender is not None and not guest.is_far:
+                self.on_whisper(sender, guest.peer, content, number)
+                self._delivery.effects.append(DeliverEvents())
+            else:
                 self._give_now(guest.peer, new_whisper(origin, name, content), number)
             return Outcome.SENT
         message = RelayedWhisper(SENDER if sender is None else origin.octets, guest.peer.octets, number)
-        outcome = self._send_safely(guest.peer.via, message, content)
+        outcome = self._send_safely(guest.peer.via, message, content, care)
         if begins_here and outcome is Outcome.BLOCKED:
             self._numbers.take_back((origin, guest.peer), number)
         return outcome
@@ -289,28 +351,35 @@ class GuestMessages(Component):
                 for gateway, guests in gateways.items()
                 if not all(self._table.withholds(one, guest, group) for one in guests.values())
             }
-        if not sender.is_far and self._table.bridges(group):
-            number = self._numbers.next((guest, group), content)
+        if not sender.is_far and (self._table.bridges(group) or self._table.absences.has_far(group)):
+            number = self._numbers.next((guest, group), self.is_ordered(group, content))
         message = RelayedShout(sender.peer.octets, group, number)
         is_new = self.on_shout(sender, message, content)
         reached = {self._identity}
         for record in members.values():
             if record.extensions:
-                outcome = self._relay(record, message, content)
+                outcome = self._relay(record, message, content, FORCED, is_for_program=True)
             elif record.protocol not in (0, PROTOCOL) and not is_for_followers((content,)):
                 continue  # this shout is a request, which a node with another protocol would execute
-            elif is_new:
+            elif is_new and not loss_notice.is_notice(content):
                 outcome = self._delivery.offer(record, zre.SHOUT, zre.encode_shout(group), content)
             else:
-                # This message is a duplicate, and plain peers could not recognise that.
+                # This message is a duplicate or a notice, and plain peers could not recognise that.
                 continue
             if self._drop_if_full(outcome):
                 reached.add(record.peer)
         for gateway in gateways:
-            if gateway in members or gateway == self._identity:
+            if (
+                gateway in members
+                or gateway == self._identity
+                or (not sender.is_far and self._is_served_later(gateway, group))
+            ):
                 continue
             if self._drop_if_full(self._send_safely(gateway, message, content)):
                 reached.add(gateway)
+        # Absent subscribers learn from the sender's own node what they have missed of another site.
+        if not sender.is_far and self._lossless.absent.want(group) and self._is_lossless(group, content):
+            self._lossless.absent.add(GuestEntry.of(message, content, is_for_program=True))
         guests = sum(len(here) for gateway, here in gateways.items() if gateway in reached)
         nodes = len(reached.intersection(members)) + self._groups.is_wanted(group, (content,))
         return guests - (guest in gateways.get(self._identity, ())) + nodes
@@ -341,22 +410,25 @@ class GuestMessages(Component):
         guests."""
         if not may_pass(content, sender, receiver, self._table, self._groups, self._directory):
             return True
-        if receiver == self._identity and isinstance(sender, GuestRecord):
-            if initial_loss.is_about_initial_loss(content):
-                self._on_initial_loss(sender, None, content)
-            elif is_about_retained(content):  # it has no number, which would end the sender's stream of whispers
-                if (receive := self._dispatch.service_receivers.get(content[0][-1])) is not None:
-                    receive(sender.peer, content[1:])
-            elif self._is_new(sender.peer, "", number):
-                self._arrive((sender.peer, ""), number, content)
-        elif (guest := self._own(receiver)) is None:
+        guest = self._own(receiver)
+        if guest is None and not (receiver == self._identity and isinstance(sender, GuestRecord)):
             return False
-        elif not guest.is_far and initial_loss.is_about_initial_loss(content):
-            self._on_initial_loss(sender, guest, content)
-        elif self._is_new(sender.peer, "", number) or guest.is_far:
+        if guest is not None and guest.is_far:
             # Duplicates are still forwarded to a guest behind a bridge, because the bridge may have found another route
             # since it got the first copy.
+            self._is_new(sender.peer, "", number)
             self.give(receiver, whisper_of(sender, content), number)
+        elif initial_loss.is_about_initial_loss(content):
+            self._on_initial_loss(sender, guest, content)
+        elif is_about_retained(content) and guest is None:  # it has no number, which would end the stream of whispers
+            if (receive := self._dispatch.service_receivers.get(content[0][-1])) is not None:
+                receive(sender.peer, content[1:])
+        elif is_about_retained(content) or not isinstance(sender, GuestRecord):
+            self.give(receiver, whisper_of(sender, content), number)
+        elif loss_notice.is_notice(content):
+            self.losses.on_whispered_notice(sender, None if guest is None else receiver, content)
+        elif self._is_new(sender.peer, "", number):
+            self._arrive(sender, stream_to(sender.peer, None if guest is None else receiver), number, content)
         return True
 
     def on_shout(self, sender: PeerRecord | GuestRecord, shout: RelayedShout, content: Sequence[bytes]) -> bool:
@@ -369,37 +441,52 @@ class GuestMessages(Component):
         if self._groups.excludes(sender, group):
             return False
         is_new = is_for_guests = self._is_new(sender.peer, group, number)
-        is_wanted = isinstance(sender, GuestRecord) and self._groups.is_wanted(group, (tuple(content),))
-        if is_new and is_wanted and self._views.accepts(sender, group):
-            self._arrive((sender.peer, group), number, content)
-            is_for_guests = False
+        if is_new and isinstance(sender, GuestRecord):
+            is_wanted = self._groups.is_wanted(group, (tuple(content),)) and self._views.accepts(sender, group)
+            if is_wanted or (sender.is_far and self._table.has_near(group)):
+                self._arrive(sender, (sender.peer, group), number, content)
+                is_for_guests = False
         if self._identity in self._table.receivers(group, (tuple(content),)):
-            self._give(ForGuests(None, shout_of(sender, group, content), number, edition, not is_for_guests))
+            self._table.give(ForGuests(None, shout_of(sender, group, content), number, edition, not is_for_guests))
         return is_new
 
-    def _arrive(self, stream: Stream, number: int, content: Sequence[bytes]) -> None:
-        self._table.order.arrive(stream, number, content)
-        self._send_loss_queries()
+    def _arrive(self, sender: GuestRecord, stream: Stream, number: int, content: Sequence[bytes]) -> None:
+        if loss_notice.is_notice(content):
+            self.losses.on_shouted_notice(sender, stream[1], content)
+        else:  # within a site, the lossless stream keeps the order and reports losses
+            self._table.order.arrive(stream, number if sender.is_far else 0, content)
+            self._send_loss_queries()
 
     def give(self, guest: PeerId | None, event: Event, number: int = 0) -> None:
         """Deliver an event to one guest or, if ``guest`` is None, to all guests of this node in the event's group."""
-        self._give(ForGuests(guest, event, number))
-
-    def _give(self, event: ForGuests) -> None:
-        self._dispatch.has_service_messages = True
-        # ``ForGuests`` is not an Event, but travels in the list of events. ``Dispatch.without_service_messages``
-        # removes it before the program sees the list.
-        events: list[Any] = self._events
-        events.append(event)
+        self._table.give(ForGuests(guest, event, number))
 
     def _ready(self, peer: PeerId) -> PeerRecord | None:
         return self._reach.receiver(peer)
 
-    def _relay(self, record: PeerRecord, message: RelayedWhisper | RelayedShout, content: Iterable[bytes]) -> Outcome:
+    def _is_lossless(self, group: str, content: Sequence[bytes]) -> bool:
+        return not is_urgent(content) and group not in self._groups.live
+
+    def _relay(
+        self,
+        record: PeerRecord,
+        message: RelayedWhisper | RelayedShout,
+        content: Sequence[bytes],
+        care: Care,
+        *,
+        is_for_program: bool = False,
+    ) -> Outcome:
         if message.number and isinstance(message, RelayedShout):
             sender, group, number, _ = message
             message = RelayedShout(sender, group, number, self._edition_of(record.peer))
-        return self._delivery.offer(record, zre.WHISPER, b"", (*encode(message), *content))
+        # A best-effort message with a number is kept, too. If it overtook a lossless one, that one would count as lost.
+        # A retained value must not overtake the shouts either.
+        group = message.group if isinstance(message, RelayedShout) else ""
+        if not (((care or message.number) and self._is_lossless(group, content)) or is_about_retained(content)):
+            return self._delivery.offer(record, zre.WHISPER, b"", (*encode(message), *content))
+        # A gateway's own subscriptions must not hold back what is for its guests, so its HOLD is ignored.
+        entry = GuestEntry.of(message, content, is_for_program=is_for_program)
+        return self._lossless.post(record, entry, FORCED if care is FORCED else BATCHED)
 
     def _drop_if_full(self, outcome: Outcome) -> bool:
         """Count a guest's message as dropped if the receiver's queue was full, because guests cannot block on a full
@@ -413,3 +500,7 @@ class GuestMessages(Component):
         self._counters.dropped["absent"] += 1
         self._counters.ledger.refuse()
         return Outcome.ABSENT
+
+
+def _is_about_losses(content: Sequence[bytes]) -> bool:
+    return initial_loss.is_about_initial_loss(content) or loss_notice.is_notice(content)

@@ -11,28 +11,33 @@ stream, which lets a receiver notice a missing message.
 from __future__ import annotations
 
 from collections import OrderedDict, deque
-from collections.abc import Hashable, Sequence
+from collections.abc import Callable, Hashable
 from typing import Final, NamedTuple, TypeAlias
 
 from zyre.identity import PeerId
 
-__all__ = ["MAX_STREAMS", "KnownNumbers", "Snapshot", "Numbers", "Stream", "missed_between", "place_of", "process_of"]
+__all__ = [
+    "MAX_STREAMS", "KnownNumbers", "Numbers", "Outgoing", "Snapshot", "Stream", "missed_between", "place_of",
+    "process_of", "target_of",
+]  # fmt: skip
 
 #: Maximum number of streams that are remembered: ten for each guest that a node may have.
 MAX_STREAMS: Final = 10_000
 #: Size of the window for detecting duplicates: this many recent message numbers are remembered for each stream. A
 #: number that is older than the window counts as a duplicate.
 _DUPLICATE_WINDOW_MESSAGES: Final = 4096
-#: Short messages may overtake long ones, which travel in pieces. That would look like a loss. So messages with more
-#: than this many bytes get no sequence number within their stream (their place is 0), and receivers do not check their
-#: order.
-_MAX_ORDERED_BYTES: Final = 63 << 10
 _FIRST_BIT: Final = 1 << 63
 _PROCESSES, _PROCESS_SHIFT = (1 << 19) - 1, 44
 _PLACES, _PLACE_BITS = (1 << 12) - 1, 12
 
 #: A sender and a group; "" for whispers.
 Stream: TypeAlias = tuple[PeerId, str]
+#: A stream as its sender sees it: the sender with a group or a peer, or only the group for the node's own shouts.
+Outgoing: TypeAlias = str | tuple[PeerId, str]
+
+
+def target_of(stream: Outgoing) -> str:
+    return stream[1] if isinstance(stream, tuple) else stream
 
 
 def process_of(number: int) -> int:
@@ -57,19 +62,24 @@ def missed_between(earlier: int, later: int) -> int:
     return in_all if in_stream and in_all % _PLACES == in_stream else in_stream
 
 
+def _place_after(total: int) -> int:
+    """The place of the last of so many messages."""
+    return (total - 1) % _PLACES + 1 if total else 0
+
+
 class Snapshot(NamedTuple):
-    """A snapshot of a sender's counters: ``last`` is its latest message number, and ``places`` has the latest sequence
-    number of each of its streams to one group or peer."""
+    """A snapshot of a sender's counters: ``last`` is its latest message number, and ``totals`` has the number of
+    messages in some of its streams."""
 
     last: int
-    places: dict[Hashable, int]
+    totals: dict[Outgoing, int]
 
-    def missed_before(self, stream: Hashable, number: int) -> int:
+    def missed_before(self, stream: Outgoing, number: int) -> int:
         """Return how many messages of a stream were sent after this snapshot and before the message ``number``. Returns
         0 if that message is older than the snapshot, or from another process."""
         if process_of(number) != process_of(self.last) or number >> _PLACE_BITS <= self.last >> _PLACE_BITS:
             return 0
-        return missed_between(self.last | self.places.get(stream, 0), number)
+        return missed_between(self.last | _place_after(self.totals.get(stream, 0)), number)
 
 
 class Numbers:
@@ -80,29 +90,36 @@ class Numbers:
 
     def _begin(self, process: int) -> None:
         self._last = _FIRST_BIT | process % _PROCESSES << _PROCESS_SHIFT
-        self._places: dict[Hashable, int] = {}
+        self._streams: dict[Outgoing, tuple[int, int]] = {}
+        self._replaced = 0, 0
 
-    def next(self, stream: Hashable, content: Sequence[bytes | memoryview]) -> int:
-        if len(self._places) >= MAX_STREAMS and stream not in self._places:
+    def next(self, stream: Outgoing, is_ordered: bool = True) -> int:
+        """Number a message. If it may overtake others or be overtaken, that would look like a loss. It is then not
+        ``is_ordered``, and gets no place."""
+        if len(self._streams) >= MAX_STREAMS and stream not in self._streams:
             # There are too many streams. Forget them all and take the next process id, which receivers treat as a
             # restart.
             self._begin(process_of(self._last))
         self._last += 1 << _PLACE_BITS
-        if sum(map(len, content)) + 4 * len(content) > _MAX_ORDERED_BYTES:  # each frame has a length field
+        if not is_ordered:
             return self._last
-        place = self._places[stream] = self._places.get(stream, 0) % _PLACES + 1
-        return self._last | place
+        total, _ = self._replaced = self._streams.get(stream, (0, 0))
+        number = self._last | total % _PLACES + 1
+        self._streams[stream] = total + 1, number
+        return number
 
-    def snapshot(self, target: str) -> Snapshot:
-        """Take a snapshot of the sequence numbers of all streams to the group or peer ``target``. The key of a stream
-        is either the target alone, or a pair of sender and target."""
-        ends = ((stream, stream[1] if isinstance(stream, tuple) else stream) for stream in self._places)
-        return Snapshot(self._last, {stream: self._places[stream] for stream, end in ends if end == target})
+    def latest(self, selects: Callable[[str], bool]) -> dict[Outgoing, tuple[int, int]]:
+        """For each stream to the selected groups or peers: how many messages it has, and the number of the last one."""
+        return {stream: latest for stream, latest in self._streams.items() if selects(target_of(stream))}
 
-    def take_back(self, stream: Hashable, number: int) -> None:
-        """Undo ``next`` for a message that could not be sent, so that receivers see no gap in its stream."""
+    def snapshot(self, selects: Callable[[str], bool]) -> Snapshot:
+        """Take a snapshot of the streams to the selected groups or peers."""
+        return Snapshot(self._last, {stream: total for stream, (total, _) in self.latest(selects).items()})
+
+    def take_back(self, stream: Outgoing, number: int) -> None:
+        """Undo the last ``next`` for a message that could not be sent, so that receivers see no gap in its stream."""
         if place_of(number):
-            self._places[stream] -= 1
+            self._streams[stream] = self._replaced
 
 
 class KnownNumbers:

@@ -1,18 +1,15 @@
 """A reorder buffer for messages from other sites. They can travel over several bridges, and so arrive out of order.
 This module restores their order, and reports the missing ones.
-
-For a browser page, the order is restored only if the page's node is itself a member of the group.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Container, Sequence
+from collections.abc import Callable, Sequence
 from heapq import heappop, heappush
 from typing import Final, NamedTuple
 
 from zyre.core.guests.initial_loss import Answer, Question
 from zyre.core.guests.numbers import MAX_STREAMS, Stream, missed_between, place_of, process_of
-from zyre.core.peers.followers import Followers
 from zyre.identity import PeerId
 
 __all__ = ["ReorderBuffer"]
@@ -29,6 +26,8 @@ _QUERY_RETRY_SECONDS: Final = (10, 30)
 
 class _Held(NamedTuple):
     number: int
+    is_lost: bool
+    """Whether this only stands for a message that a bridge has dropped."""
     second: int
     content: tuple[bytes, ...]
 
@@ -37,7 +36,7 @@ class _Progress:
     """The receiver's state for one stream: the numbers of the first and the last delivered message, and the messages
     that are held back."""
 
-    __slots__ = ("asked_at", "first", "has_detour", "held", "last", "untraced")
+    __slots__ = ("asked_at", "first", "has_detour", "held", "last", "reported", "untraced")
 
     def __init__(self, number: int) -> None:
         self.first = self.last = number
@@ -49,16 +48,18 @@ class _Progress:
         self.asked_at: int | None = None
         """The second in which the sender was asked how many messages were lost before ``first``. None if no reply is
         outstanding."""
+        self.reported = 0
+        """How many messages after ``last`` were already reported as lost."""
         self.untraced = 0
         """The number of messages before ``first`` that the sender has reported, minus those that have arrived late. It
         keeps a message from being reported as lost twice."""
 
 
 class ReorderBuffer:
-    """Delivers each stream in order. ``report`` is called with a sender and the number of its lost messages."""
+    """Delivers each stream in order. ``report`` is called with a stream and the number of its lost messages."""
 
     def __init__(
-        self, deliver: Callable[[Stream, Sequence[bytes]], object], report: Callable[[PeerId, int], object]
+        self, deliver: Callable[[Stream, Sequence[bytes]], object], report: Callable[[Stream, int], object]
     ) -> None:
         self._deliver = deliver
         self._report = report
@@ -79,16 +80,14 @@ class ReorderBuffer:
             # number also ends the old stream. Its gateway may have left the number out, which would look like a gap
             # later.
             self._end(stream)
-            if number and len(self._streams) >= MAX_STREAMS:
-                self._end(next(iter(self._streams)))
             if number:
-                self._streams[stream] = progress = _Progress(number)
+                progress = self._begin(stream, number)
                 if place_of(number) > 1:
                     progress.asked_at = self._second
                     self._ask(stream, progress)
             self._deliver(stream, content)
         elif number > progress.last:
-            heappush(progress.held, _Held(number, self._second, tuple(map(bytes, content))))
+            heappush(progress.held, _Held(number, False, self._second, tuple(map(bytes, content))))
             self._release(stream, progress)
         elif number < progress.first:
             # This message is older than the first one that was delivered, so it is too late and is dropped. Report it
@@ -96,7 +95,33 @@ class ReorderBuffer:
             # messages need no report here: they were reported when they were skipped.
             progress.untraced -= 1
             if progress.untraced < 0:
-                self._report(stream[0], 1)
+                self._report(stream, 1)
+
+    def _begin(self, stream: Stream, number: int) -> _Progress:
+        if len(self._streams) >= MAX_STREAMS:
+            self._end(next(iter(self._streams)))
+        progress = self._streams[stream] = _Progress(number)
+        return progress
+
+    def knows(self, stream: Stream) -> bool:
+        return stream in self._streams
+
+    def give_up(self, stream: Stream, number: int, messages: int) -> None:
+        """Report the messages up to ``number`` that have not arrived. If the numbers do not tell how many these are,
+        they are ``messages``."""
+        progress = self._streams.get(stream)
+        if not place_of(number):
+            if progress is not None:
+                progress.reported += messages
+        elif progress is None or process_of(number) != process_of(progress.last):
+            self._end(stream)
+            self._begin(stream, number)
+        else:
+            heappush(progress.held, _Held(number, True, self._second, ()))
+            self._release(stream, progress)
+            return
+        if messages:
+            self._report(stream, messages)
 
     def _ask(self, stream: Stream, progress: _Progress) -> None:
         self.queries.append((stream[0], Question(progress.first, self._second, stream[1])))
@@ -108,7 +133,7 @@ class ReorderBuffer:
             progress.asked_at = None
             progress.untraced = max(0, progress.untraced + answer.missed)
             if progress.untraced:
-                self._report(sender, progress.untraced)
+                self._report((sender, answer.group), progress.untraced)
 
     def on_duplicate(self, stream: Stream) -> None:
         """Record that a duplicate has arrived. This shows that there is a second route from its sender, by which a
@@ -119,18 +144,22 @@ class ReorderBuffer:
 
     def _release(self, stream: Stream, progress: _Progress) -> None:
         while progress.held:
-            number, second, content = progress.held[0]
-            if missed := missed_between(progress.last, number):
-                if (
-                    progress.has_detour
-                    and self._second <= second + _REORDER_TIMEOUT
-                    and len(progress.held) < _MAX_HELD_MESSAGES
-                ):
-                    return
-                progress.has_detour = False
-                self._report(stream[0], missed)
-            progress.last = heappop(progress.held).number
-            self._deliver(stream, content)
+            number, is_lost, second, content = progress.held[0]
+            if number > progress.last:
+                if missed := missed_between(progress.last, number) + is_lost:
+                    if (
+                        progress.has_detour
+                        and self._second <= second + _REORDER_TIMEOUT
+                        and len(progress.held) < _MAX_HELD_MESSAGES
+                    ):
+                        return
+                    progress.has_detour = False
+                    if missed > progress.reported:
+                        self._report(stream, missed - progress.reported)
+                progress.last, progress.reported = number, 0
+                if not is_lost:
+                    self._deliver(stream, content)
+            heappop(progress.held)
 
     def _end(self, stream: Stream) -> None:
         if (progress := self._streams.pop(stream, None)) is not None:
@@ -144,12 +173,12 @@ class ReorderBuffer:
             self._streams[stream].has_detour = not has_left
             self._release(stream, self._streams[stream])
 
-    def age(self, groups: Container[str], patterns: Followers | None = None) -> None:
-        """Advance the timeouts by one second. ``groups`` and ``patterns`` are this node's subscriptions. Streams to
-        other groups are forgotten, so that their messages are not reported as lost."""
+    def age(self, is_wanted: Callable[[str], bool]) -> None:
+        """Advance the timeouts by one second. Streams to groups that are not wanted any more are forgotten, so that
+        their messages are not reported as lost."""
         self._second += 1
         for stream, progress in list(self._streams.items()):
-            if stream[1] and stream[1] not in groups and not (patterns and patterns.of(stream[1])):
+            if not is_wanted(stream[1]):
                 del self._streams[stream]
             else:
                 self._release(stream, progress)

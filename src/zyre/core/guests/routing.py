@@ -12,8 +12,12 @@ from zyre.core.dispatch import Dispatch
 from zyre.core.guests.announcements import Announcements
 from zyre.core.guests.gateways import Gateways, is_within_limits
 from zyre.core.guests.limits import MAX_CROWD_GUESTS, SWEEP_INTERVAL
+from zyre.core.guests.loss_notice import is_notice
 from zyre.core.guests.messages import GuestMessages
 from zyre.core.guests.table import GuestRecord, GuestTable
+from zyre.core.lossless.sender import LosslessSender
+from zyre.core.newest.wire import is_skippable
+from zyre.core.own_addresses import Locality
 from zyre.core.part import Handler, Part, ReportHandler, Shared
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.peers.reach import Reach
@@ -75,6 +79,9 @@ class GuestRelay(Part):
         self.is_used = False
         """Whether this node has ever known a guest of any node."""
 
+    def start(self, locality: Locality, now: float) -> None:
+        self.messages.losses.started_at = now
+
     def service_handlers(self) -> Mapping[int, Handler]:
         return {RELAY: self._on_message}
 
@@ -122,6 +129,7 @@ class GuestRelay(Part):
         if changed:
             self._announcements.changed(changed, now)
             self.messages.retransmit(taken)
+            self.messages.tell_returned(now)
         return refusals
 
     def _put(
@@ -172,6 +180,7 @@ class GuestRelay(Part):
             self._reply(record, self._gateways.on_guests(record, message, content, now))
             self._give_up_guests(record, now)
             self._retransmit()
+            self.messages.tell_returned(now)
         elif isinstance(message, Gone):
             self._begin(now)
             self._reply(record, self._gateways.on_gone(record, message, now))
@@ -187,6 +196,10 @@ class GuestRelay(Part):
         sender = self._sender(record, message.sender)
         if sender is None or stays_in_network(content):
             self._counters.violations[Violation.GUEST_REFUSED] += 1
+            is_unknown = sender is None and PeerId.parse(message.sender) not in self.table.by_id
+            is_admitted = isinstance(message, RelayedWhisper) or self._gateways.admits(record, message.group)
+            if is_unknown and is_admitted and is_skippable(content) and not is_notice(content):
+                self.messages.losses.on_unknown_sender(record, message)
             return
         if isinstance(message, RelayedShout):
             if self._gateways.admits(record, message.group):
@@ -254,6 +267,10 @@ class GuestRelay(Part):
     def left(self, record: PeerRecord) -> None:
         self._announcements.forget(record.peer)
         self._gateways.on_left(record)
+        if guests := self.table.of(record.peer).values():
+            near, followers = [guest for guest in guests if not guest.is_far], self.table.followers.by_id
+            patterns = [followers[guest.peer].text for guest in near if guest.peer in followers]
+            self.table.absences.on_gateway_left(record, {group for guest in near for group in guest.groups}, patterns)
 
     def _begin(self, now: float) -> None:
         """Start the periodic sweep of guests, and register for calls of ``entered``, unless that has been done. Both
@@ -266,7 +283,7 @@ class GuestRelay(Part):
             self._timers.add(now + SWEEP_INTERVAL, _Timer.SWEEP)
 
     def _on_sweep(self, timer: _Timer, now: float) -> None:
-        self.messages.age()
+        self.messages.age(now)
         lacking = bool(self._announcements) and self._announcements.retransmit(now)
         for record in self._gateways.sweep(now):
             self._reply(record, Noted(0, WANTS_ALL))
@@ -285,15 +302,19 @@ def new_guest_relay(
     *,
     dispatch: Dispatch,
     access_control: AccessControl,
+    lossless: LosslessSender,
     await_entries: Callable[[Part], None],
 ) -> GuestRelay:
-    table = GuestTable(shared, dispatch)
+    table = GuestTable(shared, dispatch, lossless.absent)
+    lossless.address_kept = table.absences.address
     gateways = Gateways(shared, table=table, access_control=access_control)
     return GuestRelay(
         shared,
         table=table,
-        messages=GuestMessages(shared, reach, table=table, dispatch=dispatch, edition_of=gateways.edition_of),
-        announcements=Announcements(shared, table),
+        messages=GuestMessages(
+            shared, reach, table=table, dispatch=dispatch, lossless=lossless, edition_of=gateways.edition_of
+        ),
+        announcements=Announcements(shared, table, lossless),
         gateways=gateways,
         await_entries=await_entries,
     )

@@ -4,14 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from types import MappingProxyType
-from typing import Final
+from typing import Any, Final
 
 from zyre import large_content
-from zyre.core.dispatch import Dispatch
+from zyre.core.dispatch import Dispatch, ForGuests
+from zyre.core.guests.absences import AbsentGuests
 from zyre.core.guests.initial_loss import JoinSnapshots
 from zyre.core.guests.numbers import Numbers, Stream
 from zyre.core.guests.order import ReorderBuffer
 from zyre.core.guests.visibility import lists_as_private
+from zyre.core.lossless.absent import AbsentSubscribers
 from zyre.core.part import Component, Shared
 from zyre.core.peers.followers import PATTERNS_HEADER, Followers, is_for_followers, permits
 from zyre.core.peers.peer import PeerRecord
@@ -45,10 +47,13 @@ from zyre.wire.guests import (
     is_far,
     other_protocol,
 )
+from zyre.wire.lossless import ANY_GROUP
 from zyre.wire.services import FOR_STRANGERS, is_service_message
 
-__all__ = ["GuestRecord", "GuestTable", "shout_of", "whisper_of"]
+__all__ = ["GuestRecord", "GuestTable", "shout_of", "stream_to", "whisper_of"]
 
+#: A stream of whispers to a guest has this character and the guest's identity in place of a group.
+_TO_GUEST: Final = "\0"
 _NO_GUESTS: Final[Mapping[PeerId, GuestRecord]] = MappingProxyType({})
 _NO_GATEWAYS: Final[Mapping[PeerId, dict[PeerId, GuestRecord]]] = MappingProxyType({})
 
@@ -58,8 +63,8 @@ class GuestRecord:
     replaced when the guest moves to another gateway."""
 
     __slots__ = (
-        "address", "claim", "groups", "headers", "is_far", "is_vouched", "json_marker", "lost_at", "name", "paired",
-        "paired_for", "peer"
+        "address", "claim", "entered_at", "groups", "headers", "is_far", "is_vouched", "json_marker", "lost_at",
+        "name", "paired", "paired_for", "peer"
     )  # fmt: skip
 
     def __init__(self, peer: GuestId) -> None:
@@ -79,6 +84,8 @@ class GuestRecord:
         self.is_vouched = False
         """Whether the gateway gives the guest the rights of its own computer; see ``STRANGER_HEADER``."""
         self.paired, self.paired_for = STRANGER
+        self.entered_at = 0.0
+        """For a guest in another site: the time of its Enter event."""
         self.lost_at = NEVER
         """Time at which the node that represents the guest was lost; NEVER while that node is connected."""
 
@@ -117,7 +124,7 @@ class GuestRecord:
 class GuestTable(Component):
     """All known guests, by identity, by the node that represents them, and by group."""
 
-    def __init__(self, shared: Shared, dispatch: Dispatch) -> None:
+    def __init__(self, shared: Shared, dispatch: Dispatch, absent: AbsentSubscribers) -> None:
         super().__init__(shared)
         self.by_id: dict[PeerId, GuestRecord] = {}
         self.by_group: dict[str, dict[PeerId, dict[PeerId, GuestRecord]]] = {}
@@ -130,16 +137,41 @@ class GuestTable(Component):
         """The guests that subscribe to groups by pattern. Only browser pages and guests behind a bridge can do that,
         because the gateways of other guests do not match patterns."""
         self._dispatch = dispatch
+        self._identity = shared.profile.identity
         self._trust = shared.directory.trust
-        self.order = ReorderBuffer(self._deliver, self._report_loss)
+        self.order = ReorderBuffer(self._deliver, self._on_loss)
         self.numbers = Numbers(shared.profile.incarnation)
         self.join_snapshots = JoinSnapshots(shared.profile.identity, self.numbers)
+        self.absences = AbsentGuests(self._identity, absent, self.numbers, self.join_snapshots)
+        self.returned: list[PeerId] = []
+        """The peers of other sites that have just entered, and may have to be told what they have missed."""
+
+    def give(self, event: ForGuests) -> None:
+        self._dispatch.has_service_messages = True
+        # ``ForGuests`` is not an Event, but travels in the list of events. ``Dispatch.without_service_messages``
+        # removes it before the program sees the list.
+        events: list[Any] = self._events
+        events.append(event)
+
+    def has_near(self, group: str) -> bool:
+        """Whether a guest of this node that is not behind a bridge gets the shouts to a group."""
+        return not all(guest.is_far for guest in self.receivers(group).get(self._identity, _NO_GUESTS).values())
+
+    def is_wanted(self, target: str) -> bool:
+        """Whether this node or one of its pages gets the messages of a stream; see ``stream_to``."""
+        if target.startswith(_TO_GUEST):
+            return target[1:] in self.of(self._identity)
+        return not target or self._groups.is_wanted(target) or self.has_near(target)
 
     def _deliver(self, stream: Stream, content: Sequence[bytes]) -> None:
-        """Deliver a message of a guest to this node: to the service that it is for, or to the program."""
+        """Deliver a message of a guest to this node: to the service that it is for, to the program, or to its pages."""
         sender, group = self.by_id[stream[0]], stream[1]
-        if group:
+        if group.startswith(_TO_GUEST):
+            self.give(ForGuests(PeerId(group[1:]), whisper_of(sender, content)))
+        elif group and self._is_for_program(sender, group, content):
             self._events.append(shout_of(sender, group, content))
+        elif group:
+            self.give(ForGuests(None, shout_of(sender, group, content), is_for_near=True))
         elif not is_service_message(content):
             self._events.append(whisper_of(sender, content))
         elif content[0][-1] in FOR_STRANGERS or self._trust.admits_to_any(sender):
@@ -147,9 +179,19 @@ class GuestTable(Component):
             if receive is not None:
                 receive(sender.peer, tuple(map(bytes, content[1:])))
 
-    def _report_loss(self, guest: PeerId, missed: int) -> None:
-        record = self.by_id[guest]
-        self._events.append(Gap(record.peer, record.name, missed))
+    def _is_for_program(self, sender: GuestRecord, group: str, content: Sequence[bytes] = ()) -> bool:
+        return self._groups.is_wanted(group, (tuple(content),)) and self._views.accepts(sender, group)
+
+    def _on_loss(self, stream: Stream, missed: int) -> None:
+        sender, group = self.by_id[stream[0]], stream[1]
+        if group.startswith(_TO_GUEST):
+            self.give(ForGuests(PeerId(group[1:]), Gap(sender.peer, sender.name, missed, (("", missed),))))
+            return
+        gap = Gap(sender.peer, sender.name, missed, ((group, missed),))
+        if group in ("", ANY_GROUP) or self._is_for_program(sender, group):
+            self._events.append(gap)
+        else:
+            self.give(ForGuests(None, gap, is_for_near=True))
 
     def grant_for(self, gateway: PeerRecord | None, is_vouched: bool) -> Grant:
         """The rights of a guest at a gateway. None stands for this node."""
@@ -272,7 +314,7 @@ class GuestTable(Component):
         record.name, record.headers = state.name, FrozenDict(headers)
         record.groups = frozenset(state.groups)
         record.is_far = is_far(state.headers)
-        self.join_snapshots.on_groups(guest, record.groups if record.is_far else None)
+        self.join_snapshots.on_groups(guest, record.groups if record.is_far else None, headers.get(PATTERNS_HEADER, ""))
         self._by_gateway.setdefault(gateway, {})[guest] = record
         for group in record.groups:
             self.by_group.setdefault(group, {}).setdefault(gateway, {})[guest] = record
@@ -281,6 +323,8 @@ class GuestTable(Component):
         self._bridges.clear()
         self._directory.changed = True
         if former is None:
+            if record.is_far:
+                self.returned.append(guest)
             status = record.paired or self._trust.is_open, record.paired_for, other_protocol(record.headers)[0]
             self._events.append(
                 new_enter(record.peer, record.name, record.address, record.headers, record.groups, *status)
@@ -312,8 +356,10 @@ class GuestTable(Component):
 
     def remove(self, guest: PeerId, reason: ExitReason) -> None:
         self.order.on_route(guest, has_left=True)
-        self.join_snapshots.on_exit(guest, may_return=reason in ("unreachable", "expired"))
+        self.join_snapshots.on_exit(guest, may_return=(may_return := reason in ("unreachable", "expired")))
         record = self.by_id.pop(guest)
+        if may_return and record.is_far and not record.is_at_broker:
+            self.absences.on_far_exit(record.peer, record.groups, self.followers, record.entered_at)
         self.followers.discard(guest)
         self._remove_from_indexes(record)
         self._bridges.clear()
@@ -327,6 +373,11 @@ def _discard(index: dict[PeerId, dict[PeerId, GuestRecord]], gateway: PeerId, gu
     del index[gateway][guest]
     if not index[gateway]:
         del index[gateway]
+
+
+def stream_to(sender: PeerId, guest: PeerId | None) -> Stream:
+    """The stream of a sender's whispers to a guest of this node, or with None to this node itself."""
+    return sender, "" if guest is None else _TO_GUEST + guest
 
 
 def whisper_of(sender: PeerRecord | GuestRecord, content: Sequence[bytes]) -> Whisper:

@@ -80,7 +80,7 @@ class Outgoing(Component):
                 if care is BATCHED and self._lossless.post_to_absent(peer, message_entry("", content)):
                     return Outcome.SENT
                 self._delivery.losses.skip_listed(peer, 1)
-                return self._guests.whisper(peer, content)
+                return self._guests.whisper(peer, content, care)
         if self.conflated and self._newest.takes(peer, "", (content,)):
             return Outcome.SENT
         if care and record.extensions:
@@ -147,7 +147,7 @@ class Outgoing(Component):
         else:
             sent, blocked = self.relay(group, (content,), self._shout_to_connected)
         if group in self._guest_groups or self._guest_followers:
-            guests, behind = self._guests.shout(group, content)
+            guests, behind = self._guests.shout(group, content, care)
             return sent + guests, (*blocked, *behind)
         return sent, tuple(blocked)
 
@@ -218,12 +218,13 @@ class Outgoing(Component):
 
     def shout_to(self, peer: PeerId, group: str, content: tuple[bytes, ...], care: Care = BEST_EFFORT) -> Outcome:
         """Send a shout to one member of the group, after ``shout`` has reported that the member's queue is full."""
-        record, care = self._reach.receiver(peer), self.care_for_shouts(care)
-        if record is None and care and self._lossless.post_to_absent(peer, message_entry(group, content)):
+        record, care_for_guests, care = self._reach.receiver(peer), care, self.care_for_shouts(care)
+        may_keep = record is None and care and not self._guests.is_for_guests(peer, group)
+        if may_keep and self._lossless.post_to_absent(peer, message_entry(group, content)):
             return Outcome.SENT
         if record is None or not self._groups.reaches(record, group, (content,)):
             self._delivery.losses.skip_listed(peer, 1)
-            return self._guests.shout_to(peer, group, content)
+            return self._guests.shout_to(peer, group, content, care_for_guests)
         if self._newest.takes(peer, group, (content,)):
             return Outcome.SENT
         if care and record.extensions:
@@ -233,9 +234,9 @@ class Outgoing(Component):
     def is_numbered(self, peer: PeerId, group: str, care: Care) -> bool:
         """Whether messages to a peer go into its lossless stream."""
         record = self._directory.by_id.get(peer)
-        if record is None or not record.extensions:
-            return False
-        return bool(self.care_for_shouts(care) and self._groups.reaches(record, group) if group else care)
+        if record is None or (group and not self._groups.reaches(record, group)):
+            return self._guests.is_numbered(peer, group, care)
+        return bool(record.extensions and (self.care_for_shouts(care) if group else care))
 
     def start_dropping(self, peer: PeerId) -> None:
         """Begin to drop the messages to a peer (load shedding). Called when the peer's queue has been full for longer
