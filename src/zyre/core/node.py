@@ -330,6 +330,7 @@ class NodeMachine:
             self.dispatch,
             self.bundles,
             self.lossless.waits,
+            self.guests.messages.losses,
             self._membership.await_entries,
         )
         self.gaps.numbering_peers = receiver.streams

@@ -18,6 +18,7 @@ from zyre import large_content
 from zyre.core.admission.access import AccessControl
 from zyre.core.dispatch import Dispatch
 from zyre.core.effects import Pressure, SubscriptionsFull
+from zyre.core.guests.losses import GuestLosses
 from zyre.core.lossless.waits import Waits
 from zyre.core.messaging.bundles import Bundles
 from zyre.core.part import Handler, Part, ReportHandler, Shared
@@ -72,11 +73,13 @@ class LosslessReceiver(Part):
         dispatch: Dispatch,
         bundles: Bundles,
         waits: Waits,
+        guest_losses: GuestLosses,
         await_entries: Callable[[Part], None],
     ) -> None:
         super().__init__(shared)
         self._access_control, self._dispatch, self._bundles = access_control, dispatch, bundles
         self._waits, self._await_entries = waits, await_entries
+        self._guest_losses = guest_losses
         self._max_streams = shared.profile.config.limits.peers
         self._blocks = shared.profile.config.when_full == "block"
         self.streams: dict[PeerId, IncomingStream] = {}
@@ -141,7 +144,7 @@ class LosslessReceiver(Part):
         elif kind == lossless.RELIABLE:
             self._deliver_reliable(record, stream, batch.decode_batch(fields, list(map(bytes, frames[2:]))))
         elif kind == lossless.LOST:
-            losses = lossless.decode_losses(fields)
+            losses = self._guest_losses.take(record, lossless.decode_losses(fields))
             self._counters.missed += (missed := sum(count for _, count in losses))
             if missed:
                 self._events.append(Gap(peer, name, missed, losses))
