@@ -82,3 +82,13 @@ def test_calls_take_turns_among_the_providers_in_the_permitted_groups(node, new_
     assert sorted(names) == [b'"desk"', b'"desk"', b'"laptop"', b'"laptop"']
     device.send("request", n=5, id=5, service="what")
     assert device.next()["error"] == "no node in the permitted groups offers the function 'what'"
+
+
+def test_a_value_that_is_too_long_leaves_a_gap_at_its_place(host, laptop, connect):
+    device = connect(host)
+    until(lambda: laptop.peers_in("HOME"))
+    for value in (0, 1, 2, "x" * 2000, 4):
+        laptop.publish("HOME", value)
+    got = [device.next() for _ in range(5)]
+    assert [head["content"] for head in got] == [[b"0"], [b"1"], [b"2"], [], [b"4"]]
+    assert (got[3]["type"], got[3]["missed"], got[3]["name"]) == ("gap", 1, "laptop")

@@ -16,6 +16,8 @@ class PageClient(ExitStack):
     def __init__(self, site, name="Mia", *, guest=None, key=None, backlog=16, **more):
         super().__init__()
         headers, folder = more.pop("http", {}), more.pop("folder", "")
+        self.seen = 0
+        """The number of counted frames that were read. Frames of stores are not told apart."""
         self.guest = guest or secrets.token_hex(16)
         url = f"ws://127.0.0.1:{site.port}{folder}/zyre.ws"
         connection = connect(url, additional_headers=headers, proxy=None, open_timeout=PATIENCE, max_queue=backlog)
@@ -27,11 +29,12 @@ class PageClient(ExitStack):
         """Send a frame."""
         self._socket.send(json.dumps({"type": type, **fields}))
 
-    def read(self, type):
-        """Return the next frame of a type."""
+    def read(self, *types):
+        """Return the next frame of one of these types."""
         while True:
             frame = json.loads(self._socket.recv(PATIENCE))
-            if frame["type"] == type:
+            self.seen += frame["type"] not in ("welcome", "ack")
+            if frame["type"] in types:
                 return frame
 
 

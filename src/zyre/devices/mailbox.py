@@ -13,7 +13,7 @@ from zyre.errors import UsageError
 from zyre.support.event_json import Record
 from zyre.support.plain_text import counted
 
-__all__ = ["Backlog", "Delivery", "Mailbox", "first_number", "message_delivery"]
+__all__ = ["Backlog", "Delivery", "Mailbox", "first_number", "gap_delivery", "message_delivery"]
 
 #: Maximum number of queued deliveries for a slow or sleeping device; above it, the oldest are dropped. A device needs
 #: about 10 ms for each. The limit applies to each kind separately, so that the shouts of a busy group can't displace
@@ -48,6 +48,15 @@ def message_delivery(peer: str, name: str, group: str, content: Sequence[bytes])
     return Delivery(head | {"type": "shout", "group": group} if group else head, content)
 
 
+def gap_delivery(missed: int, reason: str, about: Record) -> Delivery:
+    """Return the report of lost messages. It takes their sender from the head ``about``, if that names one."""
+    sender: Record = {name: about[name] for name in ("peer", "name") if name in about}
+    origin = f"from {sender['name']}, " if sender else ""
+    return Delivery(
+        {"type": "gap", "missed": missed, **sender, "why": f"{counted(missed, 'message')} lost: {origin}{reason}"}
+    )
+
+
 class Backlog(NamedTuple):
     """What a mailbox hands over to another host: its whispers and shouts, and the number of lost messages that haven't
     been reported to the device yet."""
@@ -80,9 +89,14 @@ class Mailbox:
         self._cuts = 0
         self._number = first_number()
         self._missed, self._reason = 0, ""
+        """The dropped messages that were older than all waiting ones."""
+        self._sender: Record = {}
+        """The head of one of these, if they all have the same sender."""
+        self._after_gap: Delivery | Slot | None = None
+        """The item that follows the last report of such messages. It cannot be dropped any more."""
 
     def __len__(self) -> int:
-        return len(self._waiting) + (self._sent is not None) + bool(self._missed)
+        return len(self._waiting) + (self._sent is not None) + bool(self._missed) + (self._after_gap is not None)
 
     @property
     def calls(self) -> int:
@@ -100,8 +114,10 @@ class Mailbox:
         self._waiting[key] = delivery
         self._waiting.move_to_end(key, last=not first)
         while len(keys) > _MAX_DELIVERIES_PER_KIND or self._bytes[kind] > _MAX_BYTES_PER_KIND:
-            del self._waiting[self._release_oldest(kind)]
-            self.miss(f"more than {_MAX_DELIVERIES_PER_KIND:,} messages or {_MAX_BYTES_PER_KIND:,} bytes were waiting")
+            oldest = self._waiting.pop(self._release_oldest(kind))
+            assert isinstance(oldest, Delivery)
+            reason = f"more than {_MAX_DELIVERIES_PER_KIND:,} messages or {_MAX_BYTES_PER_KIND:,} bytes were waiting"
+            self.miss(reason, oldest.head.get("missed", 1), oldest.head)
 
     def _release_oldest(self, kind: str) -> object:
         key, size = self._kinds[kind].popleft()
@@ -113,7 +129,12 @@ class Mailbox:
         try:
             self.put(delivery, first=first)
         except UsageError as error:
-            self.miss(f"from {delivery.head['name']}, {error}")
+            self.put_gap(str(error), 1, delivery.head, first=first)
+
+    def put_gap(self, reason: str, count: int, about: Record, *, first: bool = False) -> None:
+        """Report messages that are missing after the waiting ones, or before them if ``first``."""
+        self.put(delivery := gap_delivery(count, reason, about), first=first)
+        self._on_loss(delivery.head["why"].partition(": ")[2])
 
     def put_call(self, record: Record, content: Sequence[bytes] | None = None) -> None:
         """Add a request or an answer. Raises UsageError if the device cannot take it."""
@@ -127,8 +148,10 @@ class Mailbox:
         changes become one delivery."""
         self._waiting[slot] = slot
 
-    def miss(self, reason: str, count: int = 1) -> None:
-        """Count messages that the device will not get."""
+    def miss(self, reason: str, count: int = 1, about: Record | None = None) -> None:
+        """Count messages that the device will not get, and that were older than the waiting ones."""
+        is_same = about is not None and (not self._missed or about.get("peer") == self._sender.get("peer"))
+        self._sender = about if about is not None and is_same else {}
         self._missed, self._reason = self._missed + count, reason
         self._on_loss(reason)
 
@@ -142,7 +165,7 @@ class Mailbox:
         if self._sent is not None and "key" in self._sent.head:
             self._sent = None
         elif self._sent is not None and (has_crashed or self._cuts > _MAX_RETRANSMISSIONS):
-            self.miss("the device failed before its confirmation", self._sent.head.get("missed", 1))
+            self.miss("the device failed before its confirmation", self._sent.head.get("missed", 1), self._sent.head)
             self._sent = None
         for former in [key for key in self._waiting if isinstance(key, Slot)]:
             del self._waiting[former]
@@ -171,12 +194,17 @@ class Mailbox:
         return b""
 
     def _pop(self) -> Delivery | Slot:
-        # Under overload, losses never stop. Report them only in every second delivery, so that messages still get
-        # through.
-        if self._missed and (self._number % 2 or not self._waiting):
-            missed, self._missed = self._missed, 0
-            why = f"{counted(missed, 'message')} lost: {self._reason}"
-            return Delivery({"type": "gap", "missed": missed, "why": why})
+        if self._after_gap is not None:
+            item, self._after_gap = self._after_gap, None
+            return item
+        if not self._missed:
+            return self._take_first()
+        # Under overload, losses never stop. So take the next item together with the report, or none would get through.
+        missed, self._missed = self._missed, 0
+        self._after_gap = self._take_first() if self._waiting else None
+        return gap_delivery(missed, self._reason, self._sender)
+
+    def _take_first(self) -> Delivery | Slot:
         _, item = self._waiting.popitem(last=False)
         if isinstance(item, Delivery):
             self._release_oldest(item.head["type"])
@@ -184,10 +212,14 @@ class Mailbox:
 
     def backlog(self) -> Backlog:
         """Return the queued messages and unreported losses, for the handover to another host."""
-        items = [self._sent, *self._waiting.values()]
+        items = [self._sent, self._after_gap, *self._waiting.values()]
         messages = [item for item in items if isinstance(item, Delivery) and item.head["type"] in ("whisper", "shout")]
         unconfirmed = self._number if messages and messages[0] is self._sent else 0
-        return Backlog(messages, unconfirmed, self._missed + (self._sent.head.get("missed", 0) if self._sent else 0))
+        return Backlog(
+            messages,
+            unconfirmed,
+            self._missed + sum(item.head.get("missed", 0) for item in items if isinstance(item, Delivery)),
+        )
 
     def inherit(self, backlog: Backlog, is_late: bool) -> None:
         """Put the backlog of the device's former host at the front of the queue.

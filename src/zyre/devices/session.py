@@ -25,6 +25,7 @@ from zyre.guests.fields import is_internal, number_field, plain_content, text_fi
 from zyre.guests.peer_calls import PeerCalls, require_same_protocol
 from zyre.guests.retained import RetainedValues
 from zyre.identity import PeerId
+from zyre.node.protocol import ANY_GROUP
 from zyre.peer_versions import upgrade_advice
 from zyre.roster import Peer, Roster, preferred
 from zyre.state.guest_writes import GuestBatch
@@ -320,7 +321,10 @@ class Session:
                     self.report_lost_session()
                 self._may_begin.set()
         elif isinstance(event, Gap):
-            self.mailbox.miss("on the way to the host", event.missed)
+            # If the group of the lost shouts is unknown, they count only if the device has heard their sender before.
+            if any(group != ANY_GROUP or event.peer in self._senders for group, _ in event.groups):
+                sender = {"peer": event.peer, "name": self._shown(event.name)}
+                self.mailbox.put_gap("on the way to the host", event.missed, sender)
         elif isinstance(event, Shout) and event.group not in self.guest.groups and is_internal(event.content):
             pass  # a request to a group is only for its members, and this device merely has a matching pattern
         elif isinstance(event, Whisper | Shout) and not self.calls.take(event) and not is_internal(event.content):
@@ -339,7 +343,7 @@ class Session:
             return self._value(item) if item in self._slots else None
         if item.head["type"] == "request" and not self.calls.is_awaited(item.head["id"]):
             return None
-        if "peer" in item.head and item.head["peer"] not in self._senders:
+        if item.head["type"] != "gap" and "peer" in item.head and item.head["peer"] not in self._senders:
             self._senders.append(item.head["peer"])
         return self.values.prepare(item) if item.head["type"] == "shout" else item
 

@@ -6,7 +6,7 @@ import pytest
 
 from tests.web.fakes import BEN, EVE, GATEWAY, FakeGuest, Rig, enter, peer, shout, whisper
 from zyre.errors import DecodeError
-from zyre.events import Exit, Join, Leave, ReliableShout, ReliableWhisper, Updated
+from zyre.events import Exit, Gap, Join, Leave, ReliableShout, ReliableWhisper, Updated
 from zyre.identity import PeerId
 from zyre.requests.wire import (
     Answer,
@@ -158,6 +158,49 @@ def test_a_slow_page_loses_the_oldest_messages_and_is_told_how_many():
     gap, *got = rig.read_all()
     assert gap["type"] == "gap"
     assert texts(got) == [str(number) for number in range(gap["missed"], 1000)]
+
+
+def gaps_and_texts(frames):
+    return [
+        frame if frame["type"] == "gap" else frame["content"][0]
+        for frame in frames
+        if frame["type"] in ("gap", "shout")
+    ]
+
+
+def test_a_page_learns_the_sender_and_group_of_the_messages_that_it_was_too_slow_for():
+    rig = ready(limits=SMALL)
+    for number in range(200):
+        rig.session.on_event(shout(str(number)))
+        rig.session.on_event(whisper(b"hi"))
+    shouts, whispers, *got = rig.read_all()
+    assert shouts == {"type": "gap", "missed": 200 - len(texts(got)), "peer": BEN, "name": "Ben", "group": "CLASS"}
+    assert whispers == {"type": "gap", "missed": 200 - len(got) + len(texts(got)), "peer": BEN, "name": "Ben"}
+
+
+def test_a_loss_before_the_gateway_reaches_the_page_at_its_place_if_it_concerns_the_page(rig):
+    rig.session.on_event(shout("before"))
+    rig.session.on_event(Gap(BEN, "Ben", 5, (("CLASS", 2), ("OTHER", 3))))
+    rig.session.on_event(Gap(EVE, "Eve", 1, (("*", 1),)))
+    rig.session.on_event(shout("after"))
+    gap = {"type": "gap", "missed": 2, "peer": BEN, "name": "Ben", "group": "CLASS"}
+    assert gaps_and_texts(rig.read()) == ["before", gap, "after"]
+
+
+def test_messages_that_were_on_their_way_count_if_an_overrun_session_begins_again():
+    rig = ready(limits=SMALL)
+    rig.session.on_event(shout("on its way"))
+    assert rig.session.next_frame(rig.now)
+    for number in range(1000):
+        rig.session.on_event(Updated(BEN, "Ben", {"count": str(number)}, frozenset()))
+    assert rig.connect()["fresh"]
+    assert [gap["missed"] for gap in gaps_and_texts(rig.read_all())] == [1]
+
+
+def test_a_page_that_has_lost_its_session_gets_a_gap_of_unknown_size():
+    rig = Rig()
+    rig.session.connect("the page", 17, rig.now)
+    assert gaps_and_texts(rig.read()) == [{"type": "gap", "missed": 0, "group": "*"}]
 
 
 def test_a_large_message_and_several_large_answers_and_requests_reach_a_slow_page():

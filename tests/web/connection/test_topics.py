@@ -1,5 +1,6 @@
 """Pages that subscribe, publish and call functions, with real nodes."""
 
+import json
 from contextlib import ExitStack
 
 import pytest
@@ -119,6 +120,28 @@ def test_pages_reach_subscribers_at_their_own_gateway_and_at_another(node, senso
         assert next_value(listener) == (f"climate/{number}", "1")
 
 
+def test_a_subscription_learns_what_its_page_has_missed(node, sensor, running):
+    page = running(PageClient(running(serve(node, groups=["*"], port=0))))
+    subscribe(page, "climate/*", "doors/*")
+    until(lambda: reaches(sensor, "climate/any"))
+    for number in range(100):
+        sensor.publish("climate/hall", [number, "x" * 30_000])
+    until(lambda: sensor.statistics().fates.in_flight == 0)
+    expected, gaps = 0, set()
+    for _ in range(200):
+        if expected == 100:
+            break
+        frame = page.read("publication", "gap")
+        page.send("ack", seen=page.seen)
+        if frame["type"] == "gap":
+            gaps.add((frame["name"], frame["group"], *frame["subscriptions"]))
+            expected += frame["missed"]
+        else:
+            assert json.loads(frame["content"][0])[0] == expected
+            expected += 1
+    assert (expected, gaps) == (100, {("sensor", "climate/hall", "climate/*")})
+
+
 def call(page, name):
     page.send("request", id=1, service=name, content=["[]"])
     answer = page.read("answer")
@@ -147,6 +170,7 @@ def test_a_browser_subscribes_publishes_and_calls(browser, node, sensor, tmp_pat
         page = browser.open(site.url)
         page.until("window.room")
         page.run("window.got = [], window.shouts = [], room.on('shout', ({ group }) => shouts.push(group)), 1")
+        page.run("window.gaps = [], room.on('gap', (gap) => gaps.push(gap)), 1")
         page.run("window.end = room.subscribe('climate/*', (value, m) => got.push([m.topic, m.sender, value])), 1")
         until(lambda: reaches(sensor, "climate/any"))
         sensor.shout("climate/hall", "no JSON")
@@ -171,6 +195,7 @@ def test_a_browser_subscribes_publishes_and_calls(browser, node, sensor, tmp_pat
         until(lambda: reaches(sensor, "climate/any"))
         sensor.publish("climate/cellar", 9)
         page.until("got.length === 3")
+        assert page.run("gaps") == [{"type": "gap", "missed": 0, "group": "*"}], "the session has ended"
         page.run("end(), 1")
         until(lambda: not reaches(sensor, "climate/any"))
 

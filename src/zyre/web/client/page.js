@@ -168,7 +168,7 @@ const showConnection = (room) => {
   setInterval(update, 300);
   room.on("offline", ({ code, why }) => ((isOver = code === ENDED), (lost = isOver ? why : "Connection lost. Trying again …"), update()));
   room.on("refused", ({ what, why }) => (what ? say(t("zyre-not-sent", { cause: explain(why) }, `Not sent: ${why}`), 8) : ((lost = why), (isOver = true), update())));
-  room.on("gap", ({ missed }) => say(t("zyre-missed", { count: missed }, `${missed} messages did not arrive in time.`), 8));
+  room.on("gap", ({ missed }) => missed && say(t("zyre-missed", { count: missed }, `${missed} messages did not arrive in time.`), 8));
   room.on("welcome", () => {
     const isOutdated = room.page && `${room.groups}` !== `${groups}`; // the same link now has another question or talk
     if (isOutdated && dispatchEvent(new Event("zyre-reload", { cancelable: true }))) location.reload(); // an armed alarm objects

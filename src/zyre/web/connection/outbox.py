@@ -3,26 +3,53 @@ acknowledged them."""
 
 from __future__ import annotations
 
-from collections import OrderedDict, deque
-from collections.abc import Hashable, Sequence
-from typing import Final
+from collections import Counter, OrderedDict, deque
+from collections.abc import Callable, Hashable, Sequence
+from typing import Final, NamedTuple
 
+from zyre.node.protocol import ANY_GROUP
 from zyre.web.frames import Frame, Record, encode_frame
 from zyre.web.limits import WebLimits
 
-__all__ = ["Outbox"]
+__all__ = ["UNKNOWN_SOURCE", "Outbox", "Source"]
 
 #: If the queued frames exceed their size limit, messages are dropped until the queue is down to this fraction of the
 #: limit. Dropping many at once is cheaper, because finding the messages among the other frames takes a scan.
 _LOW_WATER_FRACTION: Final = 0.75
+#: Maximum number of sources with a count of their own for dropped messages. Further ones share a count.
+_MAX_SOURCES: Final = 64
+
+
+class Source(NamedTuple):
+    """Where messages come from, as a ``gap`` frame tells it. ``group`` is empty for whispers, and ``"*"`` if it is
+    unknown. ``subscriptions`` are the page's patterns that match the group."""
+
+    peer: str
+    name: str
+    group: str
+    subscriptions: tuple[str, ...]
+
+    def gap(self, missed: int) -> Frame:
+        fields = {name: value for name, value in self._asdict().items() if value}
+        return encode_frame({"type": "gap", "missed": missed, **fields})
+
+
+UNKNOWN_SOURCE: Final = Source("", "", ANY_GROUP, ())
+
+
+class _Messages(NamedTuple):
+    """What a page misses without a frame: one message, or those of a gap."""
+
+    source: Source
+    missed: int
 
 
 class Outbox:
     """The queue of frames to one page. A frame gets its number when it is sent, and is kept until the page has
     confirmed it.
 
-    If too many frames wait to be sent, the oldest messages are dropped and counted. The newest frame is always kept, so
-    a message may be larger than the limit. A frame with a key replaces a waiting frame with the same key. Frames about
+    If too many frames wait to be sent, the oldest messages are replaced by gaps. The newest frame is always kept, so a
+    message may be larger than the limit. A frame with a key replaces a waiting frame with the same key. Frames about
     peers and groups are not dropped one by one, because the page would then show wrong peers. If there are too many of
     them, all waiting frames are dropped and ``is_overrun`` is set. The page must then get the descriptions of all peers
     again.
@@ -34,10 +61,10 @@ class Outbox:
     def __init__(self, limits: WebLimits) -> None:
         self._limits = limits
         self._waiting: OrderedDict[Hashable, Frame] = OrderedDict()
-        self._is_message: set[Hashable] = set()
+        self._messages: dict[Hashable, _Messages] = {}
         self._is_call: set[Hashable] = set()
         self._waiting_bytes = 0
-        self._sent: deque[Frame] = deque()
+        self._sent: deque[tuple[Frame, _Messages | None]] = deque()
         self._sent_bytes = 0
         self._again = 0
         """Number of unacknowledged frames that were already sent on the current connection. The rest of ``_sent`` must
@@ -45,9 +72,8 @@ class Outbox:
         self._serial = 0
         self.confirmed = 0
         """Number of the latest frame that the page has confirmed."""
-        self.missed = 0
-        """Number of messages that were dropped since the latest ``gap`` frame. Such a frame tells the page how many
-        messages it has missed."""
+        self._missed: Counter[Source] = Counter()
+        """The dropped messages that the page has not been told of. They were older than all waiting ones."""
         self.is_overrun = False
 
     @property
@@ -55,9 +81,16 @@ class Outbox:
         """Number of requests and answers that wait to be sent."""
         return len(self._is_call)
 
-    def put(self, frame: Frame, *, key: Hashable = None, is_message: bool = False, is_call: bool = False) -> None:
-        """Add a frame at the end of the queue. If a waiting frame has the same key, it is replaced. ``is_call`` marks
-        requests and answers."""
+    @property
+    def has_dropped(self) -> bool:
+        """Whether messages were dropped of which the page has not been told yet."""
+        return bool(self._missed)
+
+    def put(
+        self, frame: Frame, *, key: Hashable = None, source: Source | None = None, count: int = 1, is_call: bool = False
+    ) -> None:
+        """Add a frame at the end of the queue. If a waiting frame has the same key, it is replaced. A frame with a
+        ``source`` stands for ``count`` messages. ``is_call`` marks requests and answers."""
         if key is None:
             self._serial += 1
             key = self._serial
@@ -69,8 +102,12 @@ class Outbox:
             self._drop_oldest()
         self._waiting_bytes += len(frame) - len(self._waiting.get(key, ""))
         self._waiting[key] = frame
-        if is_message:
-            self._is_message.add(key)
+        if source is not None:
+            self._messages[key] = _Messages(source, count)
+
+    def put_gap(self, source: Source, missed: int) -> None:
+        """Tell the page that messages are missing after the waiting ones. ``missed`` is 0 for an unknown number."""
+        self.put(source.gap(missed), source=source, count=missed)
 
     def put_call(self, record: Record, content: Sequence[bytes] | None = None) -> None:
         """Queue a request or a reply, which is exempt from the size limit. An error reply has no ``content``, and
@@ -82,17 +119,21 @@ class Outbox:
         for key in list(self._waiting):
             if self._waiting_bytes <= room:
                 return
-            if key in self._is_message:
+            if key in self._messages:
                 self._waiting_bytes -= len(self._waiting.pop(key))
-                self._is_message.discard(key)
-                self.missed += 1
+                self._miss(*self._messages.pop(key))
         if self._waiting_bytes > room:
             self.is_overrun = True
             self._forget_waiting()
 
+    def _miss(self, source: Source, count: int) -> None:
+        if source not in self._missed and len(self._missed) >= _MAX_SOURCES:
+            source = UNKNOWN_SOURCE
+        self._missed[source] += count
+
     def _forget_waiting(self) -> None:
         self._waiting.clear()
-        self._is_message.clear()
+        self._messages.clear()
         self._is_call.clear()
         self._waiting_bytes = 0
 
@@ -101,24 +142,23 @@ class Outbox:
         no frame waits, or if the page must first confirm earlier ones, because too many bytes are unconfirmed."""
         if self._again < len(self._sent):
             self._again += 1
-            return self._sent[self._again - 1]
+            return self._sent[self._again - 1][0]
         if self._sent_bytes >= self._limits.window:
             return None
-        if self.missed:
-            missed, self.missed = self.missed, 0
-            return self._keep(encode_frame({"type": "gap", "missed": missed}))
+        if self._missed:
+            missed = self._missed.pop(source := next(iter(self._missed)))
+            return self._keep(source.gap(missed), _Messages(source, missed))
         if not self._waiting:
             return None
         key, frame = self._waiting.popitem(last=False)
         if key in self._is_call:
             self._is_call.discard(key)
         else:
-            self._is_message.discard(key)
             self._waiting_bytes -= len(frame)
-        return self._keep(frame)
+        return self._keep(frame, self._messages.pop(key, None))
 
-    def _keep(self, frame: Frame) -> Frame:
-        self._sent.append(frame)
+    def _keep(self, frame: Frame, messages: _Messages | None) -> Frame:
+        self._sent.append((frame, messages))
         self._sent_bytes += len(frame)
         self._again += 1
         return frame
@@ -129,7 +169,7 @@ class Outbox:
         if not self.confirmed <= number <= self.confirmed + len(self._sent):
             return False
         while self.confirmed < number:
-            self._sent_bytes -= len(self._sent.popleft())
+            self._sent_bytes -= len(self._sent.popleft()[0])
             self._again = max(0, self._again - 1)
             self.confirmed += 1
         return True
@@ -142,12 +182,21 @@ class Outbox:
         self._again = 0
         return True
 
-    def restart(self) -> list[tuple[Hashable, Frame]]:
-        """Forget all frames, and number the next ones from 1. Returns the messages that were not sent, with their
-        keys."""
-        messages = [(key, frame) for key, frame in self._waiting.items() if key in self._is_message]
+    def restart(self, seen: int | None) -> Callable[[], None]:
+        """Forget all frames, and number the next ones from 1. Returns a function that queues the waiting messages
+        again. If the same page goes on, and has the frames up to ``seen``, it is told of the messages in later ones."""
+        waiting = [(key, self._waiting[key], *messages) for key, messages in self._messages.items()]
+        if seen is not None:
+            self.confirm(seen)
+            for messages in filter(None, (messages for _, messages in self._sent)):
+                self._miss(*messages)
+
+        def put_again() -> None:
+            for key, frame, source, count in waiting:
+                self.put(frame, key=key, source=source, count=count)
+
         self._forget_waiting()
         self._sent.clear()
         self._sent_bytes = self._again = self.confirmed = 0
         self.is_overrun = False
-        return messages
+        return put_again

@@ -21,12 +21,13 @@ from types import MappingProxyType
 from typing import Any, Final, NamedTuple
 
 from zyre.errors import DecodeError, UsageError
-from zyre.events import Enter, Event, Exit, Join, Leave, Shout, Updated, Whisper
+from zyre.events import Enter, Event, Exit, Gap, Join, Leave, Shout, Updated, Whisper
 from zyre.guests.fields import is_internal, plain_content, text_field
 from zyre.guests.peer_calls import PeerCalls, require_same_protocol
 from zyre.guests.publishers import Publishers
 from zyre.guests.retained import RetainedValues
 from zyre.identity import GuestId, PeerId
+from zyre.node.protocol import ANY_GROUP
 from zyre.peer_versions import upgrade_advice
 from zyre.roster import Peer
 from zyre.support.token_bucket import TokenBucket
@@ -35,7 +36,7 @@ from zyre.web.access.invitation import Invitation
 from zyre.web.connection.callees import Callees
 from zyre.web.connection.event_encoder import Encoder, shown_headers
 from zyre.web.connection.message_receipts import MessageReceipts
-from zyre.web.connection.outbox import Outbox
+from zyre.web.connection.outbox import UNKNOWN_SOURCE, Outbox, Source
 from zyre.web.connection.subscriptions import Subscriptions
 from zyre.web.connection.tab_groups import Tab
 from zyre.web.frames import Frame, Record, decode_frame, encode_frame
@@ -49,6 +50,8 @@ _HEARTBEAT_INTERVAL: Final = 10.0
 #: Seconds for which a session is kept after its page was closed. A reload looks like a close, and the reloaded page
 #: returns within this time.
 _RELOAD_GRACE_PERIOD: Final = 5.0
+#: Number of recent senders that a session remembers.
+_MAX_SENDERS: Final = 256
 
 
 class _Shown(NamedTuple):
@@ -118,6 +121,8 @@ class Session:
         self._page = ""
         self._visible: dict[PeerId, _Shown] = {}
         """The peers that the page knows."""
+        self._senders: dict[PeerId, None] = {}
+        """The peers whose shouts the page has got. If the group of a lost shout is unknown, only theirs count."""
         self._received = 0
         self._receipts = receipts or MessageReceipts()
         self._bucket = TokenBucket(limits.rate, limits.burst)
@@ -134,14 +139,17 @@ class Session:
         time the page is loaded. ``seen`` is the number of the latest frame that the page has received."""
         self._ends_at, self.has_left = None, False
         is_fresh = page != self._page or self.is_overrun or not self._outbox.retransmit_after(seen)
-        if page != self._page:
+        is_same_page, has_lost_session = page == self._page, seen > 0 and not self._page
+        if not is_same_page:
             self._page, self._received = page, 0
             self.guest.page = page
             self._calls.forget(page)
             self._subscriptions.clear()
         if is_fresh:
             self._retained.doubt()
-            self._restart()
+            self._restart(seen if is_same_page else None)
+        if has_lost_session:  # the page's session has ended, here or at another gateway
+            self._outbox.put_gap(UNKNOWN_SOURCE, 0)
         self._quiet_since = now
         self._must_confirm = False
         return encode_frame(
@@ -167,14 +175,13 @@ class Session:
             }
         )
 
-    def _restart(self) -> None:
+    def _restart(self, seen: int | None) -> None:
         """Send the page the descriptions of all peers again, and then the messages that were waiting."""
-        messages = self._outbox.restart()
+        put_again = self._outbox.restart(seen)
         self._visible.clear()
         for peer in self.guest.peers:
             self._show(peer)
-        for key, frame in messages:
-            self._outbox.put(frame, key=key, is_message=True)
+        put_again()
 
     def disconnect(self, now: float) -> None:
         """Record that the page has disconnected. The session stays for a while, in case the page returns."""
@@ -202,13 +209,13 @@ class Session:
         return frame
 
     def _next_counted_frame(self) -> Frame | None:
-        if self._outbox.missed:
+        if self._outbox.has_dropped:
             self._retained.doubt()
         frame = self._outbox.next()
         if frame is not None:
             self._is_window_full = False
         elif not self._is_window_full and (value := self._subscriptions.next_retained(self._is_hidden)) is not None:
-            self._outbox.put(value, is_message=True)
+            self._outbox.put(value, source=UNKNOWN_SOURCE, count=0)
             frame = self._outbox.next()
             self._is_window_full = frame is None
         return frame
@@ -304,7 +311,8 @@ class Session:
         if record.get("echo") and page == self._page and (patterns := self._subscriptions.matching(group)):
             own = Shout(self.guest.uuid, self.guest.name, group, content)
             self._retained.note(own.peer, group, content, patterns)
-            self._outbox.put(self._encode.publication(own, patterns, is_shout=False), is_message=True)
+            source = Source(own.peer, own.name, group, patterns)
+            self._outbox.put(self._encode.publication(own, patterns, is_shout=False), source=source)
 
     def _on_whisper(self, record: Record, content: tuple[bytes, ...], now: float) -> None:
         peer = self._find(text_field(record, "peer"))
@@ -372,6 +380,8 @@ class Session:
             return
         if isinstance(event, (Whisper, Shout)):
             self._on_message(event)
+        elif isinstance(event, Gap):
+            self._on_gap(event)
         elif isinstance(event, Enter):
             self._show(event)
         elif isinstance(event, Join):
@@ -395,15 +405,33 @@ class Session:
         if (isinstance(event, Shout) and self._is_hidden(event.group, event.peer)) or self._calls.take(event):
             return
         if isinstance(event, Whisper):
-            self._outbox.put(self._encode(event), is_message=True)
+            self._outbox.put(self._encode(event), source=Source(event.peer, event.name, "", ()))
             return
         key = (event.group, event.peer) if event.group in self._latest else None
         is_joined = event.group in self.guest.groups
-        if patterns := self._subscriptions.matching(event.group):
+        patterns = self._subscriptions.matching(event.group)
+        source = Source(event.peer, event.name, event.group, patterns)
+        if patterns:
             self._retained.note(event.peer, event.group, event.content, patterns)
-            self._outbox.put(self._encode.publication(event, patterns, is_shout=is_joined), key=key, is_message=True)
+            self._outbox.put(self._encode.publication(event, patterns, is_shout=is_joined), key=key, source=source)
         elif is_joined:
-            self._outbox.put(self._encode(event), key=key, is_message=True)
+            self._outbox.put(self._encode(event), key=key, source=source)
+        if event.peer not in self._senders:
+            self._senders[event.peer] = None
+            if len(self._senders) > _MAX_SENDERS:
+                del self._senders[next(iter(self._senders))]
+
+    def _on_gap(self, gap: Gap) -> None:
+        for group, count in gap.groups:
+            patterns = () if group in ("", ANY_GROUP) else self._subscriptions.matching(group)
+            if group == ANY_GROUP:
+                is_wanted = gap.peer in self._senders
+            else:
+                is_wanted = not group or (
+                    bool(patterns or group in self.guest.groups) and not self._is_hidden(group, gap.peer)
+                )
+            if is_wanted:
+                self._outbox.put_gap(Source(gap.peer, gap.name, group, patterns), count)
 
     def _is_hidden(self, group: str, peer: PeerId) -> bool:
         # A page in a crowd must not see other guests. Their events can still arrive here, if another tab of the same
