@@ -450,7 +450,7 @@ BINDINGS = {
     "HEADS": extension(relay.HEADS, relay.Heads),
     "FETCH": extension(relay.FETCH, relay.Fetch),
     "BEGIN": extension(relay.BEGIN, relay.Begin),
-    "AFTER": extension(relay.AFTER, relay.Position),
+    "AFTER": extension(relay.AFTER, relay.After),
     "REACHED": extension(relay.REACHED, relay.Position),
     # wire-gossip.md
     "GOSSIP-COMMAND": frame(lambda f: f.command, zgossip.encode_command, zgossip.read_command),

@@ -288,6 +288,10 @@ class NodeMachine:
         record = self.directory.by_id.get(peer)
         return record is None or not record.extensions or self.overlay.is_running
 
+    def groups_shouted_by(self, peer: PeerId) -> set[str]:
+        """Some of the groups to which a member of a large cluster has shouted, even if those shouts were lost."""
+        return self.overlay.relay.groups_of(peer).union(self.gaps.groups_of(peer))
+
     def _follow_changes(self, now: float) -> None:
         """Handle the changes of peers and groups that an input has caused."""
         self.circuits.follow_exits(now)

@@ -13,6 +13,7 @@ from zyre import large_content
 from zyre.core.guests.retained import far_publishers
 from zyre.core.host import Closed, why_ended
 from zyre.core.lossless.entry import MESSAGE_OVERHEAD_BYTES
+from zyre.core.states import READY
 from zyre.events import DurableShout, Enter, Event, Exit, Gap, Shout, Updated
 from zyre.identity import PeerId
 from zyre.peer_versions import speaks_other_protocol, upgrade_advice
@@ -224,7 +225,7 @@ class Router:
         """A plain peer keeps nothing for a subscriber that it has lost, and does not say how much it has sent."""
         del self._absent_senders[event.peer]
         record = self._host.machine.directory.by_id.get(event.peer)
-        if record is not None and not record.extensions:
+        if record is not None and record.state is READY and not (record.extensions or record.awaits_hello):
             self._report_loss(event.peer, event.name, None)
 
     def _on_gap(self, gap: Gap) -> None:
@@ -239,6 +240,9 @@ class Router:
             for reader in self.routes.readers():
                 reader.doubt(gap.peer, None)
             if machine.may_lose_shouts(gap.peer):
+                for topic in filter(None, machine.groups_shouted_by(gap.peer)):
+                    for reader in self.routes[topic]:
+                        reader.senders.add(gap.peer)
                 self._report_loss(gap.peer, gap.name, gap.missed)
         if record is not None and HEADER in record.headers:
             self._ask(gap.peer)

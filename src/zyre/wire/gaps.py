@@ -11,7 +11,7 @@ from __future__ import annotations
 from typing import Final, NamedTuple
 
 from zyre.identity import PeerId
-from zyre.wire.codec import Number8
+from zyre.wire.codec import Number8, ShortStr
 
 __all__ = ["MESSAGE_NAMES", "TOTAL", "TOTAL_OK", "Total", "TotalOk"]
 
@@ -37,6 +37,8 @@ class Total(NamedTuple):
     """
     skipped: Number8
     """Number of messages for this receiver that the sender dropped without ever queueing them."""
+    groups: tuple[ShortStr, ...] = ()
+    """In a large cluster: those of the receiver's groups to which the sender has lately shouted."""
 
 
 class TotalOk(NamedTuple):

@@ -19,6 +19,7 @@ __all__ = [
     "MESSAGE_NAMES",
     "REACHED",
     "RELAYED",
+    "After",
     "Begin",
     "Fetch",
     "Heads",
@@ -75,8 +76,16 @@ class Relayed(NamedTuple):
     """
 
 
+class After(NamedTuple):
+    """A position, and the ``groups`` that the sender's total would name. The total is held back until REACHED."""
+
+    stream: Stream
+    number: Number4
+    groups: tuple[ShortStr, ...] = ()
+
+
 class Position(NamedTuple):
-    """The content of AFTER and REACHED."""
+    """The content of REACHED."""
 
     stream: Stream
     number: Number4

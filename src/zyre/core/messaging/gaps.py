@@ -17,20 +17,23 @@ from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final, TypeAlias
 
+from zyre.core.admission.views import STRANGERS
 from zyre.core.lossless.sender import LosslessSender
 from zyre.core.messaging.absences import Absences, CutOff
 from zyre.core.messaging.send_queue import LossCounter
 from zyre.core.part import Handler, Part, Shared
+from zyre.core.peers.followers import PATTERNS_HEADER, Subscription
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.states import READY
 from zyre.core.timers import NEVER
 from zyre.events import Event, ExitReason, Gap
 from zyre.identity import PeerId
 from zyre.roster import Peer
+from zyre.support.patterns import is_own_group
 from zyre.wire.extensions import decode_extension, encode_extension
 from zyre.wire.gaps import TOTAL, TOTAL_OK, Total, TotalOk
 
-__all__ = ["Gaps"]
+__all__ = ["MAX_NAMED_GROUPS", "Gaps"]
 
 #: A function that looks for a peer's lost shouts among the stored copies of relayed shouts; see ``overlay.copies``.
 RecoverShouts: TypeAlias = Callable[[PeerId, int, range], Iterable[tuple[int, list[Event]]]]
@@ -38,6 +41,9 @@ RecoverShouts: TypeAlias = Callable[[PeerId, int, range], Iterable[tuple[int, li
 #: that false Gap event, the node remembers for this many peers that it has deleted their counts. If a peer returns even
 #: later, the program may get a Gap for messages that did arrive, which is better than an unreported loss.
 _MAX_FORGOTTEN_PEERS: Final = 256
+#: A Gap of a large cluster does not tell the groups of its shouts. So that it also reaches a subscription that has had
+#: no value of the sender yet, nodes remember up to this many of the groups to which a sender shouts.
+MAX_NAMED_GROUPS: Final = 64
 
 
 @dataclass(slots=True)
@@ -58,6 +64,8 @@ class Pair:
     reported: int = 0
     """Number of lost messages that sequence numbers have revealed on the current connection since the peer's last
     total. They are subtracted from the next total, so that no loss is reported twice."""
+    groups: tuple[str, ...] = ()
+    """The groups in the peer's last total."""
     broken_at: int | None = None
     """How many of the peer's messages were accounted for when its sequence was first interrupted after its last total;
     None if there was no interruption."""
@@ -81,6 +89,8 @@ class Gaps(Part, LossCounter):
         self._forgotten: dict[PeerId, int] = {}
         """The peers for which the counts were deleted most recently, each with its incarnation."""
         self._serial = 0
+        self._shouted: dict[str, None] = {}
+        """The groups of this node's latest shouts in a large cluster."""
         self._unconfirmed: dict[PeerId, int] = {}
         """The connected peers that must still acknowledge a total. The value is the serial number at the time of the
         possible loss: only the acknowledgement of a later total counts."""
@@ -130,7 +140,7 @@ class Gaps(Part, LossCounter):
         missed = self.absences.end(peer, incarnation)
         if missed is None:
             self._forget(peer.uuid)
-        elif missed or (peer.uuid in self._pairs and self._pairs[peer.uuid].sent):
+        elif missed or self.groups_for(peer) or (peer.uuid in self._pairs and self._pairs[peer.uuid].sent):
             self._skip_unconnected(peer.uuid, incarnation, missed)
 
     def entered(self, record: PeerRecord, now: float) -> None:
@@ -157,6 +167,24 @@ class Gaps(Part, LossCounter):
             self._forget(peer)
 
     # -- messages to peers ---------------------------------------------------------------------------------------
+
+    def note_shout(self, group: str) -> None:
+        if group not in self._shouted and not is_own_group(group):
+            self._shouted[group] = None
+            if len(self._shouted) > MAX_NAMED_GROUPS:
+                del self._shouted[next(iter(self._shouted))]
+
+    def groups_for(self, peer: Peer | PeerRecord | None) -> tuple[str, ...]:
+        """The groups for a peer's total. Other nodes may forward the total, so it names no hidden group."""
+        if peer is None or not self._shouted:
+            return ()
+        patterns = Subscription(peer.headers.get(PATTERNS_HEADER, ""), None)
+        wanted = (group for group in self._shouted if group in peer.groups or patterns.selects(group))
+        return tuple(group for group in wanted if not self._views.hides(STRANGERS, group))
+
+    def groups_of(self, peer: PeerId) -> tuple[str, ...]:
+        """The groups that a peer has named in its last total."""
+        return self._pairs[peer].groups if peer in self._pairs else ()
 
     def on_closing(self, record: PeerRecord, queued: int) -> None:
         if _counts(record) and (sent := _offered(record) + queued):
@@ -189,7 +217,7 @@ class Gaps(Part, LossCounter):
         if not _counts(record) or not (_offered(record) or record.peer in self._pairs):
             return
         pair = self._pair_of(record)
-        if _offered(record) or pair.sent or pair.skipped:
+        if _offered(record) or pair.sent or pair.skipped or self.groups_for(record):
             self._unconfirmed[record.peer], record.owes_total = self._serial, True
 
     def send_total(self, record: PeerRecord) -> None:
@@ -202,7 +230,9 @@ class Gaps(Part, LossCounter):
     def _total_for(self, peer: PeerId) -> Total:
         pair, record = self._pairs[peer], self._directory.by_id.get(peer)
         self._serial += 1
-        return Total(peer, pair.incarnation, self._serial, pair.sent + _offered(record), pair.skipped)
+        listed = self._directory.listed.get(peer)
+        groups = self.groups_for(record if listed is None else listed.public)
+        return Total(peer, pair.incarnation, self._serial, pair.sent + _offered(record), pair.skipped, groups)
 
     def _on_refused(self, record: PeerRecord, frames: Sequence[bytes]) -> None:
         record.owes_total = True
@@ -294,6 +324,7 @@ class Gaps(Part, LossCounter):
     def _compare(self, peer: PeerId, name: str, total: Total) -> None:
         """Compare a peer's total with the messages that have arrived, and report the difference as a Gap event."""
         pair = self._pairs[peer]
+        pair.groups = total.groups[:MAX_NAMED_GROUPS]
         settled = pair.settled + _received(self._directory.by_id.get(peer))
         pair.settled += total.sent - settled
         if settled < total.sent and pair.broken_at in (None, settled):

@@ -142,7 +142,7 @@ class Outgoing(Component):
         them."""
         if group in self.live and is_skippable(content):
             return self._shout_live(group, content), ()
-        if care and not self._directory.listed:
+        if care and not (self._directory.listed or self._directory.has_relayed):
             sent, blocked = self._shout_lossless(group, content, care)
         else:
             sent, blocked = self.relay(group, (content,), self._shout_to_connected)
@@ -153,7 +153,7 @@ class Outgoing(Component):
 
     def care_for_shouts(self, care: Care) -> Care:
         """Shouts in a large cluster get no numbers, because a stream would need a connection to every member."""
-        return BEST_EFFORT if self._directory.listed else care
+        return BEST_EFFORT if self._directory.listed or self._directory.has_relayed else care
 
     def _shout_lossless(self, group: str, content: tuple[bytes, ...], care: Care) -> tuple[int, list[PeerId]]:
         entry, members = message_entry(group, content), self._groups.receivers(group, (content,)).values()

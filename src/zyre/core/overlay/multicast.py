@@ -21,7 +21,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Final
 
-from zyre.core.messaging.gaps import Gaps
+from zyre.core.messaging.gaps import MAX_NAMED_GROUPS, Gaps
 from zyre.core.messaging.outgoing import ShoutToConnected
 from zyre.core.overlay.copies import COPY_RETENTION, decode_copy
 from zyre.core.overlay.entry import entries_of
@@ -40,7 +40,7 @@ from zyre.roster import Peer
 from zyre.wire import relay
 from zyre.wire.bundle import Content
 from zyre.wire.extensions import decode_extension, encode_extension
-from zyre.wire.relay import Begin, Fetch, Heads, Position, Relayed
+from zyre.wire.relay import After, Begin, Fetch, Heads, Position, Relayed
 from zyre.wire.zre import HEADER_SIZE
 
 __all__ = ["Relay"]
@@ -103,6 +103,10 @@ class Relay(Component):
         """Whether this node waits for missing shouts."""
         return bool(self._copies.behind)
 
+    def groups_of(self, peer: PeerId) -> set[str]:
+        """Some groups of a peer's relayed shouts."""
+        return {group for stream in self._copies.streams.values() if stream.peer == peer for group in stream.groups}
+
     # -- this node's shouts --------------------------------------------------------------------------------------
 
     @property
@@ -119,6 +123,7 @@ class Relay(Component):
         has_absent = group in absences.groups or absences.follower_misses
         if not (self._directory.listed or self._connections.links or has_absent):
             return serve(group, contents)
+        self._gaps.note_shout(group)
         listed = self._directory.listed_receivers(group, contents)
         if not self._is_relayed(group, len(listed), contents):
             self._connect_to(listed, len(contents))
@@ -131,6 +136,7 @@ class Relay(Component):
         # would deliver this copy, and the next shout, which it gets directly, could overtake the copy.
         places = {record.peer.octets: count + 1 if accepted(record) > count else 0 for record, count in before}
         self._publish(group, contents, places, self.now)
+        self._directory.has_relayed = True
         self._counters.ledger.relay(len(listed) * len(contents))
         return sent + len(listed), blocked
 
@@ -205,7 +211,8 @@ class Relay(Component):
         # AFTER asks the peer to confirm when it has this node's relayed shouts. If there are none yet, send a stream
         # name of all zeros, which the peer confirms at once.
         name = self._name if self._sent else bytes(len(self._name))
-        self._connections.send(link, relay.AFTER, encode_extension(Position(name, link.after)))
+        after = After(name, link.after, self._gaps.groups_for(link.record))
+        self._connections.send(link, relay.AFTER, encode_extension(after))
 
     def _on_reached(self, record: PeerRecord, frames: Sequence[bytes], now: float) -> None:
         link = record.overlay
@@ -245,6 +252,8 @@ class Relay(Component):
         if not self._take(stream, fields, now):
             return
         self._spread(stream, fields, self._exchange.tree(), record.overlay)
+        if len(stream.groups) < MAX_NAMED_GROUPS:
+            stream.groups.add(copy.group)
         self._copies.store(stream, copy.number, fields, now, self._table.uptime, has_totals=bool(copy.totals))
         # A sender marks a shout that follows a long pause. If this node has run for less time than such a pause lasts,
         # the shouts before the pause were sent before its start, so it need not fetch them.
@@ -299,6 +308,8 @@ class Relay(Component):
         """Delete expired copies, announce the latest numbers to the neighbours, and fetch missing copies."""
         lived = self._table.uptime
         self._copies.forget_old(lived)
+        if self._directory.has_relayed and not self.recent:
+            self._directory.has_relayed = False
         if any(map(self._table.is_alive, self._gaps.unreached())):
             self._publish("", (), {}, now)
         for link in self._connections.links.values():
@@ -309,10 +320,15 @@ class Relay(Component):
                 self._send_heads(link, now)
         for name, stream in list(self._copies.behind.items()):
             self._deliver(name, stream, now)
-            if name in self._copies.behind and lived >= stream.moved_at + self._timing.evasive:
+            if name in self._copies.behind and lived >= stream.moved_at + self._patience(stream):
                 self._give_up(name, stream, now)
             elif name in self._copies.behind and (stream.asked[1] or lived > stream.moved_at):
                 self._fetch(name, stream, now)
+
+    def _patience(self, stream: Stream) -> float:
+        """Seconds to wait for a missing copy. If no group of the sender is known, its total may soon name them."""
+        is_named = stream.groups or self._gaps.groups_of(stream.peer)
+        return self._timing.evasive if is_named else self._timing.expired
 
     def _send_heads(self, link: Link, now: float) -> None:
         """Send HEADS, which has the latest number of each stream that has advanced since the last HEADS on this link.
@@ -348,12 +364,13 @@ class Relay(Component):
         self._deliver(name, stream, now)
 
     def _on_after(self, record: PeerRecord, frames: Sequence[bytes], now: float) -> None:
-        name, number = decode_extension(Position, frames[1])
+        name, number, groups = decode_extension(After, frames[1])
         is_own = record.overlay is not None and name == stream_of(record.peer, record.incarnation)
         stream = self._copies.stream(name, number, record.peer, self._table.uptime) if is_own else None
         if stream is None:
-            self._delivery.send_past(record, relay.REACHED, frames[1][HEADER_SIZE:])
+            self._delivery.send_past(record, relay.REACHED, encode_extension(Position(name, number)))
             return
+        stream.groups.update(groups[: MAX_NAMED_GROUPS - len(stream.groups)])
         stream.owed, stream.proven = number, max(stream.proven, number)
         self._settle(name, stream)
         if stream.owed:

@@ -233,7 +233,7 @@ class Overlay(Part, LargeCluster):
 
     def retire(self) -> None:
         """Stop because another node uses this identity. Remove all listed peers, and notify no member."""
-        self.is_running = False
+        self.is_running = self._directory.has_relayed = False
         for peer in list(self._directory.listed):
             self.table.unlist(peer, "collision")
 

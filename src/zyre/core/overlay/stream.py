@@ -32,8 +32,8 @@ class Stream:
     """
 
     __slots__ = (
-        "asked", "copies", "head", "incarnation", "timestamps", "moved_at", "next", "older", "owed", "peer", "serial",
-        "shown", "source", "proof", "proven", "withheld",
+        "asked", "copies", "groups", "head", "incarnation", "timestamps", "moved_at", "next", "older", "owed", "peer",
+        "serial", "shown", "source", "proof", "proven", "withheld",
     )  # fmt: skip
 
     def __init__(self, name: bytes, uptime: float) -> None:
@@ -48,6 +48,8 @@ class Stream:
         """Number of the last copy that was delivered to the program."""
         self.copies: dict[int, tuple[float, bytes]] = {}
         """The stored copies, each with the time of its arrival."""
+        self.groups: set[str] = set()
+        """Some groups to which the sender has shouted. They hint at the groups of the lost ones."""
         self.timestamps: tuple[tuple[int, float], ...] = ()
         """Pairs of number and time for some shouts that have no stored copy. The shout already existed at that time."""
         self.moved_at = uptime

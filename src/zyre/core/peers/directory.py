@@ -64,6 +64,7 @@ class Directory:
         "_max_vanished",
         "_proven",
         "by_beacon",
+        "has_relayed",
         "by_frame",
         "by_id",
         "changed",
@@ -98,6 +99,8 @@ class Directory:
         self.circuits: dict[str, Circuit] = {}
         """The circuits (tunnels between nodes that cannot both connect to each other) that begin, end or are relayed at
         this node, by their tokens."""
+        self.has_relayed = False
+        """Whether other nodes may still be forwarding shouts of this node. A lossless shout would overtake those."""
         self.listed: dict[PeerId, Entry] = {}
         """The listed peers: members of a large cluster that this node knows from the roster, but has no connection to.
         Call ``on_listed`` after changing this dict."""
