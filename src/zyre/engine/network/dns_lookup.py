@@ -203,7 +203,7 @@ def look_up_services(name: str) -> tuple[Endpoint, ...]:
         # Use the program's default resolver if it has one. Otherwise create a new resolver each time, because the name
         # servers change when the computer moves to another network.
         answers = (resolver.default_resolver or resolver.Resolver()).resolve(name, "SRV")
-    except exception.DNSException:
+    except exception.DNSException, OSError:  # on Windows, the registry may list no name servers
         return ()
     records = sorted(answers, key=lambda record: (record.priority, -record.weight))
     return tuple(Endpoint("tcp", str(record.target).rstrip("."), record.port) for record in records)
