@@ -236,7 +236,8 @@ def test_a_program_that_does_not_read_is_not_taken_for_an_attack(far, monkeypatc
     monkeypatch.setattr("zyre.engine.direct.encrypted_connection._MAX_STALLED_CHECKS", 10)
     monkeypatch.setattr(EncryptedConnection, "is_stalled", lambda *a, **k: checks.append(1) or is_stalled(*a, **k))
     limits = zyre.Limits(link_messages=200, link_bytes=1 << 20, mailbox_messages=300, mailbox_patience=600.0)
-    with meeting("alice", "bob", secret=SECRET, config=zyre.NodeConfig(limits=limits)) as (alice, bob):
+    config = zyre.NodeConfig(limits=limits, timing=zyre.Timing(stall=600.0))
+    with meeting("alice", "bob", secret=SECRET, config=config) as (alice, bob):
         connection, sent = connected(alice, bob), 0
 
         def fill():

@@ -39,10 +39,10 @@ def is_paused(node):
 @contextmanager
 def asleep(kind, limits):
     """A node whose program does not read, a peer that sends to it without pause, and their port."""
-    port = unused_port()
+    port, config = unused_port(), NodeConfig(limits=limits, timing=zyre.Timing(stall=PATIENCE))
     with (
         ReferencePeer(kind, name="noisy", port=port, interface="va") as noisy,
-        zyre.Node("sleeper", port=port, interface="va", config=NodeConfig(limits=limits)) as sleeper,
+        zyre.Node("sleeper", port=port, interface="va", config=config) as sleeper,
     ):
         expect(sleeper, zyre.Enter, peer=noisy.uuid)
         noisy.wait_for("ENTER", peer=sleeper.uuid)
