@@ -42,7 +42,10 @@ def go_direct(one, *others):
         until(lambda other=other: one.peers[other.uuid].link != "zeromq", f"a direct link to {other.name}")
 
 
-@pytest.mark.parametrize("route", ["beacons", "connect", "host name", "ipc", "inproc"])
+IPC = pytest.param("ipc", marks=pytest.mark.not_on_windows("has no ipc transport"))
+
+
+@pytest.mark.parametrize("route", ["beacons", "connect", "host name", IPC, "inproc"])
 def test_paired_nodes_meet_once_and_without_violations(route, own, tmp_path_factory):
     place = {"ipc": f"ipc://{tmp_path_factory.mktemp('i')}/", "inproc": f"inproc://{os.urandom(4).hex()}"}.get(route)
     options = {} if route == "beacons" else {"port": 0}
@@ -205,6 +208,7 @@ def test_the_journal_of_a_redirected_node_replays(home, computer, tmp_path):
     assert list(Replay(tmp_path / "journal"))
 
 
+@pytest.mark.only_on_linux("has no plain direct connections between the programs of one user")
 def test_programs_of_one_user_do_not_import_cryptography(port):
     program = f"""
 import sys, zyre

@@ -195,12 +195,22 @@ def test_an_open_host_gives_a_device_its_rights(own, running, connect):
     assert rights(laptop, "bulb") == (True, set())
 
 
+def has_revocations(keyring):
+    """Until then, a host asks devices with keys to try again."""
+    try:
+        keyring.require_revocations()
+    except zyre.ZyreError:
+        return False
+    return True
+
+
 def test_a_running_host_takes_a_new_key_and_still_admits_devices_without_one(own, stranger, running, connect):
     pytest.importorskip("cryptography")
     hall, laptop, eve = own("hall"), own("laptop"), stranger("eve")
     host = running(zyre.devices.serve(hall))
     key = running(closing(open_keyring(laptop, is_host=False))).issue("bulb", ["HOME"])
     until(lambda: host._admission.keyring and host._admission.keyring.knows("bulb"))
+    until(lambda: has_revocations(host._admission.keyring))
     hall.state("HOME")["light"] = True
     bulb = connect(host, key)
     connect(host, name="sensor")

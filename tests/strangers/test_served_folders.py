@@ -30,7 +30,7 @@ HTML = {"Accept": "text/html", "User-Agent": "Mozilla/5.0"}
 def write(folder, files):
     for name, content in files.items():
         (folder / name).parent.mkdir(parents=True, exist_ok=True)
-        (folder / name).write_text(content)
+        (folder / name).write_text(content, newline="")
     return folder
 
 
