@@ -332,6 +332,7 @@ def test_under_sudo_there_are_no_pairings_if_the_calling_user_has_no_home(sudo, 
 
 
 @needs_root
+@pytest.mark.not_on_windows("has no sudo")
 def test_under_sudo_all_files_belong_to_the_calling_user(sudo, at):
     sudo.mkdir()
     try:
