@@ -196,7 +196,8 @@ class GuestRelay(Part):
         sender = self._sender(record, message.sender)
         if sender is None or stays_in_network(content):
             self._counters.violations[Violation.GUEST_REFUSED] += 1
-            is_unknown = sender is None and PeerId.parse(message.sender) not in self.table.by_id
+            known = self.table.by_id, self._directory.by_id, self._directory.listed
+            is_unknown = sender is None and not any(PeerId.parse(message.sender) in peers for peers in known)
             is_admitted = isinstance(message, RelayedWhisper) or self._gateways.admits(record, message.group)
             if is_unknown and is_admitted and is_skippable(content) and not is_notice(content):
                 self.messages.losses.on_unknown_sender(record, message)
