@@ -20,12 +20,12 @@ FAULTS = {
 class Listener:
     """A guest that notes the numbers of its messages, and its gaps."""
 
-    def __init__(self, gateway, pattern="t", name="Mia"):
+    def __init__(self, gateway, pattern="t", name="Mia", uuid=None):
         self.got = []
         if "*" in pattern:
             self.guest = gateway.guests._add(name, None, {"X-PATTERNS": pattern}, (), self._hear)
         else:
-            self.guest = gateway.guests.add(name, groups=[pattern], on_event=self._hear)
+            self.guest = gateway.guests.add(name, uuid, groups=[pattern], on_event=self._hear)
 
     def _hear(self, event):
         if isinstance(event, zyre.Gap):
@@ -218,3 +218,40 @@ class TestFromGuests:
         mia.remove()
         lan.run_for(10)
         assert display.got == [0, 1]
+
+
+class TestChangeOfGateway:
+    @pytest.mark.parametrize("sender", ["sensor", "guest", "new gateway"])
+    def test_a_whisper_that_reaches_the_former_gateway_too_late_is_a_gap(self, lan, sensor, gateway, sender):
+        other = lan.node("other", config=SMALL)
+        before, tom = Listener(gateway), sensor.guests.add("Tom")
+        whisperer = {"sensor": sensor, "guest": tom, "new gateway": other}[sender]
+        lan.run_for(3)
+        lan.unplug(*((other, 25) if whisperer is other else (sensor, 2)))
+        for number in range(3):
+            assert whisperer.whisper("Mia", *to_frames(value(number)))
+        after = Listener(other, uuid=before.guest.uuid)
+        lan.run_for(40)
+        assert (before.got, after.position()) == ([], 3)
+        assert {(gap.name, gap.groups[0][0]) for gap in after.gaps} == {(whisperer.name, "")}
+        assert not any(isinstance(event, zyre.Gap) and event.groups for event in events_of(other))
+
+    def test_a_move_without_a_loss_causes_no_gap(self, lan, sensor, gateway):
+        other, before = lan.node("other", config=SMALL), Listener(gateway)
+        lan.run_for(3)
+        sensor.whisper("Mia", *to_frames(value(0)))
+        lan.run_for(0.1)
+        after = Listener(other, uuid=before.guest.uuid)
+        lan.run_for(0.1)
+        sensor.whisper("Mia", *to_frames(value(1)))
+        lan.run_for(10)
+        assert (before.got, after.got) == ([0], [1])
+
+    def test_whispers_that_their_sender_has_given_up_are_reported_at_the_new_gateway(self, lan, sensor, gateway):
+        other, before = lan.node("other", config=SMALL), Listener(gateway)
+        lan.run_for(3)
+        lan.unplug(sensor, 25)
+        send(lan, sensor, lambda *frames: sensor.whisper("Mia", *frames), 30, 50_000, pause=0)
+        after = Listener(other, uuid=before.guest.uuid)
+        lan.run_for(60)
+        assert (before.got, after.position()) == ([], 30)

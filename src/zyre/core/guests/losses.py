@@ -8,10 +8,12 @@ from typing import Final
 
 from zyre.core.dispatch import ForGuests
 from zyre.core.guests import loss_notice
-from zyre.core.guests.entries import read_label
+from zyre.core.guests.entries import label_of, read_label
 from zyre.core.guests.table import GuestRecord, GuestTable, stream_to
+from zyre.core.lossless.sender import LosslessSender
 from zyre.core.part import Component, Shared
 from zyre.core.peers.peer import PeerRecord
+from zyre.core.peers.reach import Reach
 from zyre.errors import DecodeError
 from zyre.events import Gap
 from zyre.identity import PeerId
@@ -27,9 +29,10 @@ _AGE_TOLERANCE_SECONDS: Final = 3
 class GuestLosses(Component):
     """In all methods, ``receiver`` is the guest to which whispers were sent, or None for this node and for shouts."""
 
-    def __init__(self, shared: Shared, table: GuestTable) -> None:
+    def __init__(self, shared: Shared, reach: Reach, table: GuestTable, lossless: LosslessSender) -> None:
         super().__init__(shared)
-        self._identity, self._table = shared.profile.identity, table
+        self._identity, self._name = shared.profile.identity, shared.profile.name
+        self._reach, self._table, self._lossless = reach, table, lossless
         self.started_at = self.now = 0.0
         """The time of this node's start, and of the last sweep or change of guests."""
 
@@ -43,9 +46,27 @@ class GuestLosses(Component):
             guest = None if peer is None else self._table.of(record.peer).get(peer)
             if guest is None and receiver is None and not self._is_only_for_guests(group):
                 others.append((group, count))
+            elif guest is None and peer is not None and receiver is not None and self._directory.trust.admits(record):
+                self._report_for_former_gateway(record, peer, receiver, count)
             else:
                 self._report(guest or record, group, receiver, count)
         return tuple(others)
+
+    def _report_for_former_gateway(self, gateway: PeerRecord, sender: PeerId, receiver: PeerId, count: int) -> None:
+        """Report the whispers of a third peer, which a guest's former gateway could not deliver."""
+        if sender == self._identity:
+            self._table.give(ForGuests(receiver, Gap(sender, self._name, count, (("", count),))))
+        else:
+            known = self._table.by_id.get(sender) or self._directory.by_id.get(sender)
+            self._report(known or gateway, "", receiver, count)
+
+    def tell_new_gateway(self, sender: PeerId, receiver: PeerId, count: int) -> None:
+        """Report lost whispers to a guest that has moved to another gateway. They are not forwarded, because the
+        sender's later whispers may have arrived there already."""
+        guest = self._table.by_id.get(receiver)
+        if guest is not None and not guest.is_far:
+            label = label_of(RelayedWhisper(sender.octets, receiver.octets))
+            self._lossless.post_losses(guest.peer.via, self._reach.receiver(guest.peer.via), {label: count})
 
     def on_unknown_sender(self, gateway: PeerRecord, message: RelayedWhisper | RelayedShout) -> None:
         """Report the message of a guest that has left while this node was cut off, as a loss of its gateway."""
@@ -65,6 +86,7 @@ class GuestLosses(Component):
         gap = Gap(sender.peer, sender.name, count, ((group, count),))
         guest = None if receiver is None else self._table.of(self._identity).get(receiver)
         if receiver is not None and guest is None:
+            self.tell_new_gateway(sender.peer, receiver, count)
             return
         if isinstance(sender, GuestRecord) and (guest is None or not guest.is_far):
             # The reorder buffer must know, or it would report the messages again when the next number arrives.

@@ -28,6 +28,7 @@ from zyre.core.guests.table import GuestRecord, GuestTable, shout_of, stream_to,
 from zyre.core.guests.visibility import lists_as_private
 from zyre.core.lossless.sender import LosslessSender
 from zyre.core.messaging.outcome import BATCHED, BEST_EFFORT, FORCED, Care, Outcome
+from zyre.core.newest.wire import is_skippable
 from zyre.core.part import Component, Shared
 from zyre.core.peers.followers import is_for_followers
 from zyre.core.peers.lag import is_urgent
@@ -75,7 +76,7 @@ class GuestMessages(Component):
         self._recent = RetransmissionBuffer()
         self._shout_numbers = ShoutNumbers(self._number_shout)
         self._known_numbers = KnownNumbers()
-        self.losses = GuestLosses(shared, table)
+        self.losses = GuestLosses(shared, reach, table, lossless)
         self.next_number = 0
         """Number for the next message that a guest of this node sends; 0 for none. When a bridge forwards a message
         from another network, it sets this to the message's original number, so that receivers recognise duplicates."""
@@ -412,6 +413,9 @@ class GuestMessages(Component):
             return True
         guest = self._own(receiver)
         if guest is None and not (receiver == self._identity and isinstance(sender, GuestRecord)):
+            # The sender of a whisper with a number retransmits it when it learns that the guest has moved.
+            if not number and is_skippable(content) and not _is_about_losses(content):
+                self.losses.tell_new_gateway(sender.peer, receiver, 1)
             return False
         if guest is not None and guest.is_far:
             # Duplicates are still forwarded to a guest behind a bridge, because the bridge may have found another route

@@ -229,6 +229,13 @@ class LosslessSender(Part):
             self._keep(stream, entry)
         return stream is not None
 
+    def post_losses(self, peer: PeerId, record: PeerRecord | None, losses: Mapping[str, int]) -> None:
+        """Send a peer a notice of losses. ``record`` is None if the peer is absent."""
+        if (stream := self.absent_stream(peer) if record is None else self.stream_to(record)) is not None:
+            stream.add_losses(losses)
+            if record is not None:
+                self.flush(record, stream)
+
     def _keep(self, stream: OutgoingStream, entry: Entry) -> None:
         stream.count(entry.messages)
         stream.enqueue(entry)
