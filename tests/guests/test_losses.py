@@ -255,3 +255,34 @@ class TestChangeOfGateway:
         after = Listener(other, uuid=before.guest.uuid)
         lan.run_for(60)
         assert (before.got, after.position()) == ([], 30)
+
+
+class TestDurableShouts:
+    @pytest.mark.parametrize("role", ["no member", "member", "member without a store"])
+    @pytest.mark.parametrize("pattern", ["t", "t*"])
+    @pytest.mark.parametrize("fault", ["reset", "long cut", "pause", "closed laptop"])
+    def test_guests_get_each_one_once(self, lan, fault, pattern, role):
+        sensor, archive = lan.node("sensor", store=True), lan.node("archive", store=True)
+        gateway = lan.node("gateway", store=role == "member")
+        archive.join("t")
+        if role != "no member":
+            gateway.join("t")
+        mia = Listener(gateway, pattern)
+        lan.run_for(3)
+        send(lan, sensor, lambda *frames: sensor.shout("t", *frames, mode="durable"), 120, pause=1)
+        lan.run_for(2.0001)
+        FAULTS[fault](lan, sensor, gateway)
+        lan.run_for(150)
+        assert sorted(mia.got) == list(range(120))
+        modes = {event.mode for event in events_of(gateway) if isinstance(event, zyre.Shout)}
+        assert modes == ({"durable"} if role == "member" else set())
+
+    def test_those_that_do_not_fit_into_the_buffer_are_a_gap(self, lan, gateway):
+        sensor, mia = lan.node("sensor", store=True, config=SMALL), Listener(gateway)
+        lan.run_for(3)
+        lan.unplug(gateway, 40)
+        lan.run_for(20)
+        send(lan, sensor, lambda *frames: sensor.shout("t", *frames, mode="durable"), 30, 50_000)
+        lan.run_for(60)
+        assert mia.gaps
+        assert mia.position() == 30

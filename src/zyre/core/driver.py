@@ -658,6 +658,12 @@ class Driver:
         self._perform()
         return outcome
 
+    def shout_to_guests(self, peer: PeerId, group: str, content: Content, care: Care) -> None:
+        """See ``GuestMessages.shout_to_guests``."""
+        self._record_send("shout_to_guests", care, peer, group, content)
+        self.machine.guests.messages.shout_to_guests(peer, group, content, care)
+        self._perform()
+
     def bundle(
         self, peer: PeerId, group: str, contents: Sequence[Content], join: Joiner = b"".join, care: Care = BEST_EFFORT
     ) -> tuple[int, int]:

@@ -7,7 +7,7 @@ all code above this interface runs on both.
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext, suppress
 from enum import Enum, auto
 from typing import TYPE_CHECKING, Any, Protocol, TypeGuard
@@ -780,6 +780,15 @@ class Host(ABC):
         if not self.machine.gaps.absences.may_miss(group):
             return []
         return self.ask(lambda machine: machine.gaps.awaited(group, mode, self.protocol_time() - keep))
+
+    def shout_to_guests(self, group: str, content: Content, served: Collection[PeerId]) -> None:
+        """Send a durable shout as a lossless one to the guests of present and absent gateways. The nodes in ``served``
+        get the durable shout, and pass it on themselves."""
+        if self.machine.guests.is_used:
+            with self.calling("shout") as driver:
+                for gateway in driver.machine.guests.messages.present_and_absent_gateways(group, content):
+                    if gateway not in served:
+                        driver.shout_to_guests(gateway, group, content, Care.FORCED)
 
     def refuse(self, messages: int) -> None:
         """Count messages that were not sent, because their receivers do not support reliable or durable messages."""

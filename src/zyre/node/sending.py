@@ -194,10 +194,15 @@ class Sends:
         known_members, known_mode, able = self._all_able
         if members is not known_members or mode != known_mode:
             able = self._select_able(members, group, mode, content)
-        for peer in self._host.cut_off_members(group, mode, self._modes.timing.keep) if is_durable else ():
+        if not is_durable:
+            return able
+        served = set(able)
+        for peer in self._host.cut_off_members(group, mode, self._modes.timing.keep):
             if members.nodes.get(peer) is None:  # a peer that is still in ``members`` gets it from the caller
                 with suppress(WouldBlock):  # if its queue is full, the peer gets a Gap event instead
                     self._assured(self._sending.post_nowait, peer, group, content, mode, ttl)
+                    served.add(peer)
+        self._host.shout_to_guests(group, content, served)
         return able
 
     def _select_able(self, members: Roster, group: str, mode: str, content: tuple[bytes, ...]) -> Sequence[PeerId]:
@@ -211,7 +216,7 @@ class Sends:
             if not able and nodes.in_group(group):
                 raise PlainPeer(f"each member of the group {group!r}", mode, upgrade_advice(nodes))
             self._host.refuse(len(nodes) - len(able))
-        if len(nodes) != len(members):
+        if len(nodes) != len(members) and mode != "durable":
             for gateway in self._host.ask(lambda machine: machine.guests.messages.gateways(group, (content,))):
                 self._sending.shout_to_nowait(gateway, group, content, Care.FORCED)
         if able and len(able) == len(members):  # cache the result only if there was nothing to refuse or forward

@@ -418,6 +418,7 @@ _LOSSLESS: Final[dict[str, Callable[..., object]]] = {
         Driver.whisper,
         Driver.shout,
         Driver.shout_to,
+        Driver.shout_to_guests,
         Driver.bundle,
         Driver.shout_bundle,
         Driver.keep_for_absent,

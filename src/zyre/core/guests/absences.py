@@ -21,9 +21,10 @@ from zyre.core.lossless.entry import Entry
 from zyre.core.peers.followers import Followers, Subscription, read_patterns
 from zyre.core.peers.peer import PeerRecord
 from zyre.identity import GuestId, PeerId
+from zyre.wire.bundle import Content
 from zyre.wire.guests import SENDER, RelayedShout
 
-__all__ = ["AbsentGuests"]
+__all__ = ["AbsentGuests", "for_near_guests"]
 
 #: Maximum number of absent peers of other sites for which shouts are counted: as many as all sites together may have.
 _MAX_FAR_GUESTS: Final = 2048
@@ -66,6 +67,11 @@ class AbsentGuests:
         followed = Subscription("*" if read_patterns(text) is None else text, record.permitted) if text else None
         self._absent.begin(record.peer, own.incarnation, own.groups | groups, followed)
 
+    def gateways(self, group: str) -> list[PeerId]:
+        """The vanished gateways that had subscribed to a group, for their guests or for themselves."""
+        absent = self._absent.peers
+        return [peer for peer in self._gateways if peer in absent and absent[peer].wants(group)]
+
     def is_only_for_guests(self, gateway: PeerId, group: str) -> bool:
         """Whether a gateway has vanished, and its own program had not subscribed to a group."""
         return (
@@ -81,8 +87,7 @@ class AbsentGuests:
             if isinstance(entry, GuestEntry) or own.wants(entry.group):
                 entries.append(entry)
             else:
-                message = RelayedShout(SENDER, entry.group, 0, _NOT_FOR_BRIDGES)
-                entries += (GuestEntry.of(message, content) for content in shouts_in(entry))
+                entries += (for_near_guests(entry.group, content) for content in shouts_in(entry))
         return entries
 
     # -- peers of other sites ----------------------------------------------------------------------------------------
@@ -149,6 +154,11 @@ class AbsentGuests:
                 yield sender, LossNotice(number, max(0, messages), further, seconds, group)
         for group, count in unsent.items():
             yield self._own, LossNotice(0, 0, count, seconds, group)
+
+
+def for_near_guests(group: str, content: Content) -> GuestEntry:
+    """A shout of this node's program for a gateway's pages and devices."""
+    return GuestEntry.of(RelayedShout(SENDER, group, 0, _NOT_FOR_BRIDGES), content)
 
 
 def _key_of(guest: PeerId) -> PeerId:

@@ -19,6 +19,7 @@ from typing import Final
 from zyre.core.dispatch import Dispatch, ForGuests
 from zyre.core.effects import DeliverEvents
 from zyre.core.guests import initial_loss, loss_notice
+from zyre.core.guests.absences import for_near_guests
 from zyre.core.guests.entries import GuestEntry
 from zyre.core.guests.losses import GuestLosses
 from zyre.core.guests.numbers import KnownNumbers, Stream
@@ -141,6 +142,18 @@ class GuestMessages(Component):
         if number and outcome is Outcome.BLOCKED:
             self._shout_numbers.take_back(group, content, gateway)
         return outcome
+
+    def present_and_absent_gateways(self, group: str, content: Content) -> list[PeerId]:
+        """The nodes that may have guests in a group, including those that have vanished."""
+        return list(dict.fromkeys((*self._table.receivers(group, (content,)), *self._table.absences.gateways(group))))
+
+    def shout_to_guests(self, gateway: PeerId, group: str, content: Content, care: Care) -> None:
+        """Send a shout only to the guests of a node, even if the node is a member itself, or keep it for them."""
+        is_absent = gateway in self._table.absences.gateways(group)
+        if is_absent and self._lossless.admits_absent(gateway, group):
+            self._lossless.post_to_absent(gateway, for_near_guests(group, content))
+        if not is_absent or gateway in self._table.bridges(group):
+            self.shout_to(gateway, group, content, care)
 
     def _send_safely(
         self, gateway: PeerId, message: RelayedWhisper | RelayedShout, content: Sequence[bytes], care: Care = FORCED

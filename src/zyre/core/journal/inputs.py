@@ -96,6 +96,7 @@ _LOSSLESS_CALLS: Final = {
     "whisper": ("peer", "content"),
     "shout": ("group", "content"),
     "shout_to": ("peer", "group", "content"),
+    "shout_to_guests": ("peer", "group", "content"),
     "bundle": ("peer", "group", "contents"),
     "shout_bundle": ("group", "contents"),
     "keep_for_absent": ("group", "contents"),

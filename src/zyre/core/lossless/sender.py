@@ -74,9 +74,9 @@ class _Due(Enum):
 
 
 class _Departure(NamedTuple):
-    """A peer's ``name``, this node's ``networks`` when it vanished, and the time after which it is presumed dead."""
+    """A ``peer``, this node's ``networks`` when it vanished, and the time after which it is presumed dead."""
 
-    name: str
+    peer: Peer
     networks: set[str]
     dead_at: float
 
@@ -162,8 +162,12 @@ class LosslessSender(Part):
         for peer, departure in self._departures.items():
             may_return = peer not in self._dying and self.has_just_vanished(peer)
             if may_return and (peer in lacking or self.absent.has_missed(peer)):
-                names[peer] = departure.name
+                names[peer] = departure.peer.name
         return names
+
+    def admits_absent(self, peer: PeerId, group: str) -> bool:
+        """Whether a peer that has vanished had the right to get the shouts to a group."""
+        return peer in self._departures and not self._groups.excludes(self._departures[peer].peer, group)
 
     def is_held(self, group: str) -> bool:
         """Whether any peer asks the program to hold back its shouts to a group, or for "" its whispers."""
@@ -449,9 +453,7 @@ class LosslessSender(Part):
         self._await_entries(self)
         patterns = self._groups.followers.by_id.get(peer.uuid) or self._directory.listed_followers.by_id.get(peer.uuid)
         self.absent.begin(peer.uuid, incarnation, frozenset(peer.groups), patterns)
-        self._departures[peer.uuid] = _Departure(
-            peer.name, self._own_hello.networks, self._exit_time + self._timing.keep
-        )
+        self._departures[peer.uuid] = _Departure(peer, self._own_hello.networks, self._exit_time + self._timing.keep)
         if reason in _PROBABLE_DEATHS:
             self._dying[peer.uuid] = None
 
@@ -516,7 +518,7 @@ class LosslessSender(Part):
         self._forget_absence(peer.uuid)
 
     def _adopt(self, peer: Peer, incarnation: int, lost: dict[str, int], kept: list[Entry]) -> None:
-        if not lost and not kept:
+        if not (lost or kept or (peer.uuid in self.streams and self.streams[peer.uuid].has_shouts())):
             return
         stream = self.streams[peer.uuid] if peer.uuid in self.streams else self._begin(peer.uuid, incarnation)
         record, networks = self._directory.by_id.get(peer.uuid), self._departures[peer.uuid].networks
