@@ -301,7 +301,9 @@ class Gap(FromPeer):
     missed: int
     groups: tuple[tuple[str, int], ...] = field(default=(), compare=False, repr=False)
     """If the sender has reported the loss: each group with its number of lost shouts. The group ``""`` stands for
-    whispers, and ``"*"`` for groups that the sender could not list."""
+    whispers, and ``"*"`` for groups that the sender could not list. If the sender has ended while this node was
+    paused, each item is a group or a pattern of this node with the number 0, which means unknown, and ``missed`` is 1.
+    Such a Gap can follow the sender's Exit."""
 
 
 @dataclass(frozen=True, slots=True)

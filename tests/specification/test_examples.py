@@ -8,19 +8,30 @@ import pytest
 from tests.specification.bindings import BINDINGS, CONSTANTS
 from tests.specification.manual import LAYOUTS, VECTORS, Mismatch, example, parse, rows
 from zyre.conversion.arrays.unpacking import unpack
+from zyre.core.beacon import beacon_of
 from zyre.core.gossip import tuple_table
 from zyre.core.overlay.entry import entries_of
 from zyre.engine.security.signing import SigningKey
+from zyre.identity import PeerId
 from zyre.payload import encode_frames
 from zyre.security import credential, direct_keys
 from zyre.security.beacon_seal import BeaconSeal, SecretProof
 from zyre.security.secret import ClusterKeys, cluster_keys
 from zyre.state.replica import Replica
 from zyre.wire import direct_offers, direct_stream, door, roster, state_sync
-from zyre.wire.discovery import beacon_request, envelope
+from zyre.wire.discovery import beacon_request, envelope, tail_notice
 
 #: Layouts without a codec of their own. The tests below, and those with a raw peer, check their examples.
-UNBOUND = {"NAMED-BEACON", "BEACON-REQUEST", "ARRAYS", "SERVICE", "CUSTOM", "GREETING", "SECURED-GREETING"}
+UNBOUND = {
+    "NAMED-BEACON",
+    "BEACON-REQUEST",
+    "ARRAYS",
+    "SERVICE",
+    "CUSTOM",
+    "GREETING",
+    "SECURED-GREETING",
+    "TAIL-NOTICE",
+}
 
 
 def first_frame(name):
@@ -73,6 +84,13 @@ def test_additions_to_beacons():
     addresses = tuple(".".join(map(str, address)) for address in (fields.source, fields.target))
     assert beacon_request.encode_request(plain, *addresses) == request
     assert beacon_request.read_request(request, plain) == addresses
+
+
+def test_tail_notice():
+    pair = tail_notice.pair_of(PeerId.parse("aa" * 16), 1, PeerId.parse("bb" * 16), 2)
+    notice = tail_notice.TailNotice(tail_notice.tag_of(pair), tail_notice.tag_of(pair, "CHAT"), 7, 3)
+    assert beacon_of(notice.to_uuid(), 0) == first_frame("TAIL-NOTICE")
+    assert tail_notice.read_notice(notice.to_uuid()) == notice
 
 
 def test_arrays():

@@ -293,7 +293,7 @@ class OwnNode:
     def _to_group(self, event: Any, number: int, edition: int) -> Iterable[tuple[object, Shout]]:
         for group, count in event.groups if isinstance(event, Gap) else ():
             if group:
-                yield from self._to_group(events.Shout(event.peer, event.name, group, _notice(count)), 0, 0)
+                yield from self._to_group(events.Shout(event.peer, event.name, group, _notice(count or 1)), 0, 0)
         if not isinstance(event, events.Shout):
             return
         joined, followers = self._by_group.get(event.group, ()), self._bridges.table.followers.of(event.group)

@@ -101,10 +101,10 @@ class BeaconDiscovery:
     def rekey(self, public_key: str) -> None:
         self._key = decode_key(public_key)
 
-    def announcement(self, port: int) -> bytes:
+    def announcement(self, port: int, uuid: PeerId | None = None) -> bytes:
         """The datagram that announces this node's TCP port. Port 0 announces that the node stops."""
         key = encode_key(self._key) if self._key else ""
-        return beacon_of(PeerId.parse(self._uuid_bytes), port, key, self._envelope)
+        return beacon_of(uuid or PeerId.parse(self._uuid_bytes), port, key, self._envelope)
 
     def sender_of(self, data: bytes) -> PeerId | None:
         """The sender of a beacon of this cluster; None for other datagrams. Much faster than ``judge``."""

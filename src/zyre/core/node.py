@@ -17,7 +17,7 @@ from zyre.core.admission.kept_values import may_get_kept
 from zyre.core.admission.own_hello import OwnHello
 from zyre.core.admission.trust import Item, Trust
 from zyre.core.admission.views import PROGRAM, Views
-from zyre.core.beacon import OwnEcho, Source
+from zyre.core.beacon import GoodbyeBeacon, OwnEcho, Source
 from zyre.core.circuits.circuits import Circuits
 from zyre.core.discovery.announcer import Announcer
 from zyre.core.discovery.gossip import GossipDiscovery
@@ -37,6 +37,7 @@ from zyre.core.lossless.mixed import MixedShouts
 from zyre.core.lossless.receiver import LosslessReceiver
 from zyre.core.lossless.reliable import Reliable
 from zyre.core.lossless.sender import LosslessSender
+from zyre.core.lossless.tails import Tails
 from zyre.core.membership.collisions import Collisions
 from zyre.core.membership.direct_links import DirectLinks
 from zyre.core.membership.group_and_header_sync import StateSync
@@ -108,7 +109,7 @@ class NodeMachine:
         "identity", "introductions", "leases", "name", "outgoing", "overlay", "reliable", "settled", "state_sync",
         "gaps", "transfers", "circuits", "_exits", "lost_peers", "newest_receiver", "newest_sender", "port",
         "roll_calls", "_ways", "slow_peers", "trust", "views", "pairing", "lossless", "lossless_receiver",
-        "mixed_shouts",
+        "mixed_shouts", "_tails",
     )  # fmt: skip
 
     def __init__(self, profile: NodeProfile, signer: Signer | None = None) -> None:
@@ -236,6 +237,7 @@ class NodeMachine:
             self.state_sync,
             self.lossless,
             self.lossless_receiver,
+            self._tails,
             self.reliable,
             self.bundles,
             key_rotation,
@@ -337,6 +339,7 @@ class NodeMachine:
             self.guests.messages.losses,
             self._membership.await_entries,
         )
+        self._tails = Tails(shared, self.lossless, receiver, self.guests.table)
         self.gaps.numbering_peers = receiver.streams
         checks = (
             self.lossless.check,
@@ -419,6 +422,8 @@ class NodeMachine:
             if not self._announcer.running or record.wants_goodbye:
                 self._delivery.send(record, zre.GOODBYE)
             self._delivery.part(record, flush=True)
+        for notice in self._tails.notices():
+            self._announcer.send_goodbye_of(notice.to_uuid())
         self._end()
 
     def farewell(self, now: float) -> None:
@@ -769,6 +774,8 @@ class NodeMachine:
         verdict = self._announcer.discovery.judge(data, source, locality)
         if isinstance(verdict, OwnEcho):
             return False
+        if isinstance(verdict, GoodbyeBeacon):
+            self._tails.on_goodbye_beacon(verdict.peer)
         self.handshake.on_beacon(data, verdict, source[0], now)
         self._follow_changes(now)
         return True

@@ -52,9 +52,8 @@ def gap_delivery(missed: int, reason: str, about: Record) -> Delivery:
     """Return the report of lost messages. It takes their sender from the head ``about``, if that names one."""
     sender: Record = {name: about[name] for name in ("peer", "name") if name in about}
     origin = f"from {sender['name']}, " if sender else ""
-    return Delivery(
-        {"type": "gap", "missed": missed, **sender, "why": f"{counted(missed, 'message')} lost: {origin}{reason}"}
-    )
+    what = counted(missed, "message") if missed else "messages"
+    return Delivery({"type": "gap", "missed": missed, **sender, "why": f"{what} lost: {origin}{reason}"})
 
 
 class Backlog(NamedTuple):

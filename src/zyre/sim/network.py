@@ -210,6 +210,8 @@ class Network:
                         self.datagrams += len(datagrams)
                         if transport.host.ready and port in transport.ports:
                             transport.host.on_datagrams(datagrams)
+                        elif port in transport.ports:
+                            transport.keep_tail_notices(datagrams)
 
 
 def _sort_by_receiver(

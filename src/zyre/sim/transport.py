@@ -19,6 +19,7 @@ from zyre.sim.circuits import CircuitLink, SimCircuits
 from zyre.sim.direct_links import SimDirectLinks
 from zyre.sim.links import Route, SimLink
 from zyre.wire import bundle, zre
+from zyre.wire.discovery.tail_notice import is_notice
 from zyre.wire.zre import identity_frame
 
 if TYPE_CHECKING:
@@ -72,6 +73,7 @@ class SimTransport:
         "_beacon_port",
         "_inbox",
         "_links",
+        "_pending_notices",
         "_pending_reports",
         "_sources",
         "advertise",
@@ -128,6 +130,7 @@ class SimTransport:
         self.closed = False
         self._sources: dict[bytes, SimLink] = {}
         """For each sender's identity, the connection that delivered its latest messages."""
+        self._pending_notices: list[tuple[bytes, Source]] = []
         self._pending_reports: list[Report] = []
         """Reports that wait until the paused process continues."""
         self._inbox: list[list[bytes]] = []
@@ -287,8 +290,15 @@ class SimTransport:
         if self.host.ready:
             self.wake()
 
+    def keep_tail_notices(self, datagrams: Sequence[tuple[bytes, Source]]) -> None:
+        """Keep the notices of stopping publishers for a paused process. Its other beacons are dropped."""
+        self._pending_notices += (datagram for datagram in datagrams if is_notice(datagram[0]))
+
     def wake(self) -> None:
         """Process the messages and reports that arrived while the process was paused."""
+        if self._pending_notices:
+            notices, self._pending_notices = self._pending_notices, []
+            self.host.on_datagrams(notices)
         if self._inbox:
             waiting, self._inbox = self._inbox, []
             self.host.on_messages(waiting)

@@ -233,9 +233,10 @@ class Router:
         machine = self._host.machine
         record = machine.directory.by_id.get(gap.peer)
         for topic, count in gap.groups:
-            for reader in self.routes.readers() if topic == ANY_GROUP else self.routes[topic] if topic else ():
-                reader.doubt(gap.peer, None if topic == ANY_GROUP else topic)
-                reader.add_loss(Loss(gap.peer, gap.name, None if topic == ANY_GROUP else count))
+            is_exact = bool(count) and topic != ANY_GROUP
+            for reader in self._concerned(topic, count):
+                reader.doubt(gap.peer, topic if is_exact else None)
+                reader.add_loss(Loss(gap.peer, gap.name, count if is_exact else None))
         if not gap.groups:
             for reader in self.routes.readers():
                 reader.doubt(gap.peer, None)
@@ -246,6 +247,12 @@ class Router:
                 self._report_loss(gap.peer, gap.name, gap.missed)
         if record is not None and HEADER in record.headers:
             self._ask(gap.peer)
+
+    def _concerned(self, topic: str, count: int) -> Iterable[Reader]:
+        """The subscriptions that an item of ``Gap.groups`` concerns."""
+        if topic == ANY_GROUP:
+            return self.routes.readers()
+        return self.routes[topic] if topic and count else self.routes.by_pattern.get(topic, ())
 
     def _report_loss(self, peer: PeerId, name: str, count: int | None) -> None:
         for reader in self.routes.readers():

@@ -12,6 +12,7 @@ from zyre.core.beacon import BeaconDiscovery
 from zyre.core.effects import Broadcast
 from zyre.core.own_addresses import Locality
 from zyre.core.part import Part, ReportHandler, Shared
+from zyre.identity import PeerId
 
 __all__ = ["Announcer"]
 
@@ -112,6 +113,11 @@ class Announcer(Part):
     def fall_silent(self) -> None:
         """Stop, but do not send the last beacon, which would tell peers that this node has left."""
         self._beacon = b""
+
+    def send_goodbye_of(self, uuid: PeerId) -> None:
+        """Broadcast a goodbye beacon with another UUID, if this node sends beacons."""
+        if self._beacon:
+            self._delivery.effects.append(Broadcast(self.discovery.announcement(0, uuid)))
 
     def farewell(self) -> None:
         """Stop, and tell peers with a last beacon that this node has left. The beacon has port 0, as in libzyre."""

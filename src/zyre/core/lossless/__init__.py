@@ -14,6 +14,7 @@ congestion control.
     waits      tells a program that waits for a slow receiver from one that hangs
     buffer     bounds the memory of all that waits for absent and slow peers
     absent     the shouts that absent subscribers will get when they return
+    tails      tells a paused subscriber that its publisher has stopped without delivering all
     mixed      shouts to different groups in one entry
     reliable   adds receipts
 """

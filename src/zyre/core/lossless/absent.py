@@ -7,6 +7,7 @@ hundred absent peers as for one. Running totals tell a peer that returns how man
 from __future__ import annotations
 
 from collections import Counter, deque
+from collections.abc import Iterator
 from itertools import islice
 from typing import Final, NamedTuple
 
@@ -74,10 +75,13 @@ class AbsentSubscribers:
 
     def has_missed(self, peer: PeerId) -> bool:
         """Whether any shout for a peer was sent in its absence."""
-        if (absentee := self.peers.get(peer)) is None:
-            return False
-        totals = self._totals.items()
-        return any(total > absentee.totals.get(group, 0) for group, total in totals if _counts(absentee, group))
+        return any(self.missed_groups(peer))
+
+    def missed_groups(self, peer: PeerId) -> Iterator[str]:
+        if (absentee := self.peers.get(peer)) is not None:
+            for group, total in self._totals.items():
+                if total > absentee.totals.get(group, 0) and _counts(absentee, group):
+                    yield group
 
     def missed_by(self, absentee: Absentee) -> tuple[Counter[str], list[Entry]]:
         """Return how many shouts to each group a peer has lost, and the later ones that are still here."""

@@ -16,6 +16,7 @@ __all__ = [
     "MESSAGE_OVERHEAD_BYTES",
     "Entry",
     "bundle_entry",
+    "groups_in_notice",
     "message_entry",
     "mixed_entry",
     "notice_entry",
@@ -105,3 +106,7 @@ def reliable_entry(group: str, contents: Sequence[Content], tickets: Sequence[in
 def notice_entry(losses: Mapping[str, int]) -> Entry:
     """An entry that stands for messages that were given up. It counts as no message itself."""
     return Entry(lossless.LOST, "", lossless.encode_losses(losses), (), 0)
+
+
+def groups_in_notice(notice: Entry) -> list[str]:
+    return [group for group, _ in lossless.decode_losses(bytes(zre.HEADER_SIZE) + notice.fields)]

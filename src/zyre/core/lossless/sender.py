@@ -165,6 +165,12 @@ class LosslessSender(Part):
                 names[peer] = departure.peer.name
         return names
 
+    def tail_of(self, peer: PeerId) -> dict[str, int]:
+        """Like ``OutgoingStream.tail``, with the shouts that a peer has missed in its absence."""
+        stream = self.streams.get(peer)
+        tail, beyond = ({}, 1) if stream is None else (stream.tail(), stream.beyond)
+        return tail | {group: beyond for group in self.absent.missed_groups(peer) if self.admits_absent(peer, group)}
+
     def admits_absent(self, peer: PeerId, group: str) -> bool:
         """Whether a peer that has vanished had the right to get the shouts to a group."""
         return peer in self._departures and not self._groups.excludes(self._departures[peer].peer, group)

@@ -16,7 +16,7 @@ from itertools import chain
 from typing import Final, NamedTuple
 
 from zyre.core.lossless.buffer import Buffer
-from zyre.core.lossless.entry import Entry, notice_entry, reliable_entry
+from zyre.core.lossless.entry import Entry, groups_in_notice, notice_entry, reliable_entry
 from zyre.core.newest.wire import is_skippable
 from zyre.core.peers.counters import Ledger
 from zyre.core.timers import NEVER
@@ -115,6 +115,18 @@ class OutgoingStream:
         if self.collected is not None and self.collected.group:
             return True
         return any(entry.group and entry.messages for entry in chain(self.numbered, self.waiting))
+
+    @property
+    def beyond(self) -> int:
+        """A position that the peer cannot have reached."""
+        return self.base + len(self.numbered) + 1
+
+    def tail(self) -> dict[str, int]:
+        """For each group with unacknowledged messages or losses: the position after the last of them."""
+        tail: dict[str, int] = {}
+        for position, entry in enumerate(self.numbered, self.base + 1):
+            tail |= dict.fromkeys(entry.losses if entry.messages else groups_in_notice(entry), position)
+        return tail | dict.fromkeys(chain(self.lost, *(entry.losses for entry in self.waiting)), self.beyond)
 
     # -- outcomes --------------------------------------------------------------------------------------------------
 

@@ -96,7 +96,8 @@ class Lifecycle(Checker):
     def _check(self, world: World, node: SimNode, event: Event) -> None:
         present = self._present[node]
         told = node, event
-        if isinstance(event, (Exit, Join, Evasive, Silent, Returned, Whisper, Shout, Gap)):
+        is_about_end = isinstance(event, Gap) and any(not count for _, count in event.groups)  # may follow the Exit
+        if isinstance(event, (Exit, Join, Evasive, Silent, Returned, Whisper, Shout, Gap)) and not is_about_end:
             self._require(world, event.peer in present, told, "although that peer is not present")
         match event:
             case Enter(peer=peer):
