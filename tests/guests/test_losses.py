@@ -286,3 +286,15 @@ class TestDurableShouts:
         lan.run_for(60)
         assert mia.gaps
         assert mia.position() == 30
+
+    def test_none_is_kept_for_a_stranger_that_a_private_group_excludes(self, lan):
+        sensor, stranger = lan.node("sensor", store=True), lan.node("stranger", paired=False)
+        sensor._host.make_private("t")
+        secret, public = Listener(stranger), Listener(stranger, "u", "Tom")
+        lan.run_for(3)
+        lan.unplug(stranger, 40)
+        lan.run_for(20)
+        for group in "tu":
+            sensor.shout(group, *to_frames(value(0)), mode="durable")
+        lan.run_for(60)
+        assert (secret.got, public.got) == ([], [0])
