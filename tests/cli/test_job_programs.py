@@ -142,7 +142,7 @@ def test_results_are_printed_while_further_jobs_are_put(node):
     jobs.get(PATIENCE).done("picture")
     waiting.put(("second",), 0, 1)
     assert [(result["text"], result["content"]) for result in output.results] == [("first", ["picture"])]
-    node.stop(timeout=0)  # nobody does the second job
+    node.stop(timeout=0)  # no worker takes the second job
 
 
 def test_a_lost_job_counts_as_failed_and_the_others_keep_their_order(node):

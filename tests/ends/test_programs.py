@@ -181,7 +181,7 @@ def test_a_child_that_is_forked_during_run_can_be_terminated():
 
 
 def test_a_handler_does_not_run_while_its_thread_holds_the_import_lock():
-    """A pool worker got SIGTERM there, and waited for a node whose other thread was importing a module."""
+    """A pool worker got SIGTERM there, and waited for its node while another thread was importing a module."""
     code = """
         import signal
         class Finder:

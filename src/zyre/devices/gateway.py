@@ -57,7 +57,7 @@ class Gateway:
         """Guests of hosts that have died. If one of them connects, we must warn it of lost messages. We track this
         here, because a device forgets in deep sleep that it had a host."""
         self._former_values: RecentPeers[tuple[str, RetainedValues]] = RecentPeers()
-        """For each device whose session has timed out: its ``life``, and the values that it had got. If it returns
+        """If the session of a device times out, we keep its ``life`` and the values that it had got. If it returns
         without a restart, it must get only those that have changed."""
         self._searched: object = None
         self._groups: frozenset[str] = frozenset()

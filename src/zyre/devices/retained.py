@@ -34,7 +34,7 @@ class DeviceValues:
     def restart(self, *, was_asleep: bool) -> None:
         """Forget what the device had, because its program has begun again."""
         self.retained.subscribe(())
-        self._offered = None  # if it is still queued, it must be noted anew
+        self._offered = None  # if it is still queued, it must be noted again
         if not was_asleep:  # otherwise the replies were fetched for this start
             self.retained.drop_replies()
 

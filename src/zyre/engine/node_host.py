@@ -662,7 +662,7 @@ class NodeHost(Host):
 
         Daemon threads may still be waiting for events. They get SystemExit, which ends them without a traceback.
         """
-        # A signal ends only the wait. The other nodes must still be stopped, and nobody could catch the exception.
+        # A signal ends only the wait. The other nodes must still be stopped, and no code could catch the exception.
         with suppress(KeyboardInterrupt, SystemExit):
             self._finish_work()
         if not self._has_finished:

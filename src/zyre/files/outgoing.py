@@ -195,7 +195,7 @@ class Outgoing(Tracked):
 
     def describe_rest(self) -> str:
         """Name the receivers that lack the files, with the reasons. Empty if there are none. A group may have members
-        that do not want files, so they count only if nobody has the files."""
+        that do not want files, so they count only if no member has the files."""
         is_taken = bool(self._group) and any(one.status == "done" for one in self._receivers)
         lacking = [
             f"{name} ({one.why or f'{one.have:,} of {one.size:,} bytes'})"

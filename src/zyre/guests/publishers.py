@@ -60,7 +60,7 @@ class Publishers:
 
 def _publishers(machine: NodeMachine, peer: PeerId | None) -> Iterator[tuple[PeerId, bool]]:
     """Yield each publisher, and whether it is admitted to this node."""
-    if peer == machine.identity:  # the gateway has lost messages, which may have been anybody's
+    if peer == machine.identity:  # the gateway has lost messages, and their senders are unknown
         peer = None
     if peer is None and HEADER in machine.headers:
         yield machine.identity, True

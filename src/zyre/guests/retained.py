@@ -20,7 +20,7 @@ from zyre.guests.publishers import Publishers
 from zyre.identity import PeerId
 from zyre.support.patterns import selects_group
 from zyre.support.system.wide_hash import wide_hash
-from zyre.wire.retained import HEADER, Check, Latest, Value, decode, is_about_retained
+from zyre.wire.retained import HEADER, TIME_ERROR, Check, Latest, Value, decode, is_about_retained
 
 __all__ = ["Due", "RetainedValues", "may_bring_values"]
 
@@ -33,8 +33,6 @@ _MAX_TOPICS: Final = 50_000
 _MAX_SENDERS: Final = 8
 #: Seconds between two rounds of queries that losses cause. An overloaded guest loses messages all the time.
 _RETRY_INTERVAL: Final = 1.0
-#: The time of a publication is known only up to the delays on the way, for which we allow this many seconds.
-_TIME_ERROR: Final = 2.0
 
 
 class Due(NamedTuple):
@@ -239,7 +237,7 @@ class RetainedValues:
             else:
                 # An equal value is news if its sender has published it again, after another sender's.
                 is_replaced = last.time < rival_time
-                if is_replaced and last.digest == digest and reply.time < last.time + _TIME_ERROR:
+                if is_replaced and last.digest == digest and reply.time < last.time + TIME_ERROR:
                     continue
                 is_sure = last.digest == digest and not is_replaced
                 kept = None if is_replaced or last.is_wanted else last.digest

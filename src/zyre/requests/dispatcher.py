@@ -559,7 +559,7 @@ class Calls:
         self._refuse()
 
     def running(self) -> set[Job]:
-        """The requests that are being executed, or whose replies are being sent."""
+        """The requests that are being executed or answered."""
         with self._mutex:
             return self._serving.running | self.replying.copy().keys()
 

@@ -43,7 +43,7 @@ class TimeLimit:
         error.timeout, error.args = self._timeout, (*error.args[:2], self._timeout)
 
     def not_sent(self) -> RequestTimeout:
-        """The error for a request whose time has ended behind earlier messages, which it must not overtake."""
+        """The error for a request that has timed out behind earlier messages, which it must not overtake."""
         error = RequestTimeout(self._service, self._receiver, self._timeout)
         error._remedy = (
             "the request was not sent, because earlier messages of this new node still wait for a peer that is slow to "

@@ -186,7 +186,7 @@ class End:
 
 def _is_success(error: BaseException | None) -> bool:
     """Whether a block that is left with ``error`` has done what it should. GeneratorExit ends a block in a generator
-    whose reader has seen enough."""
+    if its reader stops early."""
     if isinstance(error, SystemExit):
         return error.code in (None, 0)
     return error is None or isinstance(error, GeneratorExit)

@@ -212,7 +212,7 @@ class LastMessages:
             raise failure
 
     def finish_alone(self) -> bool:
-        """Finish the work of a node that the program has not stopped. Nobody could catch an exception, so log it, and
+        """Finish the work of a node that the program has not stopped. No code could catch an exception, so log it, and
         return False."""
         end = self.begin(None, None)
         if hasattr(sys, "last_exc"):  # an exception has ended the program

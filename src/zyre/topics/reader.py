@@ -19,6 +19,7 @@ from zyre.support.signals import ShieldedLock
 from zyre.support.system.wide_hash import wide_hash
 from zyre.topics.backlog import Backlog, Batch, Loss
 from zyre.topics.message import Message
+from zyre.wire.retained import TIME_ERROR
 
 __all__ = ["Reader"]
 
@@ -30,8 +31,6 @@ _MAX_WARNINGS: Final = 10
 _MAX_TOPICS: Final = 100_000
 #: To detect a duplicate value cheaply, only its size and this many of its first bytes are hashed.
 _SAMPLE_BYTES: Final = 4096
-#: The time of a publication is known only up to the delays on the way, for which we allow this many seconds.
-_TIME_ERROR: Final = 2.0
 
 _log = logging.getLogger("zyre")
 
@@ -168,7 +167,7 @@ class Reader(Feed[Any]):
             if last is not None:
                 # If two senders have published at nearly the same time, a repeated reply can look like the newer one.
                 had = self._replaced.get((topic, new.peer))
-                if had is not None and had.digest == new.digest and published_at < had.time + _TIME_ERROR:
+                if had is not None and had.digest == new.digest and published_at < had.time + TIME_ERROR:
                     return False
                 if len(self._replaced) >= _MAX_TOPICS:
                     self._replaced.clear()

@@ -9,10 +9,23 @@ from zyre.errors import InvalidName
 from zyre.valid_names import check_group
 from zyre.wire.services import MARK, RETAINED
 
-__all__ = ["HEADER", "Ask", "Check", "Latest", "Value", "decode", "encode", "is_about_retained", "topic_of_value"]
+__all__ = [
+    "HEADER",
+    "TIME_ERROR",
+    "Ask",
+    "Check",
+    "Latest",
+    "Value",
+    "decode",
+    "encode",
+    "is_about_retained",
+    "topic_of_value",
+]
 
 #: A node has this header if it has retained values.
 HEADER: Final = "zyre-retains"
+#: The time of a publication is known only up to the delays on the way, for which we allow this many seconds.
+TIME_ERROR: Final = 2.0
 
 _ENVELOPE: Final = MARK + bytes([RETAINED])
 _ASK: Final = b"\x01"

@@ -59,7 +59,7 @@ def test_the_gateway_keeps_the_rights_of_links_whatever_pages_send(node, site):
     assert node.state("CLASS").copy() == {"title": "Trip", "free": 1}
     with pytest.raises(InvalidConfig, match="'all', 'own' or 'nothing'"):
         site.invite(rights="read")
-    node.stop(timeout=0)  # nobody else has the state SECRET
+    node.stop(timeout=0)  # no other node has the state SECRET
 
 
 @pytest.mark.parametrize(

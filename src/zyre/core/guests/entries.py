@@ -26,7 +26,7 @@ _UUID_CHARS: Final = 32
 
 
 class Label(NamedTuple):
-    """Whose messages were lost. ``sender`` is None for the sending node, and ``receiver`` is None for shouts."""
+    """Says which messages were lost. ``sender`` is None for the sending node, and ``receiver`` is None for shouts."""
 
     sender: PeerId | None
     group: str

@@ -1,6 +1,6 @@
 """The notice that tells another site of lost messages, so that a receiver need not wait for the sender's next message.
 
-A notice travels like a message of the sender whose messages are lost, so it arrives at the place of the gap. A bridge
+A notice travels the same way as the messages that it reports, so it arrives at the place of the gap. A bridge
 sends one in place of the messages that it drops. The sender's own node whispers one to a receiver that returns after
 its Exit; see ``absences``.
 """

@@ -57,7 +57,7 @@ class Waits:
         self.open.pop((stream.peer, group), None)
 
     def check(self, streams: Mapping[PeerId, OutgoingStream], now: float) -> None:
-        """Periodic check: find out whom the program waits for."""
+        """Periodic check: find the peers that the program waits for."""
         began, awaited = NEVER, set[PeerId]()
         for (peer, group), wait in list(self.open.items()):
             wait.idle_checks += 1

@@ -42,7 +42,7 @@ PATTERNS_HEADER: Final = "X-PATTERNS"
 #: Limits of one node's patterns, which bound the memory that a follower costs each sender.
 MAX_PATTERNS: Final = 20_000
 MAX_HEADER_BYTES: Final = 2 << 20
-#: The same limits for a guest, whose headers must fit into its gateway's announcement.
+#: The limits for a guest are lower, because its headers must fit into its gateway's announcement.
 MAX_GUEST_PATTERNS: Final = 64
 MAX_GUEST_PATTERN_BYTES: Final = 2048
 #: A sender compiles at most this many patterns of a follower for one group, which bounds its processor time. If more
@@ -178,7 +178,7 @@ class Subscription(NamedTuple):
 
 class Followers:
     """A table of followers that quickly finds those of one group. Unless ``is_exact`` is set, the result may include a
-    follower whose patterns take too long to test."""
+    follower that has too many patterns to test."""
 
     __slots__ = ("_by_group", "_indexes", "_max_tests", "by_id", "is_enabled")
 

@@ -56,7 +56,7 @@ NODE = 24
 _RESERVED_DESCRIPTORS = 32
 #: File descriptors count as scarce, which is reported to the nodes, if less than this fraction of the process's limit
 #: is free. We report this well before the last one is gone, because nodes take about three seconds to close their
-#: surplus connections, and a growing cluster keeps opening new ones meanwhile.
+#: surplus connections, and a growing cluster keeps opening new ones during that time.
 _SCARCE_SHARE = 1 / 4
 #: Seconds for which a count of the open file descriptors is reused. Before Linux 6.2, counting takes 90 us for 200
 #: descriptors, which is too slow to do for every reservation.

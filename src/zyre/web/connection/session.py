@@ -122,7 +122,7 @@ class Session:
         self._visible: dict[PeerId, _Shown] = {}
         """The peers that the page knows."""
         self._senders: dict[PeerId, None] = {}
-        """The peers whose shouts the page has got. If the group of a lost shout is unknown, only theirs count."""
+        """The peers that have shouted to the page. If the group of a lost shout is unknown, only these peers count."""
         self._received = 0
         self._receipts = receipts or MessageReceipts()
         self._bucket = TokenBucket(limits.rate, limits.burst)
