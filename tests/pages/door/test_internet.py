@@ -37,6 +37,8 @@ case "$*" in
     *"device status") echo wlan0:wifi:disconnected;;
     *WIFI-PROPERTIES.AP*) echo yes;;
     *"wifi hotspot"*) ip address add 10.42.1.1/24 dev wlan0;;
+    *"UUID,NAME connection show") echo 7f3a:zyre-hotspot;;
+    *"--get-values 802-11-wireless.ssid "*) echo Hotel;;
     *--show-secrets*) printf 'ssid:Hotel\nkey-mgmt:wpa-psk\npsk:seaview12\n';;
     *IP4.ADDRESS*) echo 10.42.1.1/24;;
 esac
@@ -163,7 +165,7 @@ def test_a_hotspot_gives_the_interface_its_address_first(hotel, tmp_path, monkey
     (tmp_path / "nmcli").chmod(0o755)
     monkeypatch.setenv("PATH", str(tmp_path), prepend=os.pathsep)
     hotel.router.run("ip", "-4", "address", "flush", "dev", "wlan0")
-    door, phone = hotel.door("--hotspot", "--http-address", "0.0.0.0"), hotel.phone()
+    door, phone = hotel.door("--hotspot", "--wifi", "Hotel", "--http-address", "0.0.0.0"), hotel.phone()
     assert (door.serving["wifi"], door.record("portal")["table"]) == ("Hotel", "inet zyre_door_wlan0")
     assert door.url.startswith("http://10.42.1.1:")
     phone.tap()
