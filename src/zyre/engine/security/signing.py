@@ -34,12 +34,10 @@ class SigningKey:
     def __init__(self, seed: bytes) -> None:
         try:
             from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
-            from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
         except ImportError:
             raise _missing_extra() from None
         self._key: Ed25519PrivateKey = Ed25519PrivateKey.from_private_bytes(seed)
-        # Don't use the simpler ``public_bytes_raw``, which older versions of ``cryptography`` do not have.
-        self.public: bytes = self._key.public_key().public_bytes(Encoding.Raw, PublicFormat.Raw)
+        self.public: bytes = self._key.public_key().public_bytes_raw()
 
     def sign(self, data: bytes) -> bytes:
         """Return the signature of ``data``. It has 64 bytes."""
