@@ -155,3 +155,4 @@ def test_ctrl_c_ends_a_question_if_input_or_output_is_a_pipe(port, tmp_path, sil
         box.interrupt()
         code, error = box.end()
         assert code == 130, error
+        ada.stop(timeout=0)  # the transfer has failed
