@@ -251,10 +251,15 @@ class LosslessSender(Part):
         stream.enqueue(entry)
         self.buffer.trim()
 
+    def _goes_in_chunks(self, record: PeerRecord, entry: Entry) -> bool:
+        # A batch in shared memory delays no other message, so it does without the acknowledgements of a transfer.
+        is_shared_batch = entry.kind == lossless.BUNDLE and record.direct is not None and record.direct.shares
+        return not is_shared_batch and self._delivery.goes_in_chunks(record, entry.content)
+
     def _would_overtake(self, record: PeerRecord, stream: OutgoingStream, entry: Entry) -> bool:
         """Whether an entry must wait for earlier ones. Large entries leave in pieces, through a queue of their own."""
         delivery = self._delivery
-        if entry.size > delivery.large and delivery.goes_in_chunks(record, entry.content):
+        if entry.size > delivery.large and self._goes_in_chunks(record, entry):
             delivery.keep_order(record, even_late=True)
             return record.queue is not None and record.queue.has_numbered
         if stream.has_large:
@@ -264,7 +269,7 @@ class LosslessSender(Part):
     def _transmit(self, record: PeerRecord, stream: OutgoingStream, entry: Entry) -> bool:
         """Hand the entry at the cursor to the peer's send queue. Returns False if that is full."""
         delivery, flags, unprompted = self._delivery, entry.flags, stream.unprompted + entry.size
-        is_large = entry.size > delivery.large and delivery.goes_in_chunks(record, entry.content)
+        is_large = entry.size > delivery.large and self._goes_in_chunks(record, entry)
         if is_large or unprompted * _PROMPTS_PER_WINDOW >= self._window:
             flags |= PROMPT
         messages = entry.messages or 1
