@@ -78,13 +78,18 @@ def test_a_command_names_the_member_that_it_has_missed(port, tmp_path, words, co
     assert words[0] != "shout" or json.loads(lines[0])["peers"] == 1
 
 
+@pytest.fixture
+def no_confirmations(monkeypatch):
+    monkeypatch.setattr("zyre.core.messaging.delivery_reports.DeliveryReports._send_report", lambda *_: None)
+    monkeypatch.setattr("zyre.core.lossless.receiver.LosslessReceiver._acknowledge", lambda *_: None)
+
+
 @pytest.mark.full
 @pytest.mark.parametrize("words", [("shout", "LAB"), ("whisper", "ann")])
-def test_a_command_does_not_report_what_was_not_confirmed(port, words, monkeypatch):
-    monkeypatch.setattr("zyre.core.messaging.delivery_reports.DeliveryReports._send_report", lambda *_: None)
+def test_a_command_does_not_report_what_was_not_confirmed(port, words, no_confirmations):
     with zyre.Node("ann", port=port, interface="lo", groups=["LAB"]):
         code, _, error = run(*words, "text", "--port", port, "--interface", "lo")
-    assert (code, "no answer from ann" in error) == (1, True)
+    assert (code, "no answer from ann" in error) == (1, True), error
 
 
 #: Opens a new link right after the messages, as when a relay takes over.
@@ -100,8 +105,7 @@ Driver.ask_for_reports = ask
 
 @pytest.mark.full
 @pytest.mark.parametrize("words", [("shout", "LAB"), ("whisper", "ann")])
-def test_a_new_link_does_not_confirm_the_messages_of_the_former_one(port, words, monkeypatch):
-    monkeypatch.setattr("zyre.core.messaging.delivery_reports.DeliveryReports._send_report", lambda *_: None)
+def test_a_new_link_does_not_confirm_the_messages_of_the_former_one(port, words, no_confirmations):
     with zyre.Node("ann", port=port, interface="lo", groups=["LAB"]):
         code, _, error = run(*words, "text", "--port", port, "--interface", "lo", first=NEW_LINK)
-    assert (code, "no answer from ann" in error) == (1, True)
+    assert (code, "no answer from ann" in error) == (1, True), error

@@ -40,10 +40,10 @@ def whisper(settings: NodeSettings, peer: str, texts: tuple[str, ...], timeout: 
         links = links_of(node)
         sent, complete = send_all(node, texts, partial(node.whisper, target))
         missed = wait_for_confirmations(node, [target], links, min(sent, 1), timeout if complete else 0).missed
-    if not complete:
-        raise NoResult(f"{peer!r} left or stopped reading after {sent} messages")
-    if missed:
-        raise NoResult(not_reached(missed))
+        if not complete:
+            raise NoResult(f"{peer!r} left or stopped reading after {sent} messages")
+        if missed:
+            raise NoResult(not_reached(missed))
     what = "1 message" if sent == 1 else f"{sent} messages"
     output.result(
         "sent",
