@@ -45,6 +45,7 @@ def test_a_function_that_keeps_the_global_lock_is_not_done_twice():
             os.kill(workers[name].pid, signal.SIGSTOP)
             until(lambda: ticket.info.worker not in ("", name))
             assert ticket.info.tries == 2
+            issuer.stop(timeout=0)  # the job would take 1,000 s
         finally:
             for worker in workers.values():
                 worker.kill()
