@@ -34,6 +34,8 @@
     │   ├── PayloadError            (ValueError)   a received frame is not valid for the codec; raised by ``decode``
     │   └── DecodeError             (ValueError)   a peer sent bytes that are not a message; counted, not raised
     ├── MessagesLost                a subscription has lost messages at this place, and can be read on
+    ├── Conflict                    an update of shared data has lost against another one, made at the same time
+    ├── LockLost                    a lock has ended before its holder's block did
     ├── ResourceError               (OSError)      the network or the disk cannot be used
     │   ├── NetworkError                           the network or the operating system refused
     │   │   ├── NoInterface                        no usable network interface
@@ -79,6 +81,8 @@ __all__ = [
     "GossipClosed",
     "WouldBlock",
     "MessagesLost",
+    "Conflict",
+    "LockLost",
     "PlainPeer",
     "RecvTimeout",
     "PeerTimeout",
@@ -351,6 +355,38 @@ class MessagesLost(ZyreError):
             f"the subscription to {self.pattern!r} {lost} of {self.sender!r}, because this program has read too slowly "
             "or was cut off for too long. Catch zyre.MessagesLost to read on, or subscribe with newest=True if only "
             "the latest value counts. If one value takes longer than 5 s to process, raise Timing.stall"
+        )
+
+
+class Conflict(ZyreError):
+    """This program's update of ``key`` is lost, because another node or thread has changed the value that both had
+    read. ``subject`` names the shared data, as in "the state of 'HOME'".
+    """
+
+    def __init__(self, subject: str, key: str) -> None:
+        super().__init__(subject, key)
+        self.subject, self.key = subject, key
+
+    def __str__(self) -> str:
+        return (
+            f"an update of {self.key!r} in {self.subject} is lost, because another node or thread has changed it at "
+            "the same time. Catch zyre.Conflict and repeat the update, count with state.counter(name).add(1), or give "
+            "each item a key of its own"
+        )
+
+
+class LockLost(ZyreError):
+    """The lock ``lock`` of ``group`` has ended inside its ``with`` block, so another member may have held it, too."""
+
+    def __init__(self, group: str, lock: str) -> None:
+        super().__init__(group, lock)
+        self.group, self.lock = group, lock
+
+    def __str__(self) -> str:
+        return (
+            f"the lock {self.lock!r} of the group {self.group!r} was lost before the end of its block, so another "
+            "member may have held it, too. The process was paused, did not reach a majority, or left the group. Check "
+            "lock.held in long blocks, and let the resource refuse old tokens"
         )
 
 

@@ -37,7 +37,7 @@ PUBLIC = {
     "ZyreError", "UsageError", "Timeout", "PeerError", "ResourceError", "Closed",
     "InvalidName", "InvalidPeer", "InvalidEndpoint", "InvalidFrame", "InvalidType", "InvalidConfig",
     "InvalidKey", "InvalidPayload", "PayloadError",
-    "NodeNotStarted", "NodeStopped", "WouldBlock", "MessagesLost",
+    "NodeNotStarted", "NodeStopped", "WouldBlock", "MessagesLost", "Conflict", "LockLost",
     "RecvTimeout", "NetworkError", "NoInterface", "AddressInUse",
     "IdentityInUse", "PeerTimeout", "BarrierBroken", "GroupTimeout", "LockTimeout", "DecodeError", "GossipClosed",
     "Unfinished", "InternalError", "ForkedNodeError", "ObjectClosed", "PlainPeer", "StoreError",
