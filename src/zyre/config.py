@@ -244,10 +244,8 @@ class Timing:
     """How long the receipt of a reliable message waits for a peer that is gone. Also how long the node keeps messages
     for a peer that seems to have crashed.
     """
-    ttl: float = 86_400.0
-    """How long an undelivered durable message is kept if you pass no ``ttl=``. The default is one day. So a computer
-    that is switched off overnight gets its messages in the morning.
-    """
+    ttl: float = float("inf")
+    """How long an undelivered durable message is kept if you pass no ``ttl=``. By default it never expires."""
     disk_retry: float = 1.0
     """How long the node waits after a failed disk write before it tries the disk again. Sending a durable message in
     that time raises StoreError.
