@@ -34,15 +34,29 @@ def test_a_member_that_is_held_up_is_waited_for(lan, kind):  # noqa: F811
     assert kind.read(kind.open(reader)) == 23
 
 
-def test_a_handler_does_not_wait_but_warns_once(lan, caplog):
+def test_a_handler_waits_for_the_content(lan):
     lan.node("keeper").state("G")["a"] = 23
     reader, seen = lan.node("reader"), []
     reader.wait_for("keeper")
-    state, now = reader.state("G"), lan.now
+    state = reader.state("G")
     reader.on(zyre.Enter)(lambda event: seen.extend((state.get("a"), len(state))))
     reader.recv()
-    assert (seen, lan.now) == ([None, 0], now)
-    assert ["node.state('G')" in message for message in caplog.messages] == [True]
+    assert seen == [23, 1]
+
+
+def test_a_task_without_a_block_waits_at_its_first_read(port):
+    pytest.importorskip("pycrdt", reason="the extra documents is not installed")
+
+    async def read():
+        async with zyre.AsyncNode(port=port, interface="lo") as node:
+            await node.wait_for("keeper")
+            notes = node.document("notes")
+            return str(notes["text"]), node.state("G").get("a")
+
+    with zyre.Node("keeper", port=port, interface="lo") as keeper:
+        keeper.state("G")["a"] = 23
+        keeper.document("notes")["text"] += "kept"
+        assert asyncio.run(read()) == ("kept", 23)
 
 
 def test_a_task_waits_at_the_start_of_its_block(port, caplog):
@@ -120,13 +134,23 @@ def test_a_node_that_cannot_meet_peers_does_not_wait(monkeypatch):
         assert "a" not in state
 
 
-def test_a_read_that_has_waited_in_vain_warns(lan, caplog):
+def test_a_frozen_member_is_waited_for_while_it_is_present(lan):
     (keeper := lan.node("keeper")).state("G")["a"] = 23
     reader = lan.node("reader")
     lan.run_for(10)
     lan.stall(keeper, 6)
-    assert "a" not in reader.state("G")
-    assert ["may seem empty" in message for message in caplog.messages] == [True]
+    assert reader.state("G")["a"] == 23
+
+
+def test_a_read_that_has_waited_in_vain_raises_and_can_be_repeated(lan):
+    config = zyre.NodeConfig(timing=zyre.Timing.within(200))
+    (keeper := lan.node("keeper", config=config)).state("G")["a"] = 23
+    reader = lan.node("reader", config=config)
+    lan.run_for(10)
+    lan.stall(keeper, 40)
+    with pytest.raises(zyre.Timeout, match="not known yet"):
+        reader.state("G").get("a")
+    assert reader.state("G")["a"] == 23
 
 
 @pytest.mark.parametrize("then", ["stop", "read", "wait", "run"])

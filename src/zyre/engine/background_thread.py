@@ -284,7 +284,7 @@ class Engine:
     def _run(self) -> None:
         # A log handler or a finalizer may send a message from this thread. Mark the thread, so that the call doesn't
         # wait for work that only this thread can do.
-        handling.is_active = True
+        handling.is_active, handling.can_block = True, False
         while self._run_iteration():
             pass
 

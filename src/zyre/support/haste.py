@@ -15,6 +15,8 @@ __all__ = ["handling", "is_in_haste"]
 
 class _Handling(threading.local):
     is_active = False
+    can_block = True
+    """False if a wait could never end: in the engine's thread, and in a signal handler that has interrupted a wait."""
 
 
 #: Thread-local state. ``is_active`` is true while the thread runs one of the program's event handlers, and is always

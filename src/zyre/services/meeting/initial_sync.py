@@ -8,7 +8,7 @@ from collections.abc import Callable
 from typing import Final, Self
 
 from zyre.core.host import DISCOVERY_PERIOD, Host
-from zyre.errors import NodeStopped
+from zyre.errors import NodeStopped, Timeout, UsageError
 from zyre.services.closing import Closable
 from zyre.services.machine import REPLY_TIMEOUT
 from zyre.services.meeting.answers import SyncProgress
@@ -18,20 +18,19 @@ from zyre.waiting.waits import new_async_parker
 
 __all__ = ["InitialSync", "SharedData"]
 
-#: The first read waits for a running download until this many seconds after the object was opened. The largest possible
-#: state takes that long on slow Wi-Fi.
+#: The first read waits this many seconds, and then raises. The largest possible state takes that long on slow Wi-Fi.
 _FETCH_TIMEOUT: Final = 30.0
 
 _log = logging.getLogger("zyre")
 
 
 class InitialSync:
-    """The wait for the initial content of one shared object. Warnings use ``subject``, such as "the state of 'HOME'",
+    """The wait for the initial content of one shared object. Errors use ``subject``, such as "the state of 'HOME'",
     and ``opening``, the call that has opened the object.
 
     If a member has content, the wait ends when that has arrived, but not before 0.2 s after the node's start. A node
     that is alone waits until 0.8 s after its start, or not at all if it cannot discover peers. A member that does not
-    use the object adds half a second. A stalled member adds at most 4 s, and only if no other member has content.
+    use the object adds half a second. If no other member has content, a stalled one is awaited until it is gone.
     """
 
     def __init__(self, host: Host, subject: str, opening: str, answers: Callable[[], SyncProgress]) -> None:
@@ -40,51 +39,55 @@ class InitialSync:
         self._host, self._subject, self._opening, self._answers = host, subject, opening, answers
         self._opened_at = host.unadjusted_time()
         self._search = Search(host)
-        self._has_warned = self._has_waited = False
+        self._deadline: float | None = None
 
     def before_read(self) -> bool:
-        """Call ``wait`` before a read. If waiting is impossible, as in an event loop, in a handler or after the node
-        has stopped, warn that content may be missing."""
-        if not self.is_known and self._was_cut_short():
+        """Wait before a read, even in an event loop or a handler: a short delay there is better than a wrong result.
+
+        Raises Timeout, and UsageError where no wait is possible."""
+        if self.is_known:
+            return True
+        if self._was_cut_short():
             _log.warning(
                 "%s was first read after its node had stopped, so it may seem empty. Read it while the node runs",
                 self._subject,
             )
-        if not self.wait():
-            self.warn_if_early()
+        if handling.can_block:
+            self._block()
+        else:
+            self.require_known()
         return self.is_known
 
-    def warn_if_early(self) -> None:
-        """Log one warning if the content of the present members may be missing."""
-        if not (self._is_over() or self._has_warned or self._has_content()):
-            self._has_warned = True
-            _log.warning(
-                "%s was read before other members could send it, so it may seem empty. An event loop or a handler "
-                "cannot wait for that: open it earlier with 'async with %s', or with 'with' in a thread",
-                self._subject,
-                self._opening,
+    def require_known(self) -> None:
+        """Raise UsageError if the content of the present members may be missing. For callers that cannot wait."""
+        if not (self._is_over() or self._has_content()):
+            raise UsageError(
+                f"{self._subject} is not known yet, and this call cannot wait for the other members. Open it earlier "
+                f"with 'with {self._opening}:', or with 'async with' in a task"
             )
 
     def wait(self) -> bool:
-        """Wait until the running members have sent their content. In an event loop or a handler, which must not block,
-        return False instead of waiting."""
-        if self.is_known or is_in_haste():
-            return self.is_known
+        """Wait until the running members have sent their content. In an event loop or a handler, return False instead,
+        and leave the wait to the first read. Raises Timeout."""
+        if not (self.is_known or is_in_haste()):
+            self._block()
+        return self.is_known
+
+    def _block(self) -> None:
+        was_active = handling.is_active
         try:
-            # Mark this thread as being in a handler, so that a signal handler that interrupts the wait does not start a
-            # nested one.
-            handling.is_active = True
+            # A signal handler that interrupts the wait must not start a nested one.
+            handling.is_active, handling.can_block = True, False
             while not self._is_over():
-                self._has_waited = True
+                self._require_time()
                 self._host.new_parker().park(poll_interval(self._host, self._opened_at))
         finally:
-            handling.is_active = False
-        return True
+            handling.is_active, handling.can_block = was_active, True
 
     async def wait_async(self) -> None:
         """Like ``wait``, for a task of asyncio or trio."""
         while not self._is_over():
-            self._has_waited = True
+            self._require_time()
             await new_async_parker().park(poll_interval(self._host, self._opened_at))
 
     def _was_cut_short(self) -> bool:
@@ -112,26 +115,25 @@ class InitialSync:
     def _expects_more(self, now: float) -> bool:
         answers = self._answers()
         if answers.is_fetching:
-            return self._is_in_time(_FETCH_TIMEOUT, now)
+            return True
         if answers.has_content:
             # A member has sent us content. But it may have just started too, and lack what older members have. So give
             # other members a moment to appear and reply.
             is_early = now < self._host.started_at + MIN_DISCOVERY_TIME
             return is_early or (bool(answers.silent) and now < self._opened_at + REPLY_TIMEOUT)
-        may_come = self._search.awaits(answers.silent, now) or self._search.may_discover(DISCOVERY_PERIOD, now)
-        return may_come and self._is_in_time(STALL_TIMEOUT, now)
+        if self._search.awaits(answers.silent, now):
+            return True
+        return now <= self._opened_at + STALL_TIMEOUT and self._search.may_discover(DISCOVERY_PERIOD, now)
 
-    def _is_in_time(self, seconds: float, now: float) -> bool:
-        """Whether the object was opened at most ``seconds`` ago. If not, and the program has been waiting, warn that
-        the wait has timed out."""
-        is_in_time = now <= self._opened_at + seconds
-        if self._has_waited and not is_in_time:
-            _log.warning(
-                "a member has not sent %s within %g s, so it may seem empty. 'zyre doctor' checks the network",
-                self._subject,
-                seconds,
+    def _require_time(self) -> None:
+        now = self._host.unadjusted_time()
+        self._deadline = self._deadline or now + _FETCH_TIMEOUT
+        if now > self._deadline:
+            self._deadline = None
+            raise Timeout(
+                f"a member has not sent {self._subject} within {_FETCH_TIMEOUT:g} s, so its content is not known yet. "
+                "Read again to wait longer. 'zyre doctor' checks the network"
             )
-        return is_in_time
 
 
 class SharedData(Closable):
