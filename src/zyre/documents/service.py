@@ -37,6 +37,8 @@ from zyre.services.rights import Rights
 from zyre.services.runner import Runner
 from zyre.services.runtime import ServiceNode, runtime_of
 from zyre.services.storage.content_file import ContentFile
+from zyre.services.storage.file_names import file_beside_store
+from zyre.services.storage.file_pair import FilePair
 from zyre.support.disk.file_threads import join_at_exit
 from zyre.support.signals import ShieldedLock
 from zyre.support.system.stuck_functions import STUCK_AFTER, place_of_thread
@@ -148,7 +150,7 @@ class Documents:
         host = self._host = require_started(runtime_of(node).host, "document")
         self._guard = ShieldedLock()
         self._documents: dict[str, SharedDoc] = {}
-        self._files: dict[str, ContentFile] = {}
+        self._files: dict[str, ContentFile | FilePair] = {}
         self._replicas: dict[str, DocReplica] = {}
         self._machine = DocumentMachine(node.uuid)
         self._machine.attach(node, "node.document")
@@ -254,6 +256,8 @@ class Documents:
                 document._copies = CopyWatcher(self._host, partial(describe_mistake, name))
             if store is not None:
                 self._keep(name, document, store)
+            elif is_new and (path := file_beside_store(self._host, ".documents", name)):
+                self._keep(name, document, path)
             if is_new:
                 initial = initial if document.is_empty else ""
                 if initial:
@@ -280,12 +284,17 @@ class Documents:
         document."""
         file = ContentFile(path, _KIND, _VERSION, name, lambda: (document.whole(),), repeats=True)
         earlier = self._files.get(name)
-        if earlier is not None:
-            if earlier.path != file.path:
-                raise InvalidConfig(f"the document {name!r} is already stored in {earlier.path}")
+        if earlier is not None and earlier.path == file.path:
             return
+        automatic = file_beside_store(self._host, ".documents", name)
+        if earlier is None:
+            kept: ContentFile | FilePair = file
+        elif isinstance(earlier, ContentFile) and automatic and earlier.path == os.path.realpath(automatic):
+            kept = FilePair(earlier, file)
+        else:
+            raise InvalidConfig(f"the document {name!r} is already stored in {earlier.path}")
         document.keep(file)
-        self._files[name] = file
+        document._file = self._files[name] = kept
         self._host.close_at_kill(file.close)
         # The node has stopped, and ``_after`` may have closed the files before this one was added.
         if self._host.lifecycle.over:

@@ -21,6 +21,7 @@ from zyre.errors import NodeStopped, ObjectClosed, StoreError, UsageError
 from zyre.services.copies.watcher import CopyWatcher
 from zyre.services.meeting.initial_sync import SharedData
 from zyre.services.storage.content_file import ContentFile
+from zyre.services.storage.file_pair import FilePair
 from zyre.support.signals import ends_program
 from zyre.support.system.stuck_functions import place_of_thread
 from zyre.waiting.waits import SILENCE
@@ -160,7 +161,7 @@ class SharedDoc(pycrdt.Doc[Any], SharedData):
         self._shared: dict[str, Any] = {}
         """The texts, arrays and maps that the program has used. They are kept because pycrdt creates a new object for
         each access, and stops calling the functions that observe an object when the object is deleted."""
-        self._file: ContentFile | None = None
+        self._file: ContentFile | FilePair | None = None
         self._followers: list[pycrdt.Subscription] = []
         self._name = name
         self._remove = remove
@@ -175,8 +176,11 @@ class SharedDoc(pycrdt.Doc[Any], SharedData):
         super().__init__(client_id=client_id)
 
     def __getitem__(self, key: str) -> Any:
-        if (initial_sync := self._initial_sync) is not None:
-            initial_sync.warn_if_early()
+        if (initial_sync := self._initial_sync) is not None and not initial_sync.is_known:
+            if holds_transaction():  # the members' edits cannot arrive during a transaction
+                initial_sync.require_known()
+            else:
+                initial_sync.before_read()
         shared = self._shared.get(key)
         return super().__getitem__(key) if shared is None else shared  # None if only peers have declared the key's type
 
@@ -274,7 +278,6 @@ class SharedDoc(pycrdt.Doc[Any], SharedData):
             if isinstance(error, ValueError):  # pycrdt cannot read an update
                 raise StoreError(f"the store {file.path} cannot be read: {error}") from error
             raise
-        self._file = file
         self._followers.append(subscription)
 
     def note_own_edit(self, *, is_too_late: bool) -> None:

@@ -29,8 +29,8 @@ from typing import TYPE_CHECKING, Final
 
 from zyre.errors import DecodeError
 from zyre.eventlog.log_files import MAX_FILE_BYTES, LogFile, LogFiles
-from zyre.eventlog.reader_positions import file_name
 from zyre.eventlog.wire import Batch, StreamKey, decode_records
+from zyre.services.storage.file_names import file_name
 from zyre.support.disk.checked_entries import Damage, packed, read_entries
 
 if TYPE_CHECKING:

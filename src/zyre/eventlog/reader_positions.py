@@ -6,26 +6,19 @@ Positions are saved with a short delay, so after a crash a reader may repeat the
 from __future__ import annotations
 
 from collections.abc import Callable
-from hashlib import blake2b
 from pathlib import Path
 from typing import Final
-from urllib.parse import quote
 
 from zyre.errors import StoreError
+from zyre.services.storage.file_names import file_name
 from zyre.support.disk.checked_text import read_checked, write_checked
 from zyre.support.disk.damage import damage_error
 
-__all__ = ["Places", "file_name"]
+__all__ = ["Places"]
 
 _TITLE: Final = "zyre reader 2"
 #: In files with this title, the checksum may be missing.
 _EARLIER_TITLE: Final = "zyre reader 1"
-
-
-def file_name(name: str) -> str:
-    """Return a file name for a group or a reader. Names that differ only in case get different file names, because some
-    disks ignore case."""
-    return f"{quote(name, safe='')[:40]}-{blake2b(name.encode(), digest_size=4).hexdigest()}"
 
 
 class Places:

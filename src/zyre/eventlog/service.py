@@ -22,12 +22,12 @@ from zyre.eventlog.disk import Disk
 from zyre.eventlog.limits_file import Limits, store_limits
 from zyre.eventlog.log import EventLog
 from zyre.eventlog.machine import LogMachine
-from zyre.eventlog.reader_positions import file_name
 from zyre.identity import PeerId
 from zyre.services.bell import Bell
 from zyre.services.meeting.handover import handover_of
 from zyre.services.runner import Runner
 from zyre.services.runtime import ServiceNode, runtime_of
+from zyre.services.storage.file_names import file_name
 from zyre.support.signals import ShieldedLock
 from zyre.valid_names import check_group
 

@@ -119,8 +119,8 @@ class Services:
             for change in show.changes():           # begins with the present values
                 print(change.key, change.value, "by", change.name)
 
-        With ``store``, this node also keeps the state in a file, and continues with it after a restart. The state stays
-        open until the node stops, or until ``show.close()``, which a ``with`` block calls.
+        A node with a store keeps the state on disk, and continues with it after a restart. ``store`` names a file for
+        this state alone. The state stays open until the node stops, or until ``show.close()`` or the end of its block.
 
         Only paired computers share the state. With ``open=True`` on both sides, any computer in the network does.
 
@@ -246,8 +246,8 @@ class Services:
             notes["text"] += "Present: "
 
         All nodes that open a document of this name see the same content. ``initial`` is the text of a new document. It
-        appears once, although each node gives it. With ``store``, this node also keeps the document in a file, and
-        continues with it after a restart; if the disk is full, edits raise StoreError. The document stays
+        appears once, although each node gives it. A node with a store keeps the document on disk, and ``store`` names
+        a file for this document alone. If the disk is full, edits raise StoreError. The document stays
         open until the node stops, or until ``notes.close()``. Needs the extra ``documents``. Raises InvalidName,
         InvalidConfig, NodeNotStarted, StoreError.
 

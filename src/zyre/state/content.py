@@ -39,6 +39,7 @@ if TYPE_CHECKING:
     from zyre.services.callbacks import Callback
     from zyre.services.runtime import Runtime
     from zyre.services.storage.content_file import ContentFile
+    from zyre.services.storage.file_pair import FilePair
 
 __all__ = ["Content", "Watch"]
 
@@ -161,7 +162,9 @@ class Content:
         """Whether this node serves the state to guests (browser pages or devices). If so, its writes have readers here,
         and it need not search for another member to hand them to when it stops."""
         self._waits: WeakSet[Feed[int]] = WeakSet()
-        self._file: ContentFile | None = None
+        self._file: ContentFile | FilePair | None = None
+        self._automatic_file: ContentFile | None = None
+        """The file beside the node's store, if the state was opened without a file of its own."""
         self._file_writer_id = 0
         """The value of ``Replica.writer_id`` when the whole state was last written to the file."""
         self._opening = ShieldedLock()
@@ -407,7 +410,7 @@ class Content:
 
     # -- the store ---------------------------------------------------------------------------------------------------
 
-    def keep(self, path: str | os.PathLike[str]) -> None:
+    def keep(self, path: str | os.PathLike[str], *, is_automatic: bool = False) -> None:
         """Store the state in the file ``path`` from now on. If the file exists, its content is added to the state.
         Raises StoreError, InvalidConfig.
 
@@ -415,13 +418,15 @@ class Content:
         exceeds about twice the size of its content, plus 1 MiB.
         """
         from zyre.services.storage.content_file import ContentFile  # most states have no store
+        from zyre.services.storage.file_pair import FilePair
 
         with self._opening:
             file = ContentFile(path, KIND, VERSION, self.group, partial(self._whole, self._sync.replica))
-            if self._file is not None:
-                if self._file.path != file.path:
-                    raise InvalidConfig(f"the state of {self.group!r} is already stored in {self._file.path}")
+            earlier, automatic = self._file, self._automatic_file
+            if earlier is not None and earlier.path == file.path:
                 return
+            if earlier is not None and earlier is not automatic:
+                raise InvalidConfig(f"the state of {self.group!r} is already stored in {earlier.path}")
             entries = file.open()
             try:
                 stored, rescued = read_damaged(entries, file.rescued)
@@ -436,18 +441,23 @@ class Content:
                         # entry in the file claims that the file has all writes up to that entry's time. If the earlier
                         # writes were missing after a crash, all members would conclude that they had been deleted.
                         file.write(encode_body(self._sync.replica.changes_since(stored.version_vector, Flag(0))))
-                    self._file, self._file_writer_id = file, self._sync.replica.writer_id
+                    self._file = file if automatic is None else FilePair(automatic, file)
+                    self._file_writer_id = self._sync.replica.writer_id
                     self._sync.replica.records_updates = True
                 file.expect_snapshot_of(stored.bytes + _STORED_ITEM_BYTES * stored.size)
                 if not is_new:
                     file.rewrite()
                 file.start()
                 self._host.close_at_kill(file.close)
+                if is_automatic:
+                    self._automatic_file = file
+                elif automatic is not None:
+                    automatic.rewrite()  # its entries lack the deletions that were only in the other file
             except DecodeError as error:
                 file.close()
                 raise StoreError(f"the store {file.path} cannot be read: {error}") from error
             except BaseException:
-                self._file = None
+                self._file = earlier
                 file.close()
                 raise
 

@@ -16,6 +16,7 @@ from zyre.identity import PeerId
 from zyre.services.meeting.handover import handover_of
 from zyre.services.runner import Runner
 from zyre.services.runtime import ServiceNode, runtime_of
+from zyre.services.storage.file_names import file_beside_store
 from zyre.state.content import Content
 from zyre.state.machine import StateMachine
 from zyre.support.signals import ShieldedLock
@@ -67,14 +68,15 @@ class States:
             machine.circle_changed(group, peer, group, self._host.unadjusted_time())
 
     def open(self, group: str, store: str | os.PathLike[str] | None = None) -> Content:
-        """Join a group and return its shared state. If ``store`` is given, the state is also saved in that file. Raises
-        StoreError, UsageError, NodeStopped."""
+        """Join a group and return its shared state. It is saved in the file ``store``, or else beside the node's store.
+        Raises StoreError, UsageError, NodeStopped."""
         with self._guard:
             if group not in self._contents:
                 self._require_opening(group)
             self._host.join(group, _USER, (StateMachine.kind, group))
             with self._host.opening_turn(), self._runner.use() as machine:
                 content = self._contents.get(group)
+                is_new = content is None
                 if content is None:
                     sync = machine.open(group, self._host.unadjusted_time())
                     content = Content(
@@ -88,23 +90,32 @@ class States:
                     )
                     self._contents[group] = content
                     self._runner.other_versions.watch(group, f"the state of {group!r}")
+            if is_new and store is None and (path := file_beside_store(self._host, ".states", group)):
+                try:
+                    content.keep(path, is_automatic=True)
+                except BaseException:
+                    self._forget(content)  # or the next call would return a state that is not stored
+                    raise
         if store is not None:
             content.keep(store)
         return content
 
     def _remove(self, content: Content) -> None:
         """Stop replicating a state that the program has closed, and leave its group unless the node still needs it."""
-        group = content.group
         with self._guard:
-            with self._runner.use() as machine:
-                if self._contents.get(group) is not content:  # another thread has closed it at the same time
-                    return
-                machine.close(group, self._host.unadjusted_time())
-                content.removed()
-                del self._contents[group]
-                self._runner.other_versions.unwatch(group)
-            with suppress(NodeStopped):
-                self._host.release_group(group, _USER)
+            self._forget(content)
+
+    def _forget(self, content: Content) -> None:
+        group = content.group
+        with self._runner.use() as machine:
+            if self._contents.get(group) is not content:  # another thread has closed it at the same time
+                return
+            machine.close(group, self._host.unadjusted_time())
+            content.removed()
+            del self._contents[group]
+            self._runner.other_versions.unwatch(group)
+        with suppress(NodeStopped):
+            self._host.release_group(group, _USER)
 
     def _dispatch_updates(self, now: float) -> None:
         """Pass changes to their readers. The caller must hold the lock of the state machine."""

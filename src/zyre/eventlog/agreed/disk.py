@@ -29,7 +29,7 @@ from typing import Final, NamedTuple
 from zyre.errors import DecodeError
 from zyre.eventlog.agreed.journal import Memory, is_about_membership
 from zyre.eventlog.log_files import MAX_FILE_BYTES, LogFile, LogFiles
-from zyre.eventlog.reader_positions import file_name
+from zyre.services.storage.file_names import file_name
 from zyre.services.storage.record_file import SYNC_INTERVAL
 from zyre.support.disk.checked_entries import Damage, packed, read_entries
 from zyre.support.disk.damage import report_damage, set_aside
