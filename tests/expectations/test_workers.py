@@ -18,7 +18,7 @@ from tests.process.programs import PRELUDE
 from tests.support.nodes import until, unused_port
 from tests.support.patience import PATIENCE
 from tests.support.releases import ROOT
-from zyre.jobs import JobFailed, Jobs, issuer
+from zyre.jobs import JobFailed, Jobs
 
 pytestmark = pytest.mark.slow
 needs_signals = pytest.mark.not_on_windows("cannot send these signals to one process")
@@ -78,7 +78,6 @@ WAYS = {
     "get_async in asyncio": "import asyncio as library" + ASYNC_GET,
     "get_async in trio": "import trio as library" + ASYNC_GET,
 }
-LOOPS = [way for way in WAYS if way.startswith("__")]
 OWN_CODE = [way for way in WAYS if not way.startswith("work")]
 
 
@@ -134,14 +133,13 @@ def test_a_signal_costs_no_try(farm, way, name):
 
 
 @pytest.mark.parametrize("way", cases(OWN_CODE, "__iter__ without with"))
-def test_sys_exit_costs_no_try_until_it_has_ended_too_many_workers(farm, way, monkeypatch):
-    monkeypatch.setattr(issuer, "MAX_LOSSES", 2)
-    ticket = farm.jobs.put("sys.exit(3)", tries=1)
-    for state, words in (("waiting", "the worker there has ended"), ("failed", "2 workers have ended while")):
+def test_sys_exit_costs_a_try(farm, way):
+    ticket = farm.jobs.put("sys.exit(3)", tries=2)
+    for state in ("retrying", "failed"):
         with farm.worker(WAYS[way]) as worker:
             worker.wait(PATIENCE)
         assert farm.outcome(ticket)[0] == state
-        assert words in ticket.info.reason
+        assert "the worker there has ended" in ticket.info.reason
 
 
 @pytest.mark.parametrize("way", cases(OWN_CODE, "__iter__"))
@@ -150,7 +148,7 @@ def test_an_exception_that_ends_the_program_is_named_to_the_issuer(farm, way):
     with farm.worker(WAYS[way]) as worker:
         worker.wait(PATIENCE)
     state, reason = farm.outcome(ticket)
-    assert state == ("failed" if way in LOOPS else "waiting")
+    assert state == "failed"
     assert "KeyError: 'unit'" in reason or "cleanup" in way
 
 
@@ -196,13 +194,12 @@ def test_a_signal_to_all_processes_of_the_command_costs_no_try(farm):
 
 
 @pytest.mark.full
-def test_a_job_that_crashes_its_workers_fails_in_the_end(farm, monkeypatch):
-    monkeypatch.setattr(issuer, "MAX_LOSSES", 2)
-    ticket = farm.jobs.put("os._exit(1)")
+def test_a_job_that_crashes_its_workers_fails_in_the_end(farm):
+    ticket = farm.jobs.put("os._exit(1)", tries=2)
     for _ in range(2):
         with farm.worker(WAYS["work"]) as worker:
             worker.wait(PATIENCE)
-    with pytest.raises(JobFailed, match="2 workers have vanished"):
+    with pytest.raises(JobFailed, match="the worker there has crashed"):
         ticket.result(PATIENCE)
 
 

@@ -4,6 +4,9 @@ A worker asks for jobs when it is free, and the issuer assigns the next ones to 
 reports an outcome, returns them, or leaves. If the worker has returned them or left, the issuer gives them to another
 worker. A job that fails too often stays in the list as failed, which serves as a dead-letter queue.
 
+If a worker crashes while it runs only one job, that job has failed. If it had several, none of them has failed, and
+each becomes a *suspect*, which its next worker runs alone; see ``isolation``.
+
 Messages can be lost when a connection breaks, so both sides then repeat their handshake (HERE). The issuer asks the
 worker which jobs it has (AUDIT), and assigns the missing ones again. The worker retransmits all unacknowledged
 outcomes.
@@ -15,6 +18,7 @@ a worker keeps its job as long as its process is running.
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Sequence
+from enum import Enum, auto
 from itertools import islice
 from typing import Final, NamedTuple
 
@@ -26,11 +30,11 @@ from zyre.jobs.values import id_of
 from zyre.jobs.wire import Assignment, Outcome, Report, StuckJob
 from zyre.services.machine import Frames
 
-__all__ = ["MAX_INTERRUPTIONS", "MAX_LOSSES", "Issuer"]
+__all__ = ["MAX_INTERRUPTIONS", "MAX_LOSSES", "Departure", "Issuer"]
 
 MAX_LOSSES: Final = 10
-"""A job fails for good once this many workers have crashed or vanished while doing it, because the job itself is
-probably the cause (a poison message)."""
+"""A job fails for good once this many workers were lost while doing it, although it was never the certain cause:
+the worker fell silent, or had other jobs too."""
 MAX_INTERRUPTIONS: Final = 100
 """A job fails for good once this many workers were stopped in an orderly way while doing it. The job can be the cause
 of that too, for example if it makes a watchdog stop each worker."""
@@ -59,6 +63,17 @@ _OFFER_TO_ALL_DELAY: Final = 0.1
 _ACK_DELAY: Final = 0.05
 #: Largest total size in bytes of the jobs in one message. A single job may be larger.
 _MAX_MESSAGE_BYTES: Final = 1 << 20
+
+
+class Departure(Enum):
+    """How a worker has gone."""
+
+    STOPPED = auto()
+    """It has said goodbye."""
+    CRASHED = auto()
+    """Its connection has ended without a goodbye."""
+    SILENT = auto()
+    """It no longer answers, which the network can cause as well as a job."""
 
 
 class _Retry(NamedTuple):
@@ -98,6 +113,10 @@ class _Member:
         """The largest job, in bytes, that the worker accepts. None unless the worker has a small memory budget."""
         self.stuck: Sequence[StuckJob] = ()
         """The cancelled jobs, also of other issuers, that still run on the worker."""
+        self.is_shared = False
+        """Whether the worker may have jobs that are not in ``jobs``, such as those of other issuers."""
+        self.alone: int | None = None
+        """The job that runs alone, according to the worker."""
 
     def accepts(self, job: Assignment) -> bool:
         return self.size_limit is None or len(job.content) <= self.size_limit
@@ -136,6 +155,8 @@ class Issuer:
         self._interruptions: dict[int, int] = {}
         """For each job, how many of its ``losses`` were orderly stops of a worker and not crashes. This is not stored,
         so after a restart they count as crashes."""
+        self._suspects: set[int] = set()
+        """The unfinished jobs that were on a worker when it crashed."""
         self._requests: dict[PeerId, _Request] = {}
         """Open requests of free workers, the oldest first."""
         self._turn = 1
@@ -231,13 +252,15 @@ class Issuer:
 
     # -- members -----------------------------------------------------------------------------------------------------
 
-    def member_here(self, peer: PeerId, name: str, works: bool, now: float, size_limit: int | None = None) -> None:
+    def member_here(
+        self, peer: PeerId, name: str, works: bool, now: float, size_limit: int | None = None, is_shared: bool = False
+    ) -> None:
         """Process a member's handshake (HERE). ``works`` is true if the member takes jobs. An earlier OFFER to it may
         have been lost, so waiting jobs are offered again."""
         is_new = peer not in self._members
         member = self._member(peer)
         member.name, member.works, member.is_notified = name, works, False
-        member.size_limit = size_limit
+        member.size_limit, member.is_shared = size_limit, is_shared
         member.stuck = ()  # the worker sends STUCK again after its HERE
         # Ask the worker which of our jobs it has. Even a new worker may still run jobs from before a partition.
         if member.jobs or (works and is_new):
@@ -258,8 +281,10 @@ class Issuer:
         self._members[peer].works = False
         self._requests.pop(peer, None)
 
-    def member_left(self, peer: PeerId, now: float, may_return: bool = False, is_orderly: bool = False) -> None:
-        """Requeue the jobs of a worker that is gone. ``is_orderly`` is true if it has said goodbye.
+    def member_left(
+        self, peer: PeerId, now: float, may_return: bool = False, departure: Departure = Departure.SILENT
+    ) -> None:
+        """Requeue the jobs of a worker that is gone.
 
         With ``may_return``, the worker has only fallen silent, and may still be working. It then keeps the jobs that it
         has begun, until ``member_checked`` reports whether its process is running.
@@ -270,7 +295,7 @@ class Issuer:
             return
         if not may_return or not member.jobs:
             del self._members[peer]
-            self._lose(peer, member, now, is_orderly)
+            self._lose(peer, member, now, departure)
             return
         for number in list(member.jobs)[member.slots :]:
             self._forget(number)
@@ -293,20 +318,39 @@ class Issuer:
         member.until = now + _WORKER_RETURN_TIMEOUT
         return True
 
-    def _lose(self, peer: PeerId, member: _Member, now: float, is_orderly: bool = False) -> None:
+    def _lose(self, peer: PeerId, member: _Member, now: float, departure: Departure = Departure.SILENT) -> None:
+        worker = member.name or peer.short
+        culprit = self._only_job(member) if departure is Departure.CRASHED else None
         for place, number in enumerate(member.jobs):
             self._owners.pop(number, None)
             kept = self._find(number)
             if kept is None or kept.state != State.RUNNING:
                 continue
-            if place >= member.slots:  # the worker had not begun this job
+            # Even a job that seems not to have begun is a suspect, because the worker's last reports may be lost.
+            if departure is Departure.CRASHED and culprit in (None, number):
+                self._suspects.add(number)
+            if number == culprit:
+                self._fail(peer, number, kept.failures + kept.losses, f"the worker {worker} has crashed", False, now)
+            elif place >= member.slots or culprit is not None:  # the worker had not begun this job
                 self._release(number, State.RUNNING, State.WAITING)
-            elif is_orderly:
-                self._count_interruption(number, member.name or peer.short)
+            elif departure is Departure.STOPPED:
+                self._count_interruption(number, worker)
             else:
-                self._count_loss(number, kept, member.name or peer.short, "vanished")
+                self._count_loss(number, kept, worker, "vanished")
         member.jobs.clear()
         self._announce(now)
+        self._plan(now)
+
+    def _only_job(self, member: _Member) -> int | None:
+        """Return the job that a worker was running when it ended, or None if that is not certain."""
+        if member.alone in member.jobs and member.alone in self._suspects:
+            return member.alone
+        if len(member.jobs) != 1 or member.is_shared:
+            return None
+        # Without the worker's report, it may have died before the job arrived. But a job can also kill it before the
+        # report has left, so we give a job the benefit of this doubt only once.
+        number = next(iter(member.jobs))
+        return number if number == member.alone or number in self._suspects else None
 
     def _count_interruption(self, number: int, worker: str) -> None:
         """Requeue a job because its worker was stopped in an orderly way, or fail it if that has happened too often."""
@@ -356,6 +400,9 @@ class Issuer:
             jobs = self._choose(peer, share, workers == 1, now)
         else:
             jobs = self._choose_small(peer, member, workers == 1, now)
+        if self._suspects and (suspects := [(job, state) for job, state in jobs if job.number in self._suspects]):
+            job, state = suspects[0]
+            jobs = [(job._replace(is_suspect=True), state)]
         member.is_notified = self._store.counts[self.group, State.WAITING] > len(jobs)
         if not jobs:
             return False
@@ -438,7 +485,7 @@ class Issuer:
                     reason = content.decode("utf-8", "replace")
                     self._fail(peer, number, tries, reason, outcome == Outcome.FINAL, now)
                 elif outcome in (Outcome.INTERRUPTED, Outcome.EXITED):
-                    self._on_ended(peer, number, tries, outcome, content.decode("utf-8", "replace"))
+                    self._on_ended(peer, number, tries, outcome, content.decode("utf-8", "replace"), now)
                 else:
                     self._forget(number)
                     self._release(number, State.RUNNING, State.WAITING)
@@ -464,6 +511,7 @@ class Issuer:
                 self._send_numbers(owner, wire.CANCEL, [number])
         self._retries.pop(number, None)
         self._interruptions.pop(number, None)
+        self._suspects.discard(number)
         name = self._members[peer].name if peer in self._members else ""
         self._store.finish(self.group, number, state, result, peer, name, self._clock())
         self.changed[number] = State.DONE
@@ -480,17 +528,27 @@ class Issuer:
         delay = min(_MAX_RETRY_DELAY, _FIRST_RETRY_DELAY * 2.0 ** min(kept.failures, 10))
         self._retries[number] = _Retry(now + delay, peer)
 
-    def _on_ended(self, peer: PeerId, number: int, tries: int, outcome: int, cause: str) -> None:
+    def _on_ended(self, peer: PeerId, number: int, tries: int, outcome: int, cause: str, now: float) -> None:
         """Process the report that a worker has given up a job, because its program or task ends."""
         kept = self._find(number)
         if kept is None or kept.failures + kept.losses != tries:
             return  # a retransmitted report of an earlier try, which was already counted
+        member = self._member(peer)
+        worker, is_culprit = member.name or peer.short, self._only_job(member) == number
         self._forget(number)
-        worker = self._member(peer).name or peer.short
         if outcome == Outcome.INTERRUPTED:
             self._count_interruption(number, worker)
+            return
+        self._suspects.add(number)
+        if is_culprit:
+            self._fail(peer, number, tries, f"the worker {worker} has ended{cause and ': '}{cause}", False, now)
         else:
+            member.is_shared = True  # or else the last job that it reports would seem to be its only one
             self._count_loss(number, kept, worker, "ended", cause)
+
+    def on_alone(self, peer: PeerId, number: int | None) -> None:
+        """Note which job a worker runs alone. ``number`` is None if another job has begun beside it."""
+        self._member(peer).alone = number if number is not None and self._owners.get(number) == peer else None
 
     def on_stuck(self, peer: PeerId, jobs: Sequence[StuckJob]) -> None:
         """Process a worker's list of cancelled jobs that are still running. For our own jobs among them, store the
@@ -626,7 +684,10 @@ class Issuer:
         """Take a job away from its worker, and return the worker."""
         owner = self._owners.pop(number, None)
         if owner is not None and owner in self._members:
-            self._members[owner].jobs.pop(number, None)
+            member = self._members[owner]
+            member.jobs.pop(number, None)
+            if member.alone == number:
+                member.alone = None
         return owner
 
     def _release(
@@ -635,6 +696,7 @@ class Issuer:
         self._retries.pop(number, None)
         if after >= State.DONE:
             self._interruptions.pop(number, None)
+            self._suspects.discard(number)
         time = self._clock()
         self._store.release(self.group, number, before, after, time, failures, losses, reason)
         self.changed[number] = after

@@ -69,7 +69,8 @@ class Jobs:
         """Add a job for one worker of the group. ``content`` has its frames, or objects that ``codec`` encodes.
 
         Jobs with a higher ``priority`` come first, otherwise the oldest ones. After ``tries`` failures, the job is
-        listed as failed. If the node has a store, the job is in it when this call returns.
+        listed as failed. A crash of a worker that runs only this job is a failure, too. If the node has a store, the
+        job is in it when this call returns.
 
         Raises InvalidFrame, InvalidPayload, InvalidConfig, StoreError, WouldBlock, NodeStopped.
         """

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import sqlite3
 from collections import deque
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from typing import Final, NamedTuple
 
@@ -19,7 +19,8 @@ from zyre.jobs import wire
 from zyre.jobs.all_jobs import Survey
 from zyre.jobs.contacts import Contacts, Surroundings
 from zyre.jobs.follow_ups import FollowUps
-from zyre.jobs.issuer import Issuer
+from zyre.jobs.isolation import Isolation
+from zyre.jobs.issuer import Departure, Issuer
 from zyre.jobs.refusals import LARGE_MESSAGE_BYTES, Refusals
 from zyre.jobs.store import JobStore
 from zyre.jobs.wire import Flag
@@ -45,8 +46,7 @@ class Section(NamedTuple):
     """The state machines for the jobs of one group on this node.
 
     ``silent`` has the workers that have stopped answering, but may still be working. ``vanished`` is empty except while
-    we remove a peer that has left without saying goodbye. It then has that peer, so that its jobs count as lost in a
-    crash.
+    we remove a peer that has left without saying goodbye. It then says how that peer has gone.
     """
 
     issuer: Issuer
@@ -54,7 +54,7 @@ class Section(NamedTuple):
     survey: Survey
     silent: Collection[PeerId]
     contacts: Contacts
-    vanished: Collection[PeerId]
+    vanished: Mapping[PeerId, Departure]
 
     @property
     def next_timeout(self) -> float:
@@ -88,7 +88,8 @@ class Section(NamedTuple):
         self.contacts.leave(peer)
         self.worker.member_left(peer, now)
         self.survey.member_left(peer)
-        self.issuer.member_left(peer, now, may_return=peer in self.silent, is_orderly=peer not in self.vanished)
+        departure = self.vanished.get(peer, Departure.STOPPED)
+        self.issuer.member_left(peer, now, may_return=peer in self.silent, departure=departure)
 
 
 class JobsMachine(GroupMachine[Section]):
@@ -117,11 +118,12 @@ class JobsMachine(GroupMachine[Section]):
         """Silent workers that may still do jobs of this node, with the addresses of their processes. ``JobsService``
         checks the processes, and calls ``judge_silent``."""
         self.follow_ups = FollowUps(own)
+        self._isolation = Isolation()
         self._join = join
         self._address_of = address_of
         self._addresses: dict[PeerId, str | None] = {}
         self._node = node or Surroundings()
-        self._vanished: set[PeerId] = set()
+        self._vanished: dict[PeerId, Departure] = {}
         self._refusals = Refusals(self._node.large_messages)
         self._own = own
         self._name = name
@@ -141,7 +143,7 @@ class JobsMachine(GroupMachine[Section]):
         section = self.groups.get(group)
         if section is None:
             issuer = self.read(lambda: Issuer(group, self._book, self._send, self._clock, now), now)
-            worker = Worker(group, self._book.queue, self._send, self.transit)
+            worker = Worker(group, self._book.queue, self._send, self.transit, self._isolation)
             if self._node.largest_message < _SMALL_BUDGET_BYTES:
                 worker.own_limit = max(0, self._node.largest_message - _MAX_ENVELOPE_BYTES)
             contacts = Contacts(self._own, issuer, worker, self._node)
@@ -218,8 +220,10 @@ class JobsMachine(GroupMachine[Section]):
         """Process this node's messages to itself, and commit all changes before any message leaves. Peers thus never
         learn of a change that a crash of this process could undo."""
         try:
+            self._isolation.update(now)
             while self._to_self:
                 self._receive(self._own, self._to_self.popleft(), now)
+                self._isolation.update(now)
             self._book.commit()
         except sqlite3.Error as error:
             self._undo(error, now)
@@ -269,7 +273,7 @@ class JobsMachine(GroupMachine[Section]):
     @property
     def next_timeout(self) -> float:
         """The time at which ``handle_timeout`` must be called."""
-        return min(self._retry, self._refusals.next_timeout, super().next_timeout)
+        return min(self._retry, self._refusals.next_timeout, self._isolation.next_timeout, super().next_timeout)
 
     def handle_timeout(self, now: float) -> None:
         """Run the timers that are due."""
@@ -283,6 +287,7 @@ class JobsMachine(GroupMachine[Section]):
                         section.greet(peer, now)
             if self._refusals.next_timeout <= now:
                 self._retransmit_refused(now)
+            self._isolation.update(now)
             super().handle_timeout(now)
 
     def peer_entered(self, peer: PeerId, name: str, groups: Collection[str], now: float) -> None:
@@ -294,12 +299,12 @@ class JobsMachine(GroupMachine[Section]):
 
     def peer_broke_off(self, peer: PeerId) -> None:
         """Note that a peer is gone without saying goodbye. ``peer_exited`` follows, and then counts this as a crash."""
-        self._vanished.add(peer)
+        self._vanished[peer] = Departure.CRASHED
 
     def peer_exited(self, peer: PeerId, now: float) -> None:
         """Assign the jobs of a peer to other workers, because the peer is gone."""
         super().peer_exited(peer, now)
-        self._vanished.discard(peer)
+        self._vanished.pop(peer, None)
         self._refusals.forget(peer)
         self._names.pop(peer, None)
         self._addresses.pop(peer, None)
@@ -310,6 +315,7 @@ class JobsMachine(GroupMachine[Section]):
         address = self._addresses.get(peer)
         if address is not None:
             self.silent[peer] = address
+        self._vanished[peer] = Departure.SILENT
         self.peer_exited(peer, now)
         self.judge_silent(peer, None, now)
 
@@ -398,7 +404,8 @@ class JobsMachine(GroupMachine[Section]):
         if peer != self._own:
             section.survey.member_here(peer)
         works = bool(flags & Flag.WORKS) and section.contacts.may_work(peer)
-        section.issuer.member_here(peer, name, works, now, section.worker.size_limits.get(peer))
+        size_limit = section.worker.size_limits.get(peer)
+        section.issuer.member_here(peer, name, works, now, size_limit, is_shared=bool(flags & Flag.SHARED))
 
 
 def _to_issuer(section: Section, peer: PeerId, kind: int, cursor: Cursor, contents: list[bytes], now: float) -> None:
@@ -416,6 +423,8 @@ def _to_issuer(section: Section, peer: PeerId, kind: int, cursor: Cursor, conten
         issuer.held(peer, cursor.number4("turn"), wire.numbers_of(cursor), now)
     elif kind == wire.STUCK:
         issuer.on_stuck(peer, wire.decode_stuck(cursor, contents))
+    elif kind == wire.ALONE:
+        issuer.on_alone(peer, next(iter(wire.numbers_of(cursor)), None))
     elif contents:
         wire.unpack_content(contents[0])
         issuer.on_progress(peer, cursor.number8("number"), contents[0])

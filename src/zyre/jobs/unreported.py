@@ -140,7 +140,7 @@ class Unreported:
             return Outcome.INTERRUPTED, ""
         if isinstance(error, Exception) and not task.taker.was_signalled:
             # An exception is ending the program, but the program still holds the job, so the job may not be the cause.
-            # Report EXITED, which unlike FAILED does not use up one of the job's tries.
+            # Report EXITED, which unlike FAILED uses up a try only if the worker has no other job.
             return Outcome.EXITED, reason_of(error)
         return outcome_of(task, error)
 

@@ -22,6 +22,8 @@
     ADOPT          number, 8 | priority, 4 | tries, 2 | its group, string       then its content: an ending worker
                                                                                 passes on a job that it has put
     ADOPTED        numbers, 8 each                  the receiver of ADOPT has put these jobs as its own
+    ALONE          number, 8, or nothing            the only job that the worker's program runs; nothing if another one
+                                                    has begun beside it
 
 An issuer is the node that has put a job. It gives its jobs increasing numbers. ``queue`` is the random id of the
 issuer's queue, which is stored with the jobs, so that a job keeps its identity after a restart. The content of each job
@@ -41,6 +43,7 @@ from zyre.wire.fields import Cursor, pack_frames, pack_string
 __all__ = [
     "ADOPT",
     "ADOPTED",
+    "ALONE",
     "AUDIT",
     "CANCEL",
     "CONFIRM",
@@ -111,8 +114,9 @@ OFFER: Final = 14
 STUCK: Final = 15
 ADOPT: Final = 16
 ADOPTED: Final = 17
+ALONE: Final = 18
 
-TO_ISSUER: Final = frozenset((WANT, DONE, HELD, PROGRESS, STUCK))
+TO_ISSUER: Final = frozenset((WANT, DONE, HELD, PROGRESS, STUCK, ALONE))
 TO_WORKER: Final = frozenset((OFFER, JOBS, CONFIRM, CANCEL, AUDIT))
 
 QUEUE_BYTES: Final = 5
@@ -145,6 +149,10 @@ class Flag:
     """Flag of WANT: if no job waits, the issuer answers as soon as there is one. Without this flag, it answers at
     once.
     """
+    SHARED: Final = 16
+    """Flag of HERE: the worker has had jobs of several issuers or groups at once."""
+    SUSPECT: Final = 32
+    """Flag of JOBS: the job may have crashed a worker, and must run alone."""
 
 
 class Outcome:
@@ -183,6 +191,8 @@ class Assignment(NamedTuple):
     tries: int
     """Number of earlier tries."""
     content: bytes
+    is_suspect: bool = False
+    """Whether the job must run alone. A suspect is the only job of its message."""
 
 
 class Adoption(NamedTuple):
@@ -293,7 +303,8 @@ def numbers_of(cursor: Cursor) -> tuple[int, ...]:
 
 def encode_jobs(group: str, request: int, queue: bytes, has_more: bool, jobs: Sequence[Assignment]) -> Frames:
     """Encode JOBS, the reply to a worker's WANT. ``queue`` is the id of the issuer's queue."""
-    fields = request.to_bytes(4, "big") + bytes((Flag.HAS_MORE if has_more else 0,)) + queue
+    flags = (Flag.HAS_MORE if has_more else 0) | (Flag.SUSPECT if jobs and jobs[0].is_suspect else 0)
+    fields = request.to_bytes(4, "big") + bytes((flags,)) + queue
     entries = (_JOB.pack(job.number, min(job.tries, _MAX_TRIES)) for job in jobs)
     return begin(JOBS, group, fields + b"".join(entries)), *(job.content for job in jobs)
 
@@ -303,7 +314,11 @@ def decode_jobs(cursor: Cursor, contents: Sequence[bytes]) -> tuple[int, bytes, 
     there, and the jobs. Raises DecodeError."""
     request, flags, queue = cursor.number4("request"), cursor.number1("flags"), cursor.raw(QUEUE_BYTES, "queue")
     entries = _entries(cursor, _JOB, len(contents))
-    jobs = [Assignment(number, tries, content) for (number, tries), content in zip(entries, contents, strict=True)]
+    is_suspect = bool(flags & Flag.SUSPECT)
+    jobs = [
+        Assignment(number, tries, content, is_suspect)
+        for (number, tries), content in zip(entries, contents, strict=True)
+    ]
     return request, queue, bool(flags & Flag.HAS_MORE), jobs
 
 

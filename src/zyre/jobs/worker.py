@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from zyre.core.timers import NEVER
 from zyre.identity import PeerId
 from zyre.jobs import wire
+from zyre.jobs.isolation import Isolation
 from zyre.jobs.stuck_jobs import StuckJobs
 from zyre.jobs.values import id_of
 from zyre.jobs.wire import Assignment, Outcome, Report
@@ -54,6 +55,7 @@ class Task:
         "content",
         "is_cancelled",
         "is_over",
+        "is_suspect",
         "name",
         "number",
         "peer",
@@ -69,7 +71,7 @@ class Task:
         """The issuer, which is the node that has put the job."""
         self.name = name
         self.queue = queue
-        self.number, self.tries, self.content = job
+        self.number, self.tries, self.content, self.is_suspect = job
         self.begun = 0.0
         self.is_cancelled = False
         self.is_over = False
@@ -93,8 +95,15 @@ class Worker:
     """The work of this node for one group. ``send`` takes a peer and the frames of a message."""
 
     def __init__(
-        self, group: str, queue: bytes, send: Callable[[PeerId, Frames], None], transit: InFlight | None = None
+        self,
+        group: str,
+        queue: bytes,
+        send: Callable[[PeerId, Frames], None],
+        transit: InFlight | None = None,
+        isolation: Isolation | None = None,
     ) -> None:
+        self._isolation = isolation or Isolation()
+        self._isolation.workers.append(self)
         self._transit = transit or InFlight()
         self.group = group
         self.works = False
@@ -141,8 +150,11 @@ class Worker:
 
     @property
     def has_jobs(self) -> bool:
-        """Whether jobs are here that the program has not begun."""
-        return bool(self._queue)
+        """Whether a job is here that the program may begin."""
+        if not self._queue:
+            return False
+        # An isolation must not hold up a job for which a running job waits.
+        return self._isolation.may_begin(self._queue[0]) or self._queue[0].peer in self._awaited
 
     def end(self) -> list[Task]:
         """Ask for no more jobs, because the node is about to stop. Returns those that the program has begun."""
@@ -157,16 +169,16 @@ class Worker:
             self._stop_asking_home()
         if not self.works:
             self.works = True
-            for peer in self._members:
-                self.send_handshake(peer)
+            self.repeat_handshakes()
         self.ask(now)
 
     def take(self, now: float, is_waiting: bool) -> Task | None:
         """Return the next job, if one is here. ``is_waiting`` is true if the caller has registered itself with
         ``wait(1)``."""
-        if not self._queue:
+        if not self.has_jobs:
             return None
         task = self._queue.popleft()
+        self._isolation.note_begin(task, self, is_quick=self._mean_duration < _PREFETCH_SECONDS)
         task.begun = self._taken = now
         self._tasks[task.peer, task.number] = task
         self.readers -= is_waiting
@@ -243,12 +255,15 @@ class Worker:
         wanted = self.readers + ahead - len(self._queue)
         if self._request is not None or self._is_ending or wanted <= (ahead // 2 if self._queue else 0):
             return
-        if self._offers:
-            peer = next(iter(self._offers))
+        if self._isolation.suspects:
+            peer = next((peer for peer in self._offers if peer in self._awaited), None)
+        else:
+            peer = next(iter(self._offers), None)
+        if peer is not None:
             self._offers[peer] = self._offers.pop(peer)
             self._want(peer, wanted)
             self._request = _Request(self._requests, peer, now + _REPLY_TIMEOUT)
-        elif self._home in self._members and self.readers and not self._asks_home:
+        elif self._home in self._members and self.readers and not (self._asks_home or self._isolation.suspects):
             self._want(self._home, wanted, wire.Flag.STAYS)
             self._asks_home = True
 
@@ -267,12 +282,47 @@ class Worker:
             self._want(self._home, 0)
         self._asks_home = False
 
+    # -- for ``Isolation`` ------------------------------------------------------------------------------------------
+
+    @property
+    def issuers(self) -> set[PeerId]:
+        """The issuers of the jobs that are here."""
+        return {task.peer for task in (*self._queue, *self._tasks.values())}
+
+    @property
+    def is_running(self) -> bool:
+        """Whether the program has begun a job that has no outcome yet."""
+        return bool(self._tasks)
+
+    def has(self, task: Task) -> bool:
+        """Whether a job is running here, or waits to begin."""
+        return self._tasks.get((task.peer, task.number)) is task or task in self._queue
+
+    def follow_isolation(self, suspect: Task | None, now: float) -> None:
+        """Let ``suspect`` be the next job, and withdraw the open request for others. With None, ask for jobs again."""
+        if suspect is None:
+            self.ask(now)
+            return
+        self._stop_asking_home()
+        if suspect in self._queue:
+            self._queue.remove(suspect)
+            self._queue.appendleft(suspect)
+
+    def report_alone(self, task: Task, *, is_alone: bool) -> None:
+        numbers = wire.pack_numbers([task.number] if is_alone else [])
+        self._send(task.peer, (wire.begin(wire.ALONE, self.group, numbers),))
+
+    def repeat_handshakes(self) -> None:
+        for peer in self._members:
+            self.send_handshake(peer)
+
     # -- members -----------------------------------------------------------------------------------------------------
 
     def send_handshake(self, peer: PeerId, asks: bool = False) -> None:
         """Send a member our handshake (HERE), which says whether we take jobs. With ``asks``, it must reply with its
         own."""
         flags = (wire.Flag.WORKS if self.works else 0) | (wire.Flag.ASKS if asks else 0)
+        flags |= wire.Flag.SHARED if self._isolation.is_shared else 0
         size = b"" if self.own_limit is None else self.own_limit.to_bytes(4, "big")
         self._send(peer, (wire.begin(wire.HERE, self.group, bytes((flags,)) + self._own_queue + size),))
         if stuck := self.stuck.jobs:
@@ -360,7 +410,10 @@ class Worker:
                 self._send_report(peer, report)
             else:
                 self._reports.pop(key, None)
-                self._queue.append(Task(peer, self._members.get(peer, ""), queue, job))
+                self._queue.append(task := Task(peer, self._members.get(peer, ""), queue, job))
+                if task.is_suspect:
+                    self._isolation.suspects[task] = self
+        self._isolation.note_assignment()
         if has_more:
             self._offers.setdefault(peer)
         else:
