@@ -1,5 +1,8 @@
 """Which provider gets a call, in the simulator."""
 
+import copy
+import json
+import pickle
 from collections import Counter
 
 import pytest
@@ -167,19 +170,51 @@ def test_calls_wait_while_the_provider_is_busy(lan):
     assert a.statistics().calls["served"] == 70
 
 
-def test_all_providers_answer_one_call(lan, caplog):
+def test_all_providers_answer_one_call(lan):
     _, a, b, c, _ = crew(lan, "a", "b", "c", "d")
     b.function(lambda: 1 / 0, name="who", replace=True)
     lan.suspend(c, 300)
     results = a.remote("who", all=True, timeout=1)()
-    assert results == {"a": "a", "d": "d"}
     assert {name: type(error) for name, error in results.errors.items()} == {
         "b": zyre.ServiceError,
         "c": zyre.RequestTimeout,
     }
-    assert caplog.text.count("lacks a result") == 2
+    assert results == {"a": "a", "d": "d"}
     with pytest.raises(zyre.InvalidArguments):
         a.remote("who", all=True, timeout=1)("surplus")
+
+
+def incomplete(lan):
+    boss, _, b = crew(lan, "a", "b")
+    b.function(lambda: 1 / 0, name="who", replace=True)
+    return boss, boss.remote("who", all=True)
+
+
+def test_each_use_of_incomplete_results_raises_until_the_errors_were_read(lan):
+    boss, call = incomplete(lan)
+    results = call()
+    uses = (
+        *(list, dict, len, bool, str, json.dumps, copy.copy, pickle.dumps, "{}".format),
+        *(lambda r: r["a"], lambda r: r.get("b"), lambda r: "b" in r, lambda r: r.values(), lambda r: r.items()),
+        *(lambda r: {**r}, lambda r: {} | r, lambda r: r | {}, lambda r: r == {"a": "a"}, lambda r: r.copy()),
+    )
+    for use in uses:
+        with pytest.raises(zyre.ServiceError, match="ZeroDivisionError"):
+            use(results)
+    assert "without b" in repr(results)
+    assert list(results.errors) == ["b"]
+    assert {repr(results), repr(copy.copy(results))} == {"{'a': 'a'}"}
+    for use in uses:
+        use(results)
+    del results
+    boss.stop()
+
+
+def test_discarded_incomplete_results_make_the_end_fail(lan):
+    boss, call = incomplete(lan)
+    call()
+    with pytest.raises(zyre.Unfinished, match=r"1 call to all providers.*ZeroDivisionError"):
+        boss.stop()
 
 
 def test_namesakes_each_have_their_result(lan):

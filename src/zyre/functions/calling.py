@@ -3,7 +3,6 @@
 
 from __future__ import annotations
 
-import logging
 from collections import Counter
 from collections.abc import Callable, Sequence
 from functools import partial
@@ -25,6 +24,7 @@ from zyre.errors import (
 )
 from zyre.functions.parameters import Parameters
 from zyre.functions.providers import Providers, Wanted
+from zyre.functions.results import Errors, IncompleteResults, Results, UnseenErrors
 from zyre.functions.wire import WRONG_ARGUMENTS, pack_arguments
 from zyre.identity import GuestId, NamedPeer, PeerId
 from zyre.requests.dispatcher import Calls, next_backoff
@@ -37,24 +37,12 @@ from zyre.services.runtime import ServiceNode, runtime_of, service_of
 from zyre.support.plain_text import safe_join
 from zyre.waiting.parkers import NewParker, in_thread, run
 
-__all__ = ["Remote", "Results"]
+__all__ = ["Remote"]
 
 
 #: Maximum number of retries for a call that may already have run. The limit matters if the call itself crashes each
 #: provider that runs it.
 _MAX_RETRIES: Final = 3
-
-_log = logging.getLogger("zyre")
-
-
-class Results[R](dict[str, R]):
-    """The results of a call to all providers, keyed by the names of their nodes. If several nodes have the same name,
-    their keys also include the uuid, as in ``"arm (A1B2C3)"``."""
-
-    def __init__(self) -> None:
-        super().__init__()
-        self.errors: dict[str, CallError | PayloadError] = {}
-        """The exception for each provider that has no result."""
 
 
 class Remote:
@@ -203,7 +191,8 @@ class Remote:
         replies = {reply.peer: reply for reply in answers.replies}
         errors = {error.peer: error for error in answers.errors}
         namesakes = Counter(one.name for one in present)
-        results: Results[Any] = Results()
+        results: dict[str, Any] = {}
+        failures: Errors = {}
         for one in sorted(present, key=lambda one: (one.name, one.uuid)):
             peer = NamedPeer(one.uuid, one.name)
             key = one.name if namesakes[one.name] == 1 else str(peer)
@@ -211,14 +200,14 @@ class Remote:
                 if peer in replies:
                     results[key] = self._result(replies[peer])
                 else:
-                    results.errors[key] = _specific(errors.get(peer) or RequestTimeout(name, peer, self._timeout))
+                    failures[key] = _specific(errors.get(peer) or RequestTimeout(name, peer, self._timeout))
             except PayloadError as error:
-                results.errors[key] = error
+                failures[key] = error
         if not results:
-            raise next(iter(results.errors.values()))
-        for failure in results.errors.values():
-            _log.warning("a call to all providers lacks a result: %s", failure)
-        return results
+            raise next(iter(failures.values()))
+        if failures:
+            return IncompleteResults(results, failures, service_of(self._node, UnseenErrors, UnseenErrors))
+        return Results(results)
 
 
 class _AllAnswers(BaseAnswers):

@@ -14,8 +14,9 @@ from zyre.valid_names import check_group
 
 if TYPE_CHECKING:
     from zyre.functions.async_call import AsyncCall
-    from zyre.functions.calling import Remote, Results
+    from zyre.functions.calling import Remote
     from zyre.functions.offering import Offers
+    from zyre.functions.results import Results
     from zyre.node.base import BaseNode
     from zyre.node.calling import AsyncCaller
 
