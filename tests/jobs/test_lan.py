@@ -77,6 +77,42 @@ def test_the_list_of_another_member_is_read_page_by_page_up_to_the_limit(lan, mo
     assert ["".join(info.text for info in other.list_all(limit=limit)) for limit in (4, 5)] == ["abcd", "abcde"]
 
 
+def test_a_new_node_lists_and_cancels_the_jobs_of_the_running_members(lan):
+    issuer = lan.node("issuer").jobs("RENDER")
+    tickets = [issuer.put("scene") for _ in range(1600)]
+    lan.node("without jobs", groups=["RENDER"])
+    lan.run_for(5)
+    jobs = lan.node("script").jobs("RENDER")
+    assert len(jobs.list_all()) == 1600
+    began = lan.now
+    jobs.list_all()
+    assert lan.now - began < 0.2, "a member without jobs delays only the first list"
+    assert lan.node("another script").jobs("RENDER").cancel(tickets[0].id)
+
+
+@pytest.mark.parametrize("has_met", [True, False])
+def test_a_list_without_the_jobs_of_a_paused_member_raises(lan, has_met):
+    issuer, reader = lan.node("issuer"), lan.node("reader")
+    issuer.jobs("RENDER").put("scene")
+    if has_met:
+        reader.jobs("RENDER")
+    lan.run_for(5)
+    lan.suspend(issuer, 4)
+    with pytest.raises(zyre.Timeout, match=r"issuer.*incomplete"):
+        reader.jobs("RENDER").list_all(timeout=2)
+    assert len(reader.jobs("RENDER").list_all()) == 1
+
+
+def test_a_list_raises_if_a_member_is_lost_meanwhile(lan):
+    issuer, jobs = lan.node("issuer"), lan.node("reader").jobs("RENDER")
+    issuer.jobs("RENDER").put("scene")
+    lan.run_for(5)
+    lan.kill(issuer)
+    with pytest.raises(zyre.PeerGone, match="issuer"):
+        jobs.list_all()
+    assert jobs.list_all() == []
+
+
 def test_a_job_that_waits_for_another_one_keeps_its_timeout(lan):
     node = lan.node("alone")
     lan.spawn(node.jobs("RENDER").work, lambda job: node.jobs("PRINT").put().result(2.5))

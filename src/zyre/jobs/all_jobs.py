@@ -23,9 +23,11 @@ _ALL_STATES: Final = 0xFF
 class Answers:
     """Collects the replies to a request that this node has sent to all members of the group."""
 
-    def __init__(self, missing: set[PeerId], state: int = _ALL_STATES, limit: int = 0) -> None:
+    def __init__(self, missing: set[PeerId], state: int = _ALL_STATES, limit: int | None = None) -> None:
         self.missing = missing
         """Members that have not answered completely."""
+        self.lost: list[PeerId] = []
+        """Members that have gone before their answer was complete, and may still have jobs."""
         self.rows: list[tuple[PeerId, bytes, Row]] = []
         """For each listed job: its issuer, the id of that issuer's queue, and the job's row."""
         self.cancelled: list[tuple[bytes, int]] = []
@@ -56,7 +58,7 @@ class Survey:
 
     # -- requests of the program -------------------------------------------------------------------------------------
 
-    def list(self, state: int | None, limit: int) -> tuple[int, Answers]:
+    def list(self, state: int | None, limit: int | None) -> tuple[int, Answers]:
         """Ask all other members for their lists of jobs. Returns the number of the request, which ``end`` needs, and
         the object that collects the answers."""
         answers = Answers(self._contacts.with_jobs(self.members), _ALL_STATES if state is None else state, limit)
@@ -96,11 +98,18 @@ class Survey:
         self.has_updates |= peer not in self.members
         self.members.add(peer)
 
-    def member_left(self, peer: PeerId) -> None:
+    @property
+    def unanswered(self) -> list[PeerId]:
+        """The members that have not answered our handshake. They may be slow, or not use jobs."""
+        return sorted(self._contacts.others - self.members)
+
+    def member_left(self, peer: PeerId, *, is_orderly: bool) -> None:
         """Do not wait for the answers of a member that is gone."""
         self.members.discard(peer)
         self.has_updates = True
         for answers in self._open.values():
+            if peer in answers.missing and (peer in answers.counts or not is_orderly):
+                answers.lost.append(peer)
             answers.missing.discard(peer)
 
     def receive(self, peer: PeerId, message: SurveyMessage) -> None:
@@ -131,7 +140,7 @@ class Survey:
         rows = message.rows
         count = answers.counts[peer] = answers.counts.get(peer, 0) + len(rows)
         answers.rows += [(peer, message.queue, row) for row in rows]
-        if message.flags & Flag.HAS_MORE and rows and count < answers.limit:
+        if message.flags & Flag.HAS_MORE and rows and (answers.limit is None or count < answers.limit):
             self._ask_for_rows(peer, message.request, rows[-1].number, answers)
         else:
             answers.missing.discard(peer)

@@ -132,6 +132,11 @@ class Contacts:
         if peer not in self.contacted:
             self._send_handshake(peer)
 
+    @property
+    def others(self) -> set[PeerId]:
+        """The other members to which this node has sent its handshake, except for announced workers and issuers."""
+        return self.contacted - {self._own} - self.workers - self.issuers
+
     def may_work(self, peer: PeerId) -> bool:
         """Whether a member may get jobs of this node."""
         return self._hiring is None or peer == self._own or self._hiring.admits(peer)

@@ -4,18 +4,21 @@ from __future__ import annotations
 
 import inspect
 import logging
-from collections.abc import AsyncIterator, Callable, Iterator
+from collections.abc import AsyncIterator, Callable, Iterator, Sequence
 from functools import partial
 from typing import Any, Final, TypeAlias
 
 from zyre.errors import (
     InvalidConfig,
     NodeStopped,
+    PeerGone,
     RecvTimeout,
+    RequestTimeout,
     UsageError,
     WouldBlock,
     require_function,
 )
+from zyre.identity import NamedPeer, PeerId
 from zyre.jobs.job import Job, begin_job
 from zyre.jobs.nested_jobs import doing
 from zyre.jobs.service import GroupJobs
@@ -27,7 +30,7 @@ from zyre.jobs.worker import Task
 from zyre.jobs.working import do_job, work_with_limit
 from zyre.payload import Codec, encode_content
 from zyre.services.feed import Feed
-from zyre.support.deadline import require_seconds
+from zyre.support.deadline import deadline_of, require_seconds, seconds_until
 from zyre.waiting.parkers import NewParker, blocking, run
 from zyre.waiting.waits import checkpoint, new_async_parker
 
@@ -116,19 +119,41 @@ class Jobs:
         assert number is not None
         return self._group.count(number)
 
-    def list_all(self, state: str | None = None, limit: int = 1000, timeout: float = 5.0) -> Infos:
-        """Return the jobs of all members, up to about ``limit`` from each. Members that do not answer within
-        ``timeout`` seconds are left out. Raises UsageError if the process cannot open enough connections to contact all
-        issuers."""
+    def list_all(self, state: str | None = None, limit: int | None = None, timeout: float = 5.0) -> Infos:
+        """Return the jobs of all members, or with ``limit`` about that many from each. A new node first waits until it
+        has discovered the members.
+
+        Raises RequestTimeout if the list is not complete within ``timeout`` seconds, and PeerGone if a member is lost
+        during the call. Raises UsageError if the process cannot open enough connections to contact all issuers.
+        """
         return run(self._list_all(state, limit, timeout, blocking(self._group.service.host)))
 
-    async def list_all_async(self, state: str | None = None, limit: int = 1000, timeout: float = 5.0) -> Infos:
+    async def list_all_async(self, state: str | None = None, limit: int | None = None, timeout: float = 5.0) -> Infos:
         """Like ``list_all``, for a task of asyncio or trio."""
         return await self._list_all(state, limit, timeout, new_async_parker)
 
-    async def _list_all(self, state: str | None, limit: int, timeout: float, new_parker: NewParker) -> Infos:
-        answers = await self._group.ask_members(lambda survey: survey.list(_state(state), limit), timeout, new_parker)
-        return self._group.infos(_state(state), 0, limit) + [info_of(*row) for row in answers.rows]
+    async def _list_all(self, state: str | None, limit: int | None, timeout: float, new_parker: NewParker) -> Infos:
+        wanted, group, now = _state(state), self._group, self._group.service.host.now
+        deadline = deadline_of(now, timeout)
+        if (unanswered := await group.meet_members(deadline, new_parker)) is not None:
+            raise self._incomplete(unanswered, timeout)
+        names = {peer.uuid: peer.name for peer in group.service.host.roster}
+        left = seconds_until(now, deadline)
+        answers = await group.ask_members(lambda survey: survey.list(wanted, limit), left, new_parker)
+        if answers.lost:
+            raise PeerGone("list_all", NamedPeer(answers.lost[0], names.get(answers.lost[0], "")))
+        if answers.missing:
+            raise self._incomplete(sorted(answers.missing), timeout)
+        own = self.list(state) if limit is None else group.infos(wanted, 0, limit)
+        return own + [info_of(*row) for row in answers.rows]
+
+    def _incomplete(self, members: Sequence[PeerId], timeout: float) -> RequestTimeout:
+        """The error for a list that lacks the jobs of ``members``, or of members that are not discovered yet."""
+        peer = self._group.service.host.roster.get(members[0]) if members else None
+        who = f"the group {self.group!r}" if peer is None else NamedPeer(peer.uuid, peer.name)
+        error = RequestTimeout("list_all", who, timeout)
+        error._remedy = "the list of jobs would be incomplete. Use a longer timeout"
+        return error
 
     def wait_for_members(self, timeout: float, settle: float = 0.5) -> bool:
         """Wait until another member puts or does jobs. Then wait ``settle`` seconds longer, to find more such members.
@@ -155,8 +180,18 @@ class Jobs:
         queue, number = parse_id(id)
         if queue == self._group.queue:
             return bool(self._group.cancel([number]))
-        answers = await self._group.ask_members(lambda survey: survey.cancel(queue, [number]), timeout, new_parker)
-        return (queue, number) in answers.cancelled
+        now = self._group.service.host.now
+        deadline = deadline_of(now, timeout)
+
+        async def ask() -> bool:
+            left = seconds_until(now, deadline)
+            answers = await self._group.ask_members(lambda survey: survey.cancel(queue, [number]), left, new_parker)
+            return (queue, number) in answers.cancelled
+
+        if await ask():
+            return True
+        # The job's issuer may be a member that this node has not met yet.
+        return await self._group.meet_members(deadline, new_parker) is None and await ask()
 
     # -- the worker --------------------------------------------------------------------------------------------------
 

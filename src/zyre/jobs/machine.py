@@ -87,8 +87,8 @@ class Section(NamedTuple):
         be doing them."""
         self.contacts.leave(peer)
         self.worker.member_left(peer, now)
-        self.survey.member_left(peer)
         departure = self.vanished.get(peer, Departure.STOPPED)
+        self.survey.member_left(peer, is_orderly=departure is Departure.STOPPED)
         self.issuer.member_left(peer, now, may_return=peer in self.silent, departure=departure)
 
 

@@ -34,6 +34,7 @@ from zyre.services.feed import Feed
 from zyre.services.handles import Handle
 from zyre.services.meeting.absence import why_absent
 from zyre.services.meeting.pairing_hint import unpaired_nodes
+from zyre.services.meeting.search import Search, poll_interval
 from zyre.services.runner import Runner
 from zyre.services.runtime import ServiceNode, runtime_of
 from zyre.services.trust import pairing_advice
@@ -96,6 +97,7 @@ class JobsService:
         good."""
         self._failures_before_end: int | None = None
         self._last_messages = runtime_of(node).last_messages
+        self.first_messages = self._last_messages.first_messages
         self._last_messages.add(self._report_unfinished)
         if path is None:
             self._last_messages.add_work(Work.JOBS, self._rest)
@@ -234,6 +236,8 @@ class GroupJobs:
         self._host = service.host
         self._section = section
         self._is_watched = self._has_put = self._has_taken = False
+        self._without_jobs: set[PeerId] = set()
+        """The members that have not answered our handshake in time. They send theirs if they use jobs later."""
         self._tickets: weakref.WeakValueDictionary[int, Ticket] = weakref.WeakValueDictionary()
         self.waits = section.issuer.waits
         """One token for each running job that waits for the result of a job which this node has put for this group."""
@@ -529,8 +533,28 @@ class GroupJobs:
     def _expect_members(self) -> None:
         self.service.left_out.expect_members(self.group, lambda: not self.has_members, only_works=not self._has_put)
 
+    async def meet_members(self, deadline: float | None, new_parker: NewParker) -> list[PeerId] | None:
+        """Wait until a new node has discovered its peers, and until it is known which members use jobs. Returns None
+        on success. After the deadline, returns the members that have not answered, if any. Raises NodeStopped."""
+        host, search = self._host, Search(self._host)
+        first, began = self.service.first_messages(), host.unadjusted_time()
+        while True:
+            is_discovering = first is not None and first.peers.expects_more(self.group)
+            with self._use():
+                unanswered = self._section.survey.unanswered
+            unknown = [peer for peer in unanswered if peer not in self._without_jobs]
+            now = host.unadjusted_time()
+            if not (search.awaits(unknown, now) or is_discovering):
+                self._without_jobs = set(unanswered)
+                return None
+            if deadline is not None and host.now() >= deadline:
+                confirmed = search.confirmed(unknown, now)
+                return sorted(unknown, key=confirmed.__contains__)
+            host.attend()
+            await new_parker().park(poll_interval(host, began))
+
     async def ask_members(
-        self, send_request: Callable[[Survey], tuple[int, Answers]], timeout: float, new_parker: NewParker
+        self, send_request: Callable[[Survey], tuple[int, Answers]], timeout: float | None, new_parker: NewParker
     ) -> Answers:
         """Ask the other members something, and collect their answers for up to ``timeout`` seconds. A request to cancel
         a job ends as soon as one member has cancelled it. Raises NodeStopped."""

@@ -367,7 +367,7 @@ def _record(info: JobInfo) -> dict[str, Any]:
 @jobs.command("list")
 @_group_argument
 @click.option("--state", type=click.Choice(list(STATES)), help="List only jobs in this state.")
-@click.option("--limit", type=click.IntRange(1), default=1000, show_default=True, help="Most jobs of a node.")
+@click.option("--limit", type=click.IntRange(1), help="Most jobs of a node.  [default: all]")
 @_store_option
 @timeout_option
 @node_options
@@ -375,7 +375,7 @@ def list_jobs(
     settings: NodeSettings,
     group: str,
     state: str | None,
-    limit: int,
+    limit: int | None,
     store: str | None,
     timeout: float,
     as_json: bool,
