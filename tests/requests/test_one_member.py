@@ -41,8 +41,28 @@ def test_the_next_one_is_asked_if_the_first_cannot_answer(lan):
     lan.settle()
     lan.kill(members[0])
     for _ in range(6):
-        assert boss.request("work", group="CREW", one=True, timeout=60).name == members[1].name
+        assert boss.request("work", group="CREW", one=True, timeout=60, retry=True).name == members[1].name
     assert seen == {members[1].name: 6}
+
+
+@pytest.mark.parametrize("retry", [False, True])
+def test_a_service_runs_twice_only_with_retry(lan, retry):
+    boss, members = crew(lan, 2, Counter())
+    ran = []
+    for member in members:
+        member.service("pay")(lambda request, member=member: ran.append(member) or lan.sleep(1))
+
+    def pay():
+        try:
+            return boss.request("pay", group="CREW", one=True, timeout=60, retry=retry)
+        except zyre.PeerGone as error:
+            return error
+
+    task = lan.spawn(pay)
+    lan.run_until(lambda: ran)
+    lan.kill(ran[0])
+    lan.run_until(lambda: task.finished)
+    assert (len(ran), type(task.result)) == ((2, zyre.Reply) if retry else (1, zyre.PeerGone))
 
 
 def test_silent_members_are_asked_last(lan):

@@ -164,6 +164,7 @@ class _Requesting[Replying](Offering):
         one: Literal[True],
         timeout: float | None = None,
         codec: str | Codec | None = None,
+        retry: bool = False,
         open: bool = False,
     ) -> Replying: ...
 
@@ -191,9 +192,10 @@ class _Requesting[Replying](Offering):
         If the peer has too many requests already, it refuses this one, and ServiceBusy is raised at once. With
         ``retry=True``, a refused request is retried until the peer accepts it or the timeout expires.
 
-        With ``group`` and ``one=True``, any one paired member of the group is asked. If it has no such service, is busy
-        or is gone, the next member is asked, until one answers or the time is over. With ``open=True``, members that
-        are not paired may be asked, too.
+        With ``group`` and ``one=True``, any one paired member of the group is asked. If it has no such service or is
+        busy, the next member is asked, until one answers or the time is over. If it goes away during the request, the
+        service may have run, so PeerGone is raised; with ``retry=True``, the next member is asked instead. With
+        ``open=True``, members that are not paired may be asked, too.
 
         Anybody can take any name. So if you give a peer by its name, and its computer is not paired, the request is
         sent only with ``open=True``. This does not apply to peers that cannot pair, such as libzyre.
@@ -321,7 +323,9 @@ class Caller(_Requesting["Reply"]):
             if target is not None:
                 return run(ask_peer(calls, target, service, content, seconds, new_parker, retry=retry))
             balancer = self._balancer(group, service)
-            return run(balancer.ask_any(group, service, content, seconds, new_parker, require_flag(is_open)))
+            return run(
+                balancer.ask_any(group, service, content, seconds, new_parker, require_flag(is_open), retry=retry)
+            )
         except RequestTimeout as error:
             if limit is not None:
                 limit.explain(error)
@@ -422,7 +426,9 @@ class AsyncCaller(_Requesting[Coroutine[Any, Any, "Reply"]]):
             from zyre.waiting.waits import new_async_parker
 
             balancer = self._balancer(group, service)
-            return await balancer.ask_any(group, service, content, seconds, new_async_parker, require_flag(is_open))
+            return await balancer.ask_any(
+                group, service, content, seconds, new_async_parker, require_flag(is_open), retry=retry
+            )
         except RequestTimeout as error:
             if limit is not None:
                 limit.explain(error)

@@ -104,9 +104,12 @@ class Balancer:
         timeout: float,
         new_parker: NewParker,
         is_open: bool = False,
+        *,
+        retry: bool = False,
     ) -> Reply:
         """Ask the admitted members of a group one after the other, until one of them replies. If none can reply, but
-        some were busy, start again after a backoff delay. ``is_open`` admits all members.
+        some were busy, start again after a backoff delay. ``is_open`` admits all members. If a member goes away
+        with the request, the service may have run, so the next member is asked only with ``retry``.
 
         The ``__cause__`` of NoQuorum is the error of the last member, or ServiceBusy if any member was at its limits.
         """
@@ -119,10 +122,14 @@ class Balancer:
             while left and now() < deadline:
                 # Members without extensions are asked last, because most of them never answer a request.
                 peer = self.choose(group, [one for one in left if one.extensions] or left, ())
+                is_present = self._host.roster.get(peer) is not None
                 try:
                     return await self.ask(peer, service, content, deadline - now(), new_parker)
                 # After any other error, we ask no further member, because the service may have run, or may still run.
                 except (NoSuchService, ServiceBusy, PeerGone) as error:
+                    if isinstance(error, PeerGone) and is_present and not retry:
+                        error.add_note("The service may have run. If it may run twice, pass retry=True.")
+                        raise
                     if not isinstance(reason, ServiceBusy):
                         reason = error
                 left = [one for one in left if one.uuid != peer]
