@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import functools
+import importlib.util
 from collections.abc import Iterator
 from dataclasses import dataclass
+from datetime import date
 
 import numpy as np
 import pydantic
@@ -91,15 +93,39 @@ def test_local_classes_in_annotations_are_found(arm, boss):
     assert boss.call("total", Local(1), Local(2), third=Local(3)) == 6
 
 
-def test_an_undefined_annotation_is_reported_once(arm, boss, caplog):
-    @arm.function
-    def vague(value: Missing, number: int):  # noqa: F821
-        return value
+def test_a_value_with_an_undefined_annotation_is_refused(arm, boss):
+    ran = []
 
-    assert [boss.call("vague", "a", 1) for _ in range(2)] == ["a", "a"]
-    assert caplog.text.count("'Missing' of 'vague' is not defined") == 1
-    with pytest.raises(zyre.InvalidArguments, match="number must be int"):
-        boss.call("vague", "a", "b")
+    @arm.function
+    def vague(number: int, value: Missing = None) -> Missing:  # noqa: F821
+        ran.append(number)
+
+    with pytest.raises(zyre.ServiceError, match=r"'value' of 'vague' cannot be checked.*'Missing' is not defined"):
+        boss.call("vague", 1, "a")
+    with pytest.raises(zyre.InvalidType, match="the result of 'vague' cannot be checked"):
+        boss.remote(vague)(2)
+    boss.call("vague", 3)
+    assert ran == [3]
+
+
+@pytest.mark.parametrize("first_line", ["", "from __future__ import annotations"])
+def test_types_that_are_imported_for_type_checkers_are_checked(arm, boss, tmp_path, first_line):
+    (path := tmp_path / "calendar_of_arm.py").write_text(f"""{first_line}
+import typing
+if typing.TYPE_CHECKING:
+    import datetime as dt
+    from collections.abc import Sequence, NoSuchName
+    from _typeshed import StrPath
+def latest(days: Sequence[dt.date]) -> dt.date:
+    return max(days).replace(day=1)
+""")
+    spec = importlib.util.spec_from_file_location(path.stem, path)
+    spec.loader.exec_module(module := importlib.util.module_from_spec(spec))
+    arm.function(module.latest)
+    assert boss.remote(module.latest)(["2020-01-05", "2020-03-07"]) == date(2020, 3, 1)
+    with pytest.raises(zyre.InvalidArguments, match=r"days\[0\]"):
+        boss.call("latest", [5])
+    assert not hasattr(module, "dt")
 
 
 @pytest.mark.parametrize(

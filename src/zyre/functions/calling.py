@@ -75,6 +75,8 @@ class Remote:
         return f"<{type(self).__name__} function {self._wanted.name!r}>"
 
     def _encode(self, args: tuple[object, ...], kwargs: dict[str, object]) -> tuple[bytes, ...]:
+        if self._parameters is not None:
+            _ = self._parameters.result_type  # if the annotation is undefined, raise before the function has run
         return to_frames(pack_arguments(args, kwargs), "arguments")
 
     def _providers(self) -> Providers:

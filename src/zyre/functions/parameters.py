@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import inspect
-import logging
 import re
 import sys
+import threading
 import typing
 from collections import abc
 from collections.abc import Callable
@@ -15,6 +15,7 @@ from typing import Any, Final
 
 from zyre.conversion import check_annotation, from_plain
 from zyre.errors import InvalidType
+from zyre.functions.typing_imports import import_for_annotations
 from zyre.support.spelling import closest
 from zyre.support.system.signatures import signature_of
 
@@ -38,8 +39,6 @@ _MAX_SHAPES: Final = 64
 #: Matches the module before the name of a class.
 _MODULE: Final = re.compile(r"(?<![\w'\"])(?:[A-Za-z_]\w*\.(?:<locals>\.)?)+(?=[A-Za-z_])")
 
-_log = logging.getLogger("zyre")
-
 
 class Parameters:
     """The signature of a user's function. Create it while the code that has defined the function still runs, because
@@ -61,6 +60,7 @@ class Parameters:
         followed by the names of the keyword arguments."""
         self._globals = getattr(_innermost(function), "__globals__", {})
         self._types: dict[str, Any] = {}
+        self._resolving = threading.RLock()
         self._unresolved = {one.name: one.annotation for one in parameters} | {
             _RESULT: self.signature.return_annotation
         }
@@ -82,19 +82,26 @@ class Parameters:
                 unresolved[key] = annotation
         self._unresolved = unresolved
 
-    def _resolve_late(self) -> None:
-        """Resolve the remaining annotations at the first call, because a class may be defined further down in the
-        module than the function that names it. Annotations that still fail are treated as Any."""
-        self._resolve({})
-        for key, annotation in self._unresolved.items():
-            self._types[key] = Any
-            _log.warning(
-                "the annotation %r of %r is not defined at run time, so this value is neither checked nor converted. "
-                "Import or define the type at the top of the module",
-                annotation,
-                self._name,
-            )
-        self._unresolved = {}
+    def _type_of(self, key: str) -> Any:
+        """Return the type of a parameter or of the result. Raises InvalidType if its annotation is undefined.
+
+        An annotation is resolved as late as this, because its class may be defined further down in the module, or be
+        imported only for type checkers to avoid a circular import.
+        """
+        if key not in self._types:
+            with self._resolving:
+                self._resolve({})
+                if key in self._unresolved:
+                    names = re.findall(r"\w+", repr(self._unresolved[key]))
+                    self._resolve(import_for_annotations(self._globals, names))
+                if key in self._unresolved:
+                    what = "the result" if key == _RESULT else f"the parameter {key!r}"
+                    raise InvalidType(
+                        f"{what} of {self._name!r} cannot be checked, because its annotation "
+                        f"{_text(self._unresolved[key])!r} is not defined at run time. Import or define the type at "
+                        "the top of the module, or annotate with Any"
+                    )
+        return self._types[key]
 
     def check_parameters(self) -> None:
         """Raise InvalidType if a parameter is annotated with a type that cannot be built from a message."""
@@ -108,9 +115,7 @@ class Parameters:
 
     @property
     def result_type(self) -> Any:
-        if self._unresolved:
-            self._resolve_late()
-        return self._types[_RESULT]
+        return self._type_of(_RESULT)
 
     @property
     def item_type(self) -> Any:
@@ -121,16 +126,16 @@ class Parameters:
     def convert(self, args: list[Any], kwargs: dict[str, Any]) -> tuple[list[Any], dict[str, Any]]:
         """Convert the plain arguments of a call to their types. Raises TypeError if they do not fit the signature, and
         PayloadError for a wrong value."""
-        if self._unresolved:
-            self._resolve_late()
         if (len(args), *kwargs) not in self._valid_shapes:
             self._check_shape(args, kwargs)
-        types = self._types
-        converted = [from_plain(value, types[name], name) for name, value in zip(self._by_position, args, strict=False)]
+        type_of = self._type_of
+        converted = [
+            from_plain(value, type_of(name), name) for name, value in zip(self._by_position, args, strict=False)
+        ]
         for index, value in enumerate(args[len(converted) :]):
-            converted.append(from_plain(value, types[self._more_positions], f"{self._more_positions}[{index}]"))
+            converted.append(from_plain(value, type_of(self._more_positions), f"{self._more_positions}[{index}]"))
         for name, value in kwargs.items():
-            kwargs[name] = from_plain(value, types[name if name in self._by_name else self._more_names], name)
+            kwargs[name] = from_plain(value, type_of(name if name in self._by_name else self._more_names), name)
         return converted, kwargs
 
     def _check_shape(self, args: list[Any], kwargs: dict[str, Any]) -> None:
