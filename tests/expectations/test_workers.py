@@ -213,3 +213,24 @@ def test_the_job_of_a_paused_worker_goes_to_another_and_the_first_learns_it(farm
         worker.send_signal(signal.SIGCONT)
         assert worker.stdout.readline() == "cancelled\n"
     assert ticket.result(0).text == "by another"
+
+
+def test_a_job_that_crashes_a_worker_with_threads_fails_alone(farm):
+    code = """
+    def do(job):
+        os.write(1, b"began\\n")  # with print, the lines of the threads could mix
+        exec(job.text)
+    with node() as own:
+        for _ in range(3):
+            threading.Thread(target=own.jobs('G').work, args=(do,), daemon=True).start()
+        hang()
+    """
+    harmless = [farm.jobs.put("time.sleep(0.3)", tries=1) for _ in range(2)]
+    killer = farm.jobs.put("os._exit(1)", tries=1)
+    for _ in range(2):
+        if not killer.finished:
+            with farm.worker(code) as worker:
+                worker.wait(PATIENCE)
+            farm.outcome(killer)
+    assert farm.outcome(killer) == ("failed", "the worker there has crashed")
+    assert "failed" not in {ticket.info.state for ticket in harmless}
