@@ -99,7 +99,7 @@ class Survey:
         self.members.add(peer)
 
     @property
-    def unanswered(self) -> list[PeerId]:
+    def unanswered(self) -> Sequence[PeerId]:
         """The members that have not answered our handshake. They may be slow, or not use jobs."""
         return sorted(self._contacts.others - self.members)
 
