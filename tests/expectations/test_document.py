@@ -92,18 +92,13 @@ def test_an_observer_that_hangs_is_named(monkeypatch, caplog):
         until(lambda: str(theirs["text"]) == "ab")
 
 
-# -- changed copies --------------------------------------------------------------------------------------------------
+# -- lists and dicts -------------------------------------------------------------------------------------------------
 
 
 @pytest.fixture
 def meta(notes):
     notes["meta"] = pycrdt.Map({"tags": [], "inner": pycrdt.Map({"tags": []}), "rows": pycrdt.Array([{"tags": []}])})
     return notes["meta"]
-
-
-def _assigned(meta):
-    meta["more"] = tags = []
-    return tags
 
 
 @pytest.mark.parametrize(
@@ -115,18 +110,28 @@ def _assigned(meta):
         lambda meta: meta["inner"]["tags"],
         lambda meta: meta["rows"][0]["tags"],
         lambda meta: next(iter(meta["rows"]))["tags"],
-        _assigned,
     ],
 )
-def test_a_changed_copy_is_told(notes, meta, read, caplog):
-    read(meta).append("milk")
-    meta["other"] = 1
-    notes.close()
-    (warning,) = caplog.messages
-    assert "a plain list or dict of the document 'notes', but that was only a copy" in warning
+def test_a_change_in_place_reaches_the_document(meta, read):
+    tags = read(meta)
+    tags.append("milk")
+    tags.append(1)
+    assert read(meta) == ["milk", 1]
+    assert (str(meta.to_py()).count("milk"), len(meta["rows"])) == (1, 1)
 
 
-def test_right_programs_get_no_warning(notes, meta, caplog):
+def test_a_change_to_a_replaced_value_raises(meta):
+    tags, row = meta["tags"], meta["rows"][0]
+    meta["tags"] = ["new"]
+    meta["rows"].insert(0, {"tags": ["first"]})
+    for stale in (tags, row["tags"]):
+        with pytest.raises(zyre.Conflict):
+            stale.append("milk")
+        assert stale == []
+    assert (meta["tags"], meta["rows"].to_py()) == (["new"], [{"tags": ["first"]}, {"tags": []}])
+
+
+def test_a_changed_value_may_be_assigned_again(notes, meta, caplog):
     for number in range(100):
         tags = meta["tags"]
         tags.append(number)

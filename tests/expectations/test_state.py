@@ -1,7 +1,12 @@
 """A state behaves like a dict, its batches like transactions of sqlite3, and ``changes()`` like a queue."""
 
 import asyncio
+import copy
+import dataclasses
 import inspect
+import json
+import operator
+import pickle
 import threading
 from collections.abc import Mapping
 from contextlib import nullcontext, suppress
@@ -14,6 +19,7 @@ from tests.support import loops
 from tests.support.loops import LOOPS
 from tests.support.nodes import in_threads, meeting, repeat, until
 from tests.support.patience import PATIENCE
+from zyre.conversion import from_plain
 from zyre.state import State
 
 
@@ -23,11 +29,7 @@ def state():
         yield node.state("FARM")
 
 
-def warnings_of_copies(caplog):
-    return [message for message in caplog.messages if "only a copy" in message]
-
-
-# -- changed copies --------------------------------------------------------------------------------------------------
+# -- lists and dicts -------------------------------------------------------------------------------------------------
 
 #: For each public name of a state that hands out values, a way to get the value of the key "last".
 READS = {
@@ -51,123 +53,98 @@ def test_all_ways_to_read_are_listed():
 
 @pytest.mark.parametrize("read", READS)
 @pytest.mark.parametrize("in_map", [False, True])
-@pytest.mark.parametrize("change", ["at once", "later", "only a part, later"])
-def test_a_changed_copy_is_told_after_any_number_of_reads(lan, read, in_map, change, caplog):
+def test_a_value_writes_through_however_it_was_read(lan, read, in_map):
     state = lan.node("desk").state("FARM")
     farm = state.map("hall") if in_map else state
-    farm.update({str(number): {"number": number, "tags": {"all": []}} for number in range(300)})
-    farm["last"] = {"number": 300, "tags": {"all": []}}
-    list(farm.values())
-    value = READS[read](farm)
-    if change == "at once":
-        value["number"] += 1
-        del value
-    elif change == "only a part, later":
-        value = value["tags"]["all"]
-    for number in range(300):
-        assert farm[str(number)] != farm["last"]
+    farm.update(first={"number": 1}, last={"number": 2, "tags": {"all": []}})
+    tags = READS[read](farm)["tags"]["all"]
     lan.run_for(20)
-    if change == "later":
-        value["tags"]["all"].append("new")
-    elif change != "at once":
-        value.append("new")
-    lan.run_for(15)  # the program neither reads nor ends
-    (warning,) = warnings_of_copies(caplog)
-    assert ("state.map('hall')['last'] = value" if in_map else "state['last'] = value") in warning
+    tags.append({"new": []})
+    tags[0]["new"].append(1)
+    assert farm.copy()["last"] == {"number": 2, "tags": {"all": [{"new": [1]}]}}
 
 
-def test_a_copy_that_is_changed_again_after_its_assignment_is_told(lan, caplog):
+CHANGES = [
+    *(("list", name) for name in ("clear", "pop", "reverse", "sort")),
+    *(("list", name, 2) for name in ("append", "remove", "__delitem__", "__imul__")),
+    *(("list", name, [7]) for name in ("extend", "__iadd__")),
+    *(("list", name, 0, 7) for name in ("insert", "__setitem__")),
+    ("list", "__setitem__", slice(1), [8, 9]),
+    *(("dict", name) for name in ("clear", "popitem")),
+    *(("dict", name, "a") for name in ("pop", "__delitem__")),
+    *(("dict", name, {"b": 2}) for name in ("update", "__ior__")),
+    *(("dict", name, "b", 2) for name in ("setdefault", "__setitem__")),
+]
+
+
+@pytest.mark.parametrize("case", CHANGES, ids=str)
+def test_a_change_gives_the_result_of_a_dict_or_raises(lan, case):
+    state, part, change = lan.node("desk").state("FARM"), case[0], operator.methodcaller(*case[1:])
+    state["key"] = model = {"list": [3, 1, 2], "dict": {"a": 1}}
+    stale, original = state["key"], copy.deepcopy(model)
+    assert change(state["key"][part]) == change(model[part])
+    with pytest.raises(zyre.Conflict):
+        change(stale[part])
+    assert (state["key"], stale) == (model, original)
+
+
+def test_a_refused_change_is_undone(lan):
+    node = lan.node("desk")
+    votes = node.state("FARM").map("votes", until=node.clock.now() + 5)
+    items = votes.setdefault("items", [1])
+    for wrong in (object(), items, "x" * 70_000):
+        with pytest.raises(zyre.StateError):
+            items.append(wrong)
+    lan.run_for(10)
+    with pytest.raises(zyre.Closed):
+        items.append(2)
+    assert items == votes["items"] == [1]
+
+
+def test_values_work_like_plain_ones(lan):
+    @dataclasses.dataclass
+    class Game:
+        rows: list[dict[str, int]]
+
     state = lan.node("desk").state("FARM")
-    items = state.setdefault("items", [])
-    state["items"] = items
-    items.append("milk")
-    state.close()
-    assert len(warnings_of_copies(caplog)) == 1
+    state["game"] = model = {"rows": [{"a": 1}]}
+    game = state["game"]
+    assert (json.dumps(game), repr(game)) == (json.dumps(model), repr(model))
+    assert dataclasses.asdict(from_plain(game, Game)) == dataclasses.asdict(Game(game["rows"])) == model
+    assert type(copy.copy(game)) is type(game.copy()) is dict
+    for own in (copy.deepcopy(game), pickle.loads(pickle.dumps(game)), state.copy()["game"]):
+        assert (own, type(own["rows"])) == (model, list)
+        own["rows"].clear()
+    assert state["game"] == model
 
 
 @pytest.mark.parametrize("in_batch", [False, True])
-def test_a_value_that_is_changed_after_its_assignment_is_told(lan, caplog, in_batch):
+def test_an_augmented_assignment_counts_once(lan, in_batch):
     state = lan.node("desk").state("FARM")
-    game = {"players": []}
+    state.update(cast=[], game={"tags": []})
     with state.batch() if in_batch else nullcontext():
-        state["game"] = game
-    game["players"].append("ada")
-    lan.run_for(15)
-    assert "state['game'] = value" in warnings_of_copies(caplog)[0]
+        state["cast"] += ["Ann"]
+        state["cast"] += ["Bob"]
+        state["game"]["tags"] += [1]
+        state["game"] |= {"over": True}
+        state.setdefault("rooms", {}).setdefault("hall", []).append(20)
+    assert state.copy() == {"cast": ["Ann", "Bob"], "game": {"tags": [1], "over": True}, "rooms": {"hall": [20]}}
 
 
-@pytest.mark.parametrize("pause", [0, 3])
-def test_a_later_assignment_of_a_fresh_copy_does_not_hide_a_lost_change(lan, caplog, pause):
+def test_a_changed_value_can_be_assigned_back_after_another_one(lan):
     state = lan.node("desk").state("FARM")
-    state["robot"] = {"errors": [], "beat": 0}
-    state["robot"]["errors"].append("motor")
-    lan.run_for(pause)
-    state["robot"] = state["robot"] | {"beat": 1}
-    assert len(warnings_of_copies(caplog)) == 1
+    items = state.setdefault("items", [])
+    items.append("milk")
+    state["items"] = []
+    state["items"] = items
+    assert state["items"] == ["milk"]
 
 
-def test_one_object_may_be_changed_and_assigned_again_and_again(lan, caplog):
-    state = lan.node("desk").state("FARM")
-    position = {"x": 0, "way": (1, 2)}
-    for step in range(300):
-        position["x"] = step
-        state.update({"now": position, f"step {step}": position, f"other {step}": [step]})
-    lan.run_for(30)
-    state.close()
-    assert not caplog.messages
-
-
-def test_a_change_to_the_dict_of_counters_is_told(lan, caplog):
+def test_the_dict_of_counters_refuses_a_change(lan):
     state = lan.node("desk").state("FARM")
     state.counter("visits").add(1)
-    state.counters["visits"] += 1
-    state.close()
-    assert "state.counter(name).add(1)" in warnings_of_copies(caplog)[0]
-
-
-def test_right_programs_get_no_warning(lan, caplog):
-    state = lan.node("desk").state("FARM")
-    state["template"] = {"tags": []}
-    for number in range(200):
-        machine = state["template"]
-        machine["tags"].append(number)
-        state[str(number)] = machine
-    with state.batch():
-        for key, value in state.items():
-            value["seen"] = True
-            state[key] = value
-    state.pop("7")["tags"].clear()
-    state.copy()["8"]["tags"].clear()
-    lan.run_for(30)
-    state.close()
-    assert not warnings_of_copies(caplog)
-
-
-def test_a_copy_may_be_assigned_some_seconds_after_its_change(lan, caplog):
-    state = lan.node("desk").state("FARM")
-    job = state.setdefault("job", {})
-    job["result"] = 1
-    lan.run_for(7)
-    state["job"] = job
-    lan.run_for(30)
-    assert not caplog.messages
-
-
-def test_dropped_copies_are_freed(lan):
-    state = lan.node("desk").state("FARM")
-    state["big"] = {"rows": [[1], [2]]}
-    assert all(state["big"] for _ in range(5000))
-    watcher = state._content.returned
-    assert len(watcher._recent) + len(watcher._copies) < 100
-    lan.run_for(10)
-    assert not any((watcher._recent, watcher._recent_keys, watcher._copies, watcher._by_key))
-
-
-def test_one_object_that_is_assigned_to_many_keys_is_remembered_once(lan):
-    state, value = lan.node("desk").state("FARM"), {"rows": []}
-    for number in range(1000):
-        state[str(number)] = value
-    assert len(state._content.returned._by_key) == 1
+    with pytest.raises(zyre.StateError, match=r"state.counter\(name\).add"):
+        state.counters["visits"] += 1
 
 
 def test_headers_refuse_a_change():
@@ -179,20 +156,20 @@ def test_headers_refuse_a_change():
 
 
 @pytest.mark.slow
-def test_sys_exit_drops_an_open_batch_and_tells_of_a_changed_copy(tmp_path):
+def test_sys_exit_drops_an_open_batch_and_keeps_a_change_in_place(tmp_path):
     program = f"""
         import logging; logging.basicConfig(stream=sys.stdout)
         (own := node()).start()
         state = own.state("FARM", store={str(tmp_path / "farm")!r})
-        print(sorted(state.keys()))
+        print(state.copy())
         state["items"] = []
         state["items"].append("milk")
         with state.batch():
             state["half"] = 1
             sys.exit(3)
     """
-    assert "only a copy" in run(program, status=3)[1]
-    assert run(program, status=3)[0] == "['items']"
+    run(program, status=3)
+    assert run(program, status=3)[0] == "{'items': ['milk']}"
 
 
 # -- two threads -----------------------------------------------------------------------------------------------------
@@ -212,14 +189,14 @@ def test_each_value_is_taken_by_one_thread(state, take):
     assert sorted(value for taken in in_threads(*repeat(6, work)) for value in taken) == list(range(300))
 
 
-def test_an_update_that_another_thread_overwrites_is_told(lan, caplog):
+def test_an_update_of_what_another_thread_has_changed_raises(lan):
     state = lan.node("desk").state("FARM")
     state["count"] = 0
     count = state["count"]
     in_threads(lambda: state.update(count=state["count"] + 1))
-    state["count"] = count + 1
-    (warning,) = caplog.messages
-    assert "state.counter(name).add(1)" in warning
+    with pytest.raises(zyre.Conflict, match=r"state.counter\(name\).add"):
+        state["count"] = count + 5
+    assert state["count"] == 1
 
 
 def test_counters_and_a_lock_lose_no_update(state, caplog):

@@ -334,35 +334,32 @@ def test_a_new_connection_does_not_confirm_a_lost_write(lan, kind, is_stopping, 
     assert (kind.read(kept) == 23, bool(errors)) == (heals, not heals)
 
 
-@pytest.mark.parametrize("end", ["stop", "close", "go on"])
-def test_a_change_to_a_copy_of_a_value_is_told_once(lan, end, caplog):
+@pytest.mark.parametrize("end", ["stop", "close"])
+def test_a_change_in_place_is_handed_over(lan, end):
+    kept = lan.node("keeper").state("G")
     state = (node := lan.node("writer")).state("G")
-    for _ in range(20 if end == "go on" else 1):
-        state.setdefault("items", []).append("milk")
-    assert state["items"] == []
-    {"stop": node.stop, "close": state.close, "go on": lambda: None}[end]()
-    (warning,) = caplog.messages
-    assert "state['items'] = value" in warning
+    state.setdefault("items", []).append("milk")
+    {"stop": node.stop, "close": state.close}[end]()
+    assert kept["items"] == ["milk"]
 
 
 @pytest.mark.parametrize("view", ["values", "items"])
-def test_a_change_to_a_value_in_a_loop_is_told(lan, view, caplog):
-    lan.node("keeper").state("G")["items"] = []
+def test_a_change_to_a_value_in_a_loop_is_handed_over(lan, view):
+    (kept := lan.node("keeper").state("G"))["items"] = []
     with lan.node("writer").state("G") as state:
         for found in getattr(state, view)():
             (found if view == "values" else found[1]).append("milk")
-    assert ["state['items'] = value" in message for message in caplog.messages] == [True]
+    assert kept["items"] == ["milk"]
 
 
-def test_a_changed_value_that_is_assigned_gets_no_warning(lan, caplog):
-    lan.node("keeper").state("G")
+def test_a_changed_value_that_is_assigned_counts_once(lan, caplog):
+    kept = lan.node("keeper").state("G")
     with lan.node("writer") as node:
         state = node.state("G")
         state.setdefault("places", [(1, 2)])
         for _ in range(5):
             items = state.setdefault("items", [])
             items.append("milk")
-            assert items != state["items"]
             state["items"] = items
             state["items"] += ["tea"]
-    assert not caplog.messages
+    assert (kept["items"], caplog.messages) == (["milk", "tea"] * 5, [])

@@ -73,7 +73,7 @@ def collection_hook(annotation: Any, converter: BaseConverter) -> Hook:
     part = (inner_hook(element, converter), element)
 
     def read_collection(data: object, _: object) -> object:
-        if type(data) is not list:
+        if not isinstance(data, list):
             raise mismatch("a list", data)
         items = data if element is Any else _read_items(data, repeat(part))
         if kind in (set, frozenset):
@@ -91,7 +91,7 @@ def tuple_hook(annotation: Any, converter: BaseConverter) -> Hook:
     parts = [(inner_hook(element, converter), element) for element in get_args(annotation)]
 
     def read_tuple(data: object, _: object) -> object:
-        if type(data) is not list or len(data) != len(parts):
+        if not isinstance(data, list) or len(data) != len(parts):
             raise mismatch(f"a list of length {len(parts)}", data)
         return tuple(_read_items(data, parts))
 
@@ -119,7 +119,7 @@ def mapping_hook(annotation: Any, converter: BaseConverter) -> Hook:
     key_hook, item_hook = inner_hook(key_type, converter), inner_hook(item_type, converter)
 
     def read_mapping(data: object, _: object) -> object:
-        if type(data) is not dict:
+        if not isinstance(data, dict):
             raise mismatch("a dict", data)
         keys = [_read_key(key, key_hook, key_type) for key in data]
         _check_hashes(keys)

@@ -48,6 +48,6 @@ def read_marked(frame: bytes, decode: Callable[[bytes], object]) -> Any:
 
 
 def _replace_keys(data: Any, replace: Callable[[str], object]) -> Any:
-    if type(data) is dict:
+    if isinstance(data, dict):
         return {replace(key): _replace_keys(item, replace) for key, item in data.items()}
-    return [_replace_keys(item, replace) for item in data] if type(data) is list else data
+    return [_replace_keys(item, replace) for item in data] if isinstance(data, list) else data

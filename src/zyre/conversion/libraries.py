@@ -23,7 +23,7 @@ def array_hook(annotation: Any) -> Hook:
     expected = "an array" if element is numpy.generic else f"an array of {element.__name__}"
 
     def read_array(data: Any, _: object) -> object:
-        array = _from_list(data, element) if type(data) is list else data
+        array = _from_list(data, element) if isinstance(data, list) else data
         if isinstance(array, numpy.ndarray) and numpy.issubdtype(array.dtype, element):
             return array
         raise mismatch(expected, data)

@@ -35,7 +35,7 @@ def record_hook(annotation: Any, converter: Converter) -> Hook:
     read_late_fields = _fields_reader(late_hints, frozenset(), converter)
 
     def read_record(data: object, _: object) -> object:
-        if type(data) is not dict:
+        if not isinstance(data, dict):
             raise mismatch(f"a dict with the fields of {kind.__name__}", data)
         fault = None
         try:
@@ -120,7 +120,7 @@ def _typed_dict_hook(annotation: Any, converter: Converter) -> Hook:
     read_fields = _fields_reader(_hints_of(annotation), required, converter)
 
     def read_typed_dict(data: object, _: object) -> object:
-        if type(data) is not dict:
+        if not isinstance(data, dict):
             raise mismatch(f"a dict with the fields of {kind.__name__}", data)
         return read_fields(data)
 
@@ -139,9 +139,9 @@ def named_tuple_hook(annotation: Any, converter: Converter) -> Hook:
     read_fields = _fields_reader(hints, hints.keys() - kind._field_defaults.keys(), converter)
 
     def read_named_tuple(data: object, _: object) -> object:
-        if type(data) is list:
+        if isinstance(data, list):
             data = dict(zip(kind._fields, data, strict=False))
-        if type(data) is not dict:
+        if not isinstance(data, dict):
             raise mismatch(f"a list or dict with the fields of {kind.__name__}", data)
         return kind(**read_fields(data))
 

@@ -40,7 +40,7 @@ def union_hook(annotation: Any, converter: BaseConverter) -> Hook:
         if type(data) in unchanged:  # so that 1 stays an int in `float | int`
             return data
         # Only one class is tried. Trying all would take exponential time for classes that contain each other.
-        members = [_closest(shapes, data), *others] if shapes and type(data) is dict else [*classes, *others]
+        members = [_closest(shapes, data), *others] if shapes and isinstance(data, dict) else [*classes, *others]
         faults = []
         for member in members:
             try:

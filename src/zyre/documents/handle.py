@@ -8,7 +8,7 @@ from typing import Any
 
 import pycrdt
 
-from zyre.documents.plain_values import watched
+from zyre.documents.plain_values import writing_through
 from zyre.documents.shared_doc import SharedDoc
 from zyre.services.handles import Handle
 
@@ -38,7 +38,7 @@ class DocumentHandle(Handle, SharedDoc):
             return None
         held = None if (known := self._handed_out.get(key)) is None else known()
         if held is None or held._subscriptions is not shared._subscriptions:
-            held = watched(_copy_for(self, shared), self._copies)
+            held = writing_through(_copy_for(self, shared), self._name)
             self._handed_out[key] = weakref.ref(held)
         return held
 
@@ -51,7 +51,7 @@ class DocumentHandle(Handle, SharedDoc):
     def __setitem__(self, key: str, value: Any) -> None:
         super().__setitem__(key, value)
         self._shared[key] = _copy_for(self._original, value)
-        self._handed_out[key] = weakref.ref(watched(value, self._copies))
+        self._handed_out[key] = weakref.ref(writing_through(value, self._name))
 
     def observe(self, callback: Callable[[pycrdt.TransactionEvent], Any]) -> pycrdt.Subscription:
         subscription: pycrdt.Subscription = self._original.observe(callback)

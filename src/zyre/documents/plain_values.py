@@ -1,35 +1,28 @@
-"""Detects changes such as ``notes["meta"]["tags"].append(...)``, which modify only a copy and never reach the document.
+"""Makes changes such as ``notes["meta"]["tags"].append(...)`` reach the document.
 
-For pycrdt, a plain list or dict within a map or an array is one value, and each read returns a new copy of it.
+For pycrdt, a plain list or dict within a map or an array is one value, and each read returns a new copy of it. We
+return a copy that replaces this value whenever the program changes it.
 """
 
 from __future__ import annotations
 
-from contextlib import suppress
-from typing import Any, Final
+import json
+from contextlib import AbstractContextManager
+from typing import Any
 
 import pycrdt
 
-from zyre.payload import codec_of
-from zyre.services.copies.inspection import CONTAINERS
-from zyre.services.copies.watcher import CopyWatcher
+from zyre.errors import Conflict
+from zyre.support.live_values import CONTAINERS, Source, live, plain
 
-__all__ = ["describe_mistake", "watched"]
-
-
-_json: Final = codec_of("json")
+__all__ = ["writing_through"]
 
 
-def describe_mistake(name: str, place: object) -> tuple[str, str]:
-    """What the program has changed in the document ``name``, and the remedy."""
-    remedy = "assign it to its key or index. A pycrdt.Array or pycrdt.Map can be changed in place"
-    return f"a plain list or dict of the document {name!r}", remedy
-
-
-def watched[T](shared: T, watcher: CopyWatcher) -> T:
-    """Return the same object. If it is a map or an array of pycrdt, the values that pass through it are watched."""
+def writing_through[T](shared: T, name: str) -> T:
+    """Return the same object. If it is a map or an array of pycrdt, the plain lists and dicts that are read from it
+    write through. ``name`` is the name of the document."""
     if isinstance(shared, (pycrdt.Map, pycrdt.Array)) and "_set" not in vars(shared):
-        _Interceptor(shared, watcher)
+        _Interceptor(shared, name)
     return shared
 
 
@@ -41,35 +34,62 @@ class _Interceptor:
     reference cycle, which would keep the node alive.
     """
 
-    def __init__(self, shared: Any, watcher: CopyWatcher) -> None:
-        self._watcher = watcher
-        self._key = ""
-        """The key that a map is currently reading. All values of an array share one key, because their indexes can
-        change."""
+    def __init__(self, shared: Any, name: str) -> None:
+        self._name = name
+        self._place: str | int = ""
+        """The key or index that is being read. pycrdt checks it in the same transaction, right before the read."""
         self._twin = twin = object.__new__(type(shared))
         vars(twin).update(vars(shared))
-        shared._check_key, shared._maybe_as_type_or_doc, shared._set = self._check_key, self._read, self._write
-        # A program may freely modify what ``to_py`` and ``pop`` return, so these two methods bypass the watcher.
+        shared._check_key, shared._check_index = self._check_key, self._check_index
+        shared._maybe_as_type_or_doc, shared._set = self._read, self._write
+        # A program may freely modify what ``to_py`` and ``pop`` return, so these two methods return plain values.
         shared.to_py, shared.pop = twin.to_py, twin.pop
 
     def _check_key(self, key: str) -> None:
         self._twin._check_key(key)
-        self._key = key
+        self._place = key
+
+    def _check_index(self, index: int) -> int:
+        checked: int = self._twin._check_index(index)
+        self._place = checked
+        return checked
 
     def _read(self, stored: object) -> object:
-        value = self._twin._maybe_as_type_or_doc(stored)
-        if (encoded := _encoded(value)) is not None:
-            self._watcher.watch(self._key, value, encoded)
-        return watched(value, self._watcher)
+        if type(stored) in CONTAINERS:
+            return live(stored, _Entry(self._twin, self._place, stored, self._name))
+        return writing_through(self._twin._maybe_as_type_or_doc(stored), self._name)
 
     def _write(self, key: str | int, value: object) -> None:
         self._twin._set(key, value)
-        self._watcher.on_write({key if isinstance(key, str) else "": _encoded(value)}, [value])
-        watched(value, self._watcher)
+        writing_through(value, self._name)
 
 
-def _encoded(value: object) -> bytes | None:
-    """The JSON of a plain list or dict. None for other values, and if JSON cannot hold a part, such as bytes."""
-    with suppress(TypeError, ValueError, RecursionError):
-        return _json.encode(value) if type(value) in CONTAINERS else None
-    return None
+class _Entry(Source):
+    """A key of a map, or an index of an array, from which the program has read a plain list or dict."""
+
+    __slots__ = ("_name", "_place", "_shared")
+
+    def __init__(self, shared: Any, place: str | int, value: object, name: str) -> None:
+        self._shared, self._place, self.saved, self._name = shared, place, value, name
+
+    def changing(self) -> AbstractContextManager[object]:
+        transaction: AbstractContextManager[object] = self._shared.doc.transaction()
+        return transaction
+
+    def save(self, value: Any) -> None:
+        shared, place = self._shared, self._place
+        exists = place in shared if isinstance(place, str) else place < len(shared)
+        if not (exists and _are_same(shared[place], self.saved)):
+            raise Conflict(f"the document {self._name!r}", str(place))
+        if isinstance(place, str):
+            shared[place] = plain(value)
+        else:
+            # Insert first, so that the old value remains if pycrdt refuses the new one.
+            shared.insert(place, plain(value))
+            del shared[place + 1]
+        self.saved = shared[place]
+
+
+def _are_same(one: object, other: object) -> bool:
+    """Whether two values are equal, also if they contain NaN."""
+    return one == other or len({json.dumps(value, sort_keys=True, default=repr) for value in (one, other)}) == 1

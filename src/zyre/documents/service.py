@@ -20,13 +20,11 @@ from typing import TYPE_CHECKING, Final
 from zyre.core.host import require_started
 from zyre.core.timers import NEVER
 from zyre.documents.machine import DocumentMachine
-from zyre.documents.plain_values import describe_mistake
 from zyre.documents.replica import DocReplica, first_update, new_document
 from zyre.documents.shared_doc import SharedDoc, holds_transaction
 from zyre.engine.node_host import NodeHost
 from zyre.errors import InvalidConfig, NodeStopped, ObjectClosed, RecvTimeout
 from zyre.identity import PeerId
-from zyre.services.copies.watcher import CopyWatcher
 from zyre.services.feed import Feed
 from zyre.services.group_limit import CLUSTER
 from zyre.services.machine import REPLY_TIMEOUT, Frames, ServiceMachine
@@ -167,7 +165,6 @@ class Documents:
         self._is_over = threading.Event()
         host.spawn(self._work)
         runtime_of(node).last_messages.add(self._send_last_edits)
-        runtime_of(node).last_messages.add(self._warn_of_changed_copies)
         runtime_of(node).last_messages.after_stop.append(self._complete_files)
         self.for_guests: set[str] = set()
         """The documents that pages have opened. Their edits are useful even if no other node has them."""
@@ -184,10 +181,6 @@ class Documents:
 
     def has_ended(self) -> bool:
         return self._host.lifecycle.over or self._is_over.is_set()
-
-    def _warn_of_changed_copies(self, timeout: float) -> None:
-        for document in [*self._documents.values()]:
-            document._copies.finish()
 
     def _answers(self, name: str) -> SyncProgress:
         """Return the progress of a document's synchronisation. If the protocol's thread has not opened the document
@@ -253,7 +246,6 @@ class Documents:
                     raise NodeStopped("document")
                 self._machine.require_opening(CLUSTER)
                 document = new_document(name, partial(self._remove, name))
-                document._copies = CopyWatcher(self._host, partial(describe_mistake, name))
             if store is not None:
                 self._keep(name, document, store)
             elif is_new and (path := file_beside_store(self._host, ".documents", name)):
@@ -302,7 +294,6 @@ class Documents:
 
     def _remove(self, name: str, document: SharedDoc) -> None:
         """End the exchange of a document that the program closes."""
-        document._copies.finish()
         if self._host.lifecycle.over:
             return
         self._send_last_edits(_SEND_POLL_INTERVAL if self._runner.is_alone() else REPLY_TIMEOUT, name)
@@ -396,7 +387,6 @@ class Documents:
             self._is_over.set()
             with self._guard:
                 for document in self._documents.values():
-                    document._copies.end()
                     document.release()
                 for replica in self._replicas.values():
                     replica.release()

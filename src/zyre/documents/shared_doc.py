@@ -18,7 +18,6 @@ from typing import Any, Final, cast
 import pycrdt
 
 from zyre.errors import NodeStopped, ObjectClosed, StoreError, UsageError
-from zyre.services.copies.watcher import CopyWatcher
 from zyre.services.meeting.initial_sync import SharedData
 from zyre.services.storage.content_file import ContentFile
 from zyre.services.storage.file_pair import FilePair
@@ -150,9 +149,6 @@ class SharedDoc(pycrdt.Doc[Any], SharedData):
 
     Concurrent edits are merged by position, not by meaning: two edits of one word are both kept.
     """
-
-    _copies: CopyWatcher
-    """Set by the service, before a program gets the document."""
 
     def __init__(self, client_id: int, name: str, remove: Callable[[SharedDoc], object] | None) -> None:
         self._turn = threading.RLock()

@@ -23,6 +23,8 @@ class Batch:
         self.values: dict[Slot, bytes | None] = {}
         self.defaults: set[Slot] = set()
         """The keys in ``values`` that were set only by ``setdefault``."""
+        self.bases: dict[Slot, bytes | None] = {}
+        """For each key in ``values`` that was written after a read, the value that was read."""
         self.amounts: dict[str, float] = {}
         self._outer = outer
         self.visible: dict[Slot, bytes | None] | ChainMap[Slot, bytes | None] = (

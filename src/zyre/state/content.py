@@ -6,7 +6,7 @@ import logging
 import os
 import threading
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from functools import partial
 from itertools import islice
 from operator import length_hint
@@ -14,8 +14,7 @@ from typing import TYPE_CHECKING, Any, Final, Protocol
 from weakref import WeakSet
 
 from zyre.core.host import Host, why_not
-from zyre.errors import DecodeError, InvalidConfig, NodeStopped, ObjectClosed, StoreError
-from zyre.services.copies.watcher import CopyWatcher
+from zyre.errors import Conflict, DecodeError, InvalidConfig, NodeStopped, ObjectClosed, StoreError
 from zyre.services.feed import Feed
 from zyre.services.machine import REPLY_TIMEOUT
 from zyre.services.meeting.answers import SyncProgress
@@ -27,10 +26,10 @@ from zyre.state.batch import batch_of, new_batch
 from zyre.state.file_format import KIND, VERSION, content_of, encode_change, encode_content, encode_write, read_damaged
 from zyre.state.group_sync import GroupSync
 from zyre.state.guest_notes import count_values
-from zyre.state.lost_updates import LastRead, find_lost_update, warn_of_lost_update
+from zyre.state.lost_updates import MAX_READ_AGE, MAX_READS, Reads, is_same_assignment
 from zyre.state.machine import StateMachine
 from zyre.state.replica import COUNTER, Replica, Slot, Update
-from zyre.state.values import MAX_VALUE_BYTES, StateError, describe_changed_copy
+from zyre.state.values import MAX_VALUE_BYTES, StateError
 from zyre.state.wire import Flag, encode_body
 from zyre.state.wrong_clocks import SECOND
 from zyre.support.signals import ShieldedLock
@@ -51,6 +50,8 @@ _MAX_STATE_BYTES: Final = 64 << 20
 #: A reader's changes are converted to ``Change`` objects in chunks of this size, so that it gets the first ones quickly
 #: even if very many are waiting.
 _CHANGES_PER_CHUNK: Final = 256
+#: ``pop`` tries this many times if other writers keep changing its key, and then raises Conflict.
+_MAX_TAKE_TRIES: Final = 8
 #: Bytes that the store needs for each item besides its key and value, as an estimate.
 _STORED_ITEM_BYTES: Final = 64
 
@@ -143,11 +144,12 @@ class Content:
         self.owner = host.owner
         self._subject = sync.subject
         self.initial_sync = InitialSync(host, self._subject, f"node.state({self.group!r})", lambda: self._sync.answers)
-        self.returned = CopyWatcher(host, partial(describe_changed_copy, self._subject))
-        self._last_read = LastRead()
-        self._has_lost_update = False
+        self.changing = threading.RLock()
+        """Held while a list or dict that was read from this state is changed in place."""
+        self._reads = Reads()
+        self._own_updates = sync.replica.own_updates
         self._read_clock = host.now
-        """The clock for the timestamps in ``_last_read``. Every read calls it, and ``Host.now`` is four times as fast
+        """The clock for the timestamps in ``_reads``. Every read calls it, and ``Host.now`` is four times as fast
         as ``Host.unadjusted_time``."""
         self._handover = handover
         self._has_written = False
@@ -214,8 +216,36 @@ class Content:
 
     # -- reading -----------------------------------------------------------------------------------------------------
 
+    def raise_lost_update(self) -> None:
+        """Raise Conflict if an update of the calling thread has lost against another node's write. Each loss is raised
+        once."""
+        if self._own_updates.lost:
+            with self._runner.use():
+                # If the thread has ended, any other one is told. But the threads that serve guests must not fail.
+                slot = self._own_updates.take_loss(of_ended_threads=not self.is_for_guests)
+            if slot is not None:
+                raise Conflict(self._subject, slot[1])
+
     def get(self, slot: Slot) -> bytes | None:
-        """Return the value of a key, or None if the key does not exist."""
+        """Return the value of a key, or None if the key does not exist. If the calling thread writes the key next, that
+        write counts as an update of this value. Raises Conflict."""
+        if self._own_updates.lost:
+            self.raise_lost_update()
+        value = self.peek(slot)
+        found = self._reads.found
+        if len(found) >= MAX_READS:
+            found = self._reads.found = dict(islice(found.items(), MAX_READS // 2, None))
+        found.pop(slot, None)  # the oldest reads are forgotten first
+        found[slot] = value, self._read_clock()
+        return value
+
+    def has(self, slot: Slot) -> bool:
+        """Whether a key exists. The caller learns no value, so this counts as a read only if the key is missing."""
+        self.raise_lost_update()
+        return self.peek(slot) is not None or self.get(slot) is not None
+
+    def peek(self, slot: Slot) -> bytes | None:
+        """Like ``get``, but without an effect on later writes."""
         batch = batch_of(self)
         if batch is not None and slot in batch.visible:
             return batch.visible[slot]
@@ -225,9 +255,7 @@ class Content:
         if not self.initial_sync.is_known and (item is None or item.writer_id != self._sync.replica.writer_id):
             self.initial_sync.before_read()
             item = self._sync.replica.get(slot)
-        value = None if item is None else item.value
-        self._last_read.found = slot, value, self._read_clock()
-        return value
+        return None if item is None else item.value
 
     def section(self, name: str) -> dict[str, bytes]:
         """Return a consistent copy of all keys and values of a section."""
@@ -250,6 +278,10 @@ class Content:
             return len(self.section(section))
         return len(self._sync.replica.sections.get(section, ()))
 
+    def note_empty(self, section: str) -> None:
+        """Note that the calling thread has found a section empty. Its next writes there rest on missing keys."""
+        self._reads.empty = section, self._read_clock()
+
     def names(self, prefix: str) -> list[str]:
         """Return the names of all counters, or all maps, that have content."""
         self.initial_sync.before_read()
@@ -266,37 +298,79 @@ class Content:
 
     # -- writing -----------------------------------------------------------------------------------------------------
 
-    def assign(self, slot: Slot, value: object, encoded: bytes) -> None:
-        """Write one key, and watch the object ``value`` in case the program later changes it in place. ``encoded`` is
-        that value as bytes."""
-        values: dict[Slot, bytes | None] = {slot: encoded}
-        self.returned.on_write(values)
-        self.returned.watch(slot, value, encoded)
-        self._write_or_collect(values)
-
-    def write(self, values: dict[Slot, bytes | None], objects: Sequence[object] = ()) -> None:
+    def write(self, values: dict[Slot, bytes | None]) -> None:
         """Write several keys at once; the value None deletes a key. Within a batch, the writes are collected until its
-        end. ``objects`` are the values before they were encoded."""
-        self.returned.on_write(values, objects)
-        self._write_or_collect(values)
+        end. Raises Conflict."""
+        if self._own_updates.lost:
+            self.raise_lost_update()
+        reads = self._reads
+        reads.changed = None
+        self._write_or_collect(values, self._take_bases(values) if reads.found or reads.empty else None)
 
-    def take(self, slot: Slot) -> bytes | None:
-        """Delete a key, and return its value, or None if there is none. Of several threads, only one gets the value."""
+    def _take_bases(self, values: dict[Slot, bytes | None]) -> dict[Slot, bytes | None]:
+        """Return the values on which the calling thread's writes rest. A deletion rests on none."""
+        found, empty = self._reads.found, self._reads.empty
+        bases: dict[Slot, bytes | None] = {}
+        if empty is not None and self._read_clock() >= empty[1] + MAX_READ_AGE:
+            empty = self._reads.empty = None
+        for slot, value in values.items():
+            if (read := found.pop(slot, None)) is not None and value is not None:
+                base, read_at = read
+                # However long ago the thread has found a key missing, it knows no better while the key still is.
+                is_missing = base is None and self._sync.replica.get(slot) is None
+                if is_missing or self._read_clock() < read_at + MAX_READ_AGE:
+                    bases[slot] = base
+            elif empty and slot[0] == empty[0] and value is not None and self._sync.replica.get(slot) is None:
+                bases[slot] = None
+        return bases
+
+    def replace(self, slot: Slot, base: bytes, value: bytes, source: object) -> None:
+        """Write a value that ``source`` has changed in place. Raises Conflict unless the key still has the value
+        ``base``."""
+        self.raise_lost_update()
+        if (batch_of(self) is not None or value == base) and self.peek(slot) != base:
+            raise Conflict(self._subject, slot[1])
+        self._reads.found.pop(slot, None)
+        if value != base:
+            self._write_or_collect({slot: value}, {slot: base})
+        self._reads.changed = source, self._read_clock()
+
+    def was_just_changed_by(self, source: object) -> bool:
+        """Whether the calling thread's last write was a ``replace`` by ``source``, a moment ago."""
+        changed = self._reads.changed
+        return changed is not None and changed[0] is source and self._read_clock() < changed[1] + MAX_READ_AGE
+
+    def take(self, slot: Slot, *, is_blind: bool) -> bytes | None:
+        """Delete a key, and return its value, or None if there is none. Of several threads, only one gets the value.
+        Unless ``is_blind``, the deletion counts as an update."""
         # The first read may block until other members have sent their content, so do it before taking the lock.
-        if self.get(slot) is None:
+        if self.peek(slot) is None:
             return None
+        self._reads.found.pop(slot, None)
+        self._reads.changed = None
         with self._taking:
-            if (value := self.get(slot)) is not None:
-                self.write({slot: None})
-        return value
+            for _ in range(_MAX_TAKE_TRIES):
+                if (value := self.peek(slot)) is None:
+                    return None
+                with suppress(Conflict):
+                    self._write_or_collect({slot: None}, None if is_blind else {slot: value})
+                    return value
+        raise Conflict(self._subject, slot[1])
 
-    def _write_or_collect(self, values: dict[Slot, bytes | None]) -> None:
+    def _write_or_collect(self, values: dict[Slot, bytes | None], bases: dict[Slot, bytes | None] | None) -> None:
         batch = batch_of(self)
         if batch is not None:
+            for slot, base in (bases or {}).items():
+                # Only the first write of a key rests on the replica. Later ones rest on the batch.
+                if slot not in batch.visible:
+                    batch.bases[slot] = base
+            for slot in batch.defaults.intersection(values):
+                if bases and slot in bases:
+                    batch.bases[slot] = None
             batch.values.update(values)
             batch.defaults -= values.keys()
         elif values:
-            self._write(values, {})
+            self._write(values, {}, None, bases)
 
     def write_default(self, slot: Slot, value: bytes) -> None:
         """Write a default value for a key, unless the key exists. A default loses against every other write to the
@@ -327,17 +401,22 @@ class Content:
             yield
         defaults = {slot: batch.values.pop(slot) or b"" for slot in sorted(batch.defaults)}
         if batch_of(self) is not None:  # the enclosing batch makes the writes
-            self._write_or_collect(batch.values)
+            self._write_or_collect(batch.values, batch.bases)
             for slot, value in defaults.items():
                 self.write_default(slot, value)
             for counter, amount in batch.amounts.items():
                 self.add(counter, amount)
         elif batch.values or batch.amounts or defaults:
-            self._write(batch.values, batch.amounts, defaults)
+            self._write(batch.values, batch.amounts, defaults, batch.bases)
 
     def _write(
-        self, values: dict[Slot, bytes | None], amounts: dict[str, float], defaults: dict[Slot, bytes] | None = None
+        self,
+        values: dict[Slot, bytes | None],
+        amounts: dict[str, float],
+        defaults: dict[Slot, bytes] | None = None,
+        bases: dict[Slot, bytes | None] | None = None,
     ) -> None:
+        """Make writes together. ``bases`` has the value that was read, for each key that is written after a read."""
         if self._runner.over:
             raise why_not(self._host.lifecycle, "state")
         with self._runner.use():
@@ -345,23 +424,24 @@ class Content:
             replica = sync.replica
             self._require_capacity(self.group)
             self._check_size_limits(replica, {**values, **defaults} if defaults else values)
+            for slot, base in bases.items() if bases else ():
+                present = None if (item := replica.get(slot)) is None else item.value
+                if present != base and not is_same_assignment(present, values[slot]):
+                    raise Conflict(self._subject, slot[1])
             everything = dict(values) if amounts else values
             for counter, amount in amounts.items():
                 everything |= counters.add(replica, counter, amount)
             now = self._host.unadjusted_time()
-            lost = find_lost_update(self._last_read, replica, values, self._read_clock)
             if defaults:
                 sync.add_defaults(defaults, now, is_last=not everything)
             if everything:
                 self._has_written = True
-                sync.write(everything, now)
+                if bases:
+                    sync.write_updates(everything, bases, now)
+                else:
+                    sync.write(everything, now)
             # The write is sent when this block ends (in ``Runner.__exit__``). If writes are frequent, it is sent a few
             # milliseconds later, together with the next ones.
-        # Don't warn of a lost update if the node serves guests, such as browser pages. Their writes carry this node's
-        # writer id, so we would mistake them for writes of another thread.
-        if lost is not None and not (self._has_lost_update or self.is_for_guests):
-            self._has_lost_update = True
-            warn_of_lost_update(lost, self._subject)
         if (file := self._file) is not None:
             file.require_written()
 
@@ -591,7 +671,6 @@ class Content:
 
     def _end(self, why: Callable[[], NodeStopped]) -> None:
         """End all readers and waiting calls, and let the threads of this state end."""
-        self.returned.end()
         for wait in self._waits:
             wait.close(why)
         for watch in self._watches:
@@ -611,7 +690,6 @@ class Content:
 
     def close(self) -> None:
         """Close the state on this node; see ``State.close``."""
-        self.returned.finish()
         # Read the attribute only once, because another thread may be closing the state too.
         sync = self._open_sync
         if sync is not None and not self._host.lifecycle.over:

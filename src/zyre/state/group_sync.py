@@ -11,7 +11,7 @@ s after a broken connection, and after about a second if a single message is los
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from functools import reduce
 from operator import xor
 from typing import Final
@@ -69,6 +69,8 @@ class StatePartner(Partner):
         self.covered_tickets: tuple[int, ...] = ()
         """The tickets of other members' ``sync`` calls that we were forwarding when we last asked this partner for
         writes."""
+        self.known_pops = 0
+        """The value of ``OwnUpdates.pops`` when we last asked this partner for writes."""
         self.expected_digest = 0
         """Our digest when we last asked this partner for writes, updated with only the changes that it has sent since.
 
@@ -245,6 +247,23 @@ class GroupSync(AntiEntropy[StatePartner]):
         if is_last:
             self._schedule_flush({}, now)
 
+    def write_updates(self, values: dict[Slot, bytes | None], updated: Collection[Slot], now: float) -> None:
+        """Like ``write``, but the values of the keys ``updated`` rest on a read.
+
+        If such a key was missing, another member may have a value for it that this node has never seen. So the key gets
+        a default value, which loses against that one. The same holds for further updates of this default.
+        """
+        replica, ordinary = self.replica, dict(values)
+        for slot in updated:
+            if (value := values[slot]) is not None and replica.is_unwritten(slot):
+                self._unsent_defaults.add(replica.write_default(slot, value, self._time()))
+                self._unsent[slot] = None
+                del ordinary[slot]
+        self.write(ordinary, now)
+        for slot in updated:
+            if (item := replica.last_write(slot)) is not None:
+                replica.own_updates.add(slot, item)
+
     def write_confirmed(self, values: dict[Slot, bytes | None], now: float, time: int) -> None:
         """Like ``write``, but use ``time`` as the timestamp, and ask the members that get the write to acknowledge
         it."""
@@ -386,6 +405,10 @@ class GroupSync(AntiEntropy[StatePartner]):
                 is_deferred = self._requests.defers(peer, head.ticket, has_others=has_others)
                 self._report(peer, 0 if is_deferred else head.ticket)
             self.compare(partner, body.digest, digest)
+            # A digest does not include deletions. If the partner has popped the same key as we have, the digests are
+            # equal, and only its writes show the conflict.
+            if body.digest and partner.known_pops != self.replica.own_updates.pops:
+                partner.has_more()
         elif isinstance(body, Have):
             self._on_have(peer, partner, body, now)
             if body.flags & Flag.REPORT:
@@ -508,6 +531,7 @@ class GroupSync(AntiEntropy[StatePartner]):
         """Ask a member for the writes that this node lacks."""
         if peer in self.partners:
             self.partners[peer].expected_digest = self.replica.digest
+            self.partners[peer].known_pops = self.replica.own_updates.pops
             self.partners[peer].covered_tickets = tuple(self._requests.open)
         self._send(peer, Have(self.replica.version_vector))
 

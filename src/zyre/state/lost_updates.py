@@ -1,50 +1,77 @@
-"""Detects lost updates: if two threads run ``state["count"] += 1`` at once, one write overwrites the other.
+"""Detects lost updates. An *update* is a write that rests on a read of the same key, as in ``state["count"] += 1``.
 
-With a plain dict, this race is so rare that many programs get away with it. With a shared state it is frequent, because
-each write gives other threads a chance to run.
+If the key has changed between the read and the write, the write is refused. If a concurrent write of another node
+arrives later and wins, the thread that has made the update is told at its next use of the state.
 """
 
 from __future__ import annotations
 
-import logging
 import threading
-from collections.abc import Callable, Mapping
+from collections import OrderedDict
 from typing import Final
 
-from zyre.state.replica import Replica, Slot
+from zyre.state.wire import Item, Slot
 
-__all__ = ["LastRead", "find_lost_update", "warn_of_lost_update"]
+__all__ = ["MAX_READS", "MAX_READ_AGE", "OwnUpdates", "Reads", "is_same_assignment"]
 
-#: We assume that a write was computed from the thread's last read only if it follows within this many seconds.
-_MAX_READ_AGE: Final = 0.5
-
-_log = logging.getLogger("zyre")
-
-
-class LastRead(threading.local):
-    """The key that the calling thread has read last from one state, the value that it got, and the time."""
-
-    found: tuple[Slot, bytes | None, float] | None = None
+#: We assume that a write was computed from a value that the thread has read if it follows within this many seconds.
+MAX_READ_AGE: Final = 0.5
+#: A thread's reads of this many keys are remembered. That is enough for one expression or a short block.
+MAX_READS: Final = 256
+#: A replica remembers its latest update of this many keys, and this many losses. Each takes about 200 bytes.
+_MAX_UPDATES: Final = 10_000
 
 
-def find_lost_update(
-    last: LastRead, replica: Replica, values: Mapping[Slot, bytes | None], clock: Callable[[], float]
-) -> Slot | None:
-    """Return the key that this thread has just read and now writes, if another thread has changed it in between. The
-    caller must hold the lock of the state machine."""
-    if last.found is None or last.found[0] not in values:
+class Reads(threading.local):
+    """What the calling thread has recently read from one state."""
+
+    def __init__(self) -> None:
+        self.found: dict[Slot, tuple[bytes | None, float]] = {}
+        """For each key that the thread has read and not written since, the value and the time of the read."""
+        self.empty: tuple[str, float] | None = None
+        """The section that the thread has last found empty, as with ``if not state``, and the time."""
+        self.changed: tuple[object, float] | None = None
+        """If the thread's last write was a change in place: the source of the changed value, and the time."""
+
+
+class OwnUpdates:
+    """The updates that this node has made to one replica. Callers must hold the lock of the state machine."""
+
+    def __init__(self) -> None:
+        self.lost: dict[tuple[Slot, threading.Thread], None] = {}
+        """The keys of the updates that have lost a conflict, each with the thread that has yet to be told."""
+        self.pops = 0
+        """The number of updates that have deleted their key."""
+        self._made: OrderedDict[Slot, tuple[Item, threading.Thread]] = OrderedDict()
+
+    def add(self, slot: Slot, item: Item) -> None:
+        """Remember an update of the calling thread."""
+        self._made[slot] = item, threading.current_thread()
+        self._made.move_to_end(slot)
+        self.pops += item.value is None
+        if len(self._made) > _MAX_UPDATES:
+            self._made.popitem(last=False)
+
+    def note_loss(self, slot: Slot, loser: Item, winner: bytes | None) -> None:
+        """Note that a write has lost against a concurrent one with the value ``winner``. It may be any node's write."""
+        made = self._made.get(slot)
+        if made is not None and made[0] == loser:
+            del self._made[slot]
+            if not is_same_assignment(loser.value, winner) and len(self.lost) < _MAX_UPDATES:
+                self.lost[slot, made[1]] = None
+
+    def take_loss(self, *, of_ended_threads: bool) -> Slot | None:
+        """Return the key of a lost update of the calling thread, or of a thread that has ended. Each is returned
+        once."""
+        caller = threading.current_thread()
+        for slot, thread in self.lost:
+            if thread is caller or (of_ended_threads and not thread.is_alive()):
+                del self.lost[slot, thread]
+                return slot
         return None
-    (slot, value, read_at), last.found = last.found, None
-    item = replica.get(slot)
-    if item is None or item.writer_id != replica.writer_id or values[slot] is None:
-        return None
-    return slot if item.value != value and clock() < read_at + _MAX_READ_AGE else None
 
 
-def warn_of_lost_update(slot: Slot, subject: str) -> None:
-    _log.warning(
-        "two threads have read and written the key %r in %s at the same time, so one update is lost. To count, use "
-        "state.counter(name).add(1); otherwise hold a threading.Lock from the read to the write",
-        slot[1],
-        subject,
-    )
+def is_same_assignment(one: bytes | None, other: bytes | None) -> bool:
+    """Whether two encoded values are the same text, flag or None. Equal numbers or lists don't count: two increments of
+    one number give equal results, too."""
+    return one is not None and one == other and (one.startswith(b'"') or one in (b"true", b"false", b"null"))

@@ -28,6 +28,7 @@ from typing import Any, Final, NamedTuple
 
 from zyre.state.causal_context import CausalContexts
 from zyre.state.conflicts import Conflicts, Loser
+from zyre.state.lost_updates import OwnUpdates
 from zyre.state.wire import Changes, ContextFrame, Flag, Item, Slot, Writer, new_item
 
 __all__ = ["COUNTER", "MAP", "Replica", "Slot", "Update", "beats"]
@@ -96,6 +97,7 @@ class Replica:
         because the conflict is often found right after the start, before the program watches for changes."""
         self.contexts = CausalContexts()
         self.conflicts = Conflicts()
+        self.own_updates = OwnUpdates()
         self.superseded: list[tuple[Slot, Item]] = []
         """The items that the last merge has discarded without a conflict, because another writer had seen and
         overwritten them."""
@@ -168,9 +170,14 @@ class Replica:
                 self.contexts.note_replaced(slot, before)
                 self.unreported_losses.pop(slot, None)
 
+    def is_unwritten(self, slot: Slot) -> bool:
+        """Whether this replica knows of no write to a key, apart from its own default values."""
+        item = self.last_write(slot)
+        return item is None or item.writer_id == self._defaults.get(False)
+
     def write_default(self, slot: Slot, value: bytes, now: int) -> int:
-        """Give a missing key a default value, which loses against every other write to the key, even one that arrives
-        later. Returns the writer id of the new item.
+        """Give a key a default value, which loses against every ordinary write to the key, even one that arrives later.
+        Returns the writer id of the new item. The key must be missing, or ``is_unwritten``.
 
         To lose, the item gets the earliest possible timestamp. But the timestamps of one writer must increase, so
         defaults cannot use this node's usual writer id, and get separate ones.
@@ -432,8 +439,14 @@ class Replica:
                 )
             if is_lost:
                 lost = self._lose(slot, loser)
+                self.own_updates.note_loss(slot, loser, winner.value)
             else:
                 self.superseded.append((slot, loser))
+        elif loser.writer_id == self.writer_id != winner.writer_id and self.contexts.is_lost(
+            slot, loser, winner, contexts.of_keys.get(slot, b"")
+        ):
+            # This node's deletion has lost. If it was a ``pop``, another node may have taken the same value.
+            self.own_updates.note_loss(slot, loser, winner.value)
         if loser.time <= self.contexts.untraced < winner.time:
             self.contexts.begin_at(slot, loser)
         if wins:
@@ -502,13 +515,16 @@ class Replica:
         for slot, item in gone:
             self._remove(slot)
             self.contexts.forget(slot, item.time)
-            lost = self._lose(slot, item) if self.conflicts.may_have_lost(slot, item) else None
+            lost = None
+            if self.conflicts.may_have_lost(slot, item):
+                lost = self._lose(slot, item)
+                self.own_updates.note_loss(slot, item, None)
             self.updates.append(Update(slot, Item(item.time, 0, None), lost))
 
 
 def _default_writer_id(writer_id: int, former: int, now: int) -> int:
-    """Return a new writer id for default values. Competing defaults often have the same timestamp, and then the higher
-    writer id wins. We want the first default to win, so these ids decrease over time."""
+    """Return a new writer id for default values. Of competing defaults, the one with the higher writer id
+    wins. We want the first default to win, so these ids decrease over time."""
     chance = blake2b(_TIMES.pack(writer_id, former), digest_size=4).digest()
     return (~(now // 1_000_000) & 0xFFFFFFFF) << 32 | int.from_bytes(chance)
 
@@ -521,6 +537,9 @@ def beats(slot: Slot, new: Item, old: Item) -> bool:
         # increments is the newer one, even if its timestamp is lower.
         if counted != before:
             return counted > before
+    if new.time < _MIN_WRITE_TIME and old.time < _MIN_WRITE_TIME:
+        # The timestamp of a default value only counts its writer's defaults. The writer id tells which came first.
+        return (new.writer_id, new.time) > (old.writer_id, old.time)
     return new[:2] > old[:2]
 
 

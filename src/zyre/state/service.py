@@ -54,14 +54,9 @@ class States:
         warning."""
         self._runner = Runner(host, machine, self._dispatch_updates)
         runtime_of(node).last_messages.add(self._runner.send_rest)
-        runtime_of(node).last_messages.add(self._warn_of_changed_copies)
         self._handover = handover_of(node)
         self._handover.sources.append(lambda: [one for content in [*self._contents.values()] for one in content.writes])
         machine.circles.listeners.append(self._on_circle)
-
-    def _warn_of_changed_copies(self, timeout: float) -> None:
-        for content in [*self._contents.values()]:
-            content.returned.finish()
 
     def _on_circle(self, group: str, peer: PeerId) -> None:
         with self._runner.use() as machine:

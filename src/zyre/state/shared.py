@@ -2,24 +2,21 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Callable, ItemsView, Iterable, Iterator, KeysView, Mapping, MutableMapping, ValuesView
 from contextlib import AbstractContextManager, suppress
 from functools import partial
-from typing import Any, Final
+from typing import Any, Final, cast
 
 from zyre.errors import ObjectClosed, RecvTimeout
-from zyre.services.copies.watcher import CopyWatcher
 from zyre.services.feed import Feed
 from zyre.services.meeting.initial_sync import SharedData
 from zyre.state import counters
 from zyre.state.content import Content
 from zyre.state.guest_notes import author_of
 from zyre.state.replica import COUNTER, MAP, Replica, Slot, Update
+from zyre.state.sources import CounterTotals, KeySource, check_open
 from zyre.state.values import (
-    ALL_COUNTERS,
     Change,
-    MapClosed,
     StateError,
     check_key,
     check_name,
@@ -28,8 +25,9 @@ from zyre.state.values import (
     encode_value,
     read_value,
 )
+from zyre.support.live_values import CONTAINERS, live, source_of
 
-__all__ = ["Counter", "State", "StateMap"]
+__all__ = ["Counter", "State", "StateMap", "blind"]
 
 
 #: Default of an argument for which None is a valid value.
@@ -39,40 +37,65 @@ _MAX_KEYS_IN_REPR: Final = 100
 
 
 class _Section(MutableMapping[str, Any]):
-    """A dict with the plain keys of a state, or with those of one of its maps. Returned values are copies: to change
-    the state, assign a new value to the key."""
+    """A dict with the plain keys of a state, or with those of one of its maps. Returned lists and dicts write
+    through: changing one of them writes its key."""
 
-    def __init__(self, content: Content, section: str) -> None:
+    def __init__(self, content: Content, section: str, until: float | None = None) -> None:
         self._kept_node = content.owner()
         self._content = content
         self._section = section
+        self._until = until
+        self._is_blind = False
+        """Whether this object was made by ``blind``."""
 
     def __getitem__(self, key: str) -> Any:
         slot = self._section, key
-        value = self._content.get(slot)
-        if value is None:
+        encoded = self._content.peek(slot) if self._is_blind else self._content.get(slot)
+        if encoded is None:
             raise KeyError(key)
-        return self._content.returned.watch(slot, read_value(value), value)
+        value = read_value(encoded)
+        if type(value) not in CONTAINERS:
+            return value
+        if self._is_blind:
+            return decode_value(encoded)
+        return live(value, KeySource(self._content, slot, encoded, self._until))
 
     def __setitem__(self, key: str, value: Any) -> None:
         self._check_open(check_key(key))
-        self._content.assign((self._section, key), value, encode_value(key, value))
+        slot, encoded = (self._section, key), encode_value(key, value)
+        source = source_of(value)
+        if source is None or not (isinstance(source, KeySource) and source.has_written(self._content, slot, encoded)):
+            self._content.write({slot: encoded})
 
     def __delitem__(self, key: str) -> None:
-        self.pop(key)
+        if key not in self:
+            raise KeyError(key)
+        self._check_open(key)
+        self._content.write({(self._section, key): None})
 
     def __contains__(self, key: object) -> bool:
-        return isinstance(key, str) and self._content.get((self._section, key)) is not None
+        if not isinstance(key, str):
+            return False
+        slot = self._section, key
+        return self._content.peek(slot) is not None if self._is_blind else self._content.has(slot)
 
     def __iter__(self) -> Iterator[str]:
-        return iter(self._content.section(self._section))
+        return iter(self._encoded())
 
     def __len__(self) -> int:
-        return self._content.count(self._section)
+        self._content.raise_lost_update()
+        count = self._content.count(self._section)
+        if not (count or self._is_blind):
+            self._content.note_empty(self._section)
+        return count
+
+    def _encoded(self) -> dict[str, bytes]:
+        self._content.raise_lost_update()
+        return self._content.section(self._section)
 
     def copy(self) -> dict[str, Any]:
-        """Return a copy of the present content as a plain dict."""
-        return decode_values(self._content.section(self._section))
+        """Return a copy of the present content as a plain dict. Changing its values does not change the state."""
+        return decode_values(self._encoded())
 
     # The next three methods return views of a copy, because another node can delete a key at any time.
 
@@ -82,18 +105,19 @@ class _Section(MutableMapping[str, Any]):
 
     def values(self) -> ValuesView[Any]:
         """Return a copy of the present values. Later changes do not affect it."""
-        return self._watched_copy().values()
+        return self._live_copy().values()
 
     def items(self) -> ItemsView[str, Any]:
         """Return a copy of the present keys and values. Later changes do not affect it."""
-        return self._watched_copy().items()
+        return self._live_copy().items()
 
-    def _watched_copy(self) -> dict[str, Any]:
-        """Like ``copy``, but watch the returned lists and dicts. The program may change them in place and expect the
-        state to change, and then gets a warning."""
-        encoded = self._content.section(self._section)
+    def _live_copy(self) -> dict[str, Any]:
+        """Like ``copy``, but the lists and dicts among the values write through."""
+        encoded = self._encoded()
         values = decode_values(encoded)
-        self._content.returned.watch_all(self._section, values, encoded)
+        for key, value in () if self._is_blind else values.items():
+            if type(value) in CONTAINERS:
+                values[key] = live(value, KeySource(self._content, (self._section, key), encoded[key], self._until))
         return values
 
     def update(self, other: Mapping[str, Any] | Iterable[tuple[str, Any]] = (), /, **more: Any) -> None:  # type: ignore[override]
@@ -104,7 +128,7 @@ class _Section(MutableMapping[str, Any]):
         encoded: dict[Slot, bytes | None] = {
             (self._section, key): encode_value(key, value) for key, value in values.items()
         }
-        self._content.write(encoded, list(values.values()))
+        self._content.write(encoded)
 
     def setdefault(self, key: str, default: Any = None) -> Any:
         """Return the value of a key. If there is none, write ``default``. A default never replaces a value that another
@@ -117,10 +141,8 @@ class _Section(MutableMapping[str, Any]):
         if (value := self._content.get(slot)) is None:
             self._check_open(key)
             self._content.write_default(slot, value := encode_value(key, default))
-            if (written := self._content.get(slot)) in (None, value):
-                return self._content.returned.watch(slot, default, value)
-            value = written
-        return self._content.returned.watch(slot, decode_value(value), value)
+            value = self._content.get(slot) or value
+        return _handed_out(self._content, self._until, slot, read_value(value), value)
 
     def clear(self) -> None:
         """Delete all keys."""
@@ -134,7 +156,7 @@ class _Section(MutableMapping[str, Any]):
         threads pop the same key at once, only one gets the value."""
         if key in self:
             self._check_open(key)
-            if (value := self._content.take((self._section, key))) is not None:
+            if (value := self._content.take((self._section, key), is_blind=self._is_blind)) is not None:
                 return decode_value(value)
         if default is _MISSING:
             raise KeyError(key)
@@ -155,7 +177,7 @@ class _Section(MutableMapping[str, Any]):
         The result also has ``get(timeout)``, which returns one change, and ``get_nowait()``, which raises WouldBlock if
         there is none. If several threads or tasks share the result, each change goes to one of them.
         """
-        return self._content.watch(self._section, partial(_change, self._content.returned))
+        return self._content.watch(self._section, partial(_change, self._content, self._until))
 
     def on_change[OnChange: Callable[[Change], object]](self, function: OnChange) -> OnChange:
         """Decorate a function that is called with each item of ``changes``, until the state is closed.
@@ -167,21 +189,24 @@ class _Section(MutableMapping[str, Any]):
         The function runs in a thread of its own, so the program need not call ``run``. On an ``AsyncNode`` it runs in a
         task, and may be a coroutine function. If it raises an exception, that is logged, and it gets the next change.
         """
-        self._content.call_on_change(self._section, partial(_change, self._content.returned), function)
+        self._content.call_on_change(self._section, partial(_change, self._content, self._until), function)
         return function
 
     def _check_open(self, key: str) -> None:
-        """Raise MapClosed if this is a map whose deadline for writes (``until``) has passed. Other dicts have no
-        deadline, so this base method does nothing."""
+        """Raise MapClosed if this is a map, and its deadline for writes has passed."""
+        if self._until is not None:
+            check_open(self._content, (self._section, key), self._until)
 
     def _summary(self) -> str:
         """Return the content for ``repr``. If there are many keys, return only their number, because debuggers and logs
         show this text."""
         try:
-            count = len(self)
+            count = self._content.count(self._section)
         except ObjectClosed:
             return "closed"
-        return f"with {count:,} keys" if count > _MAX_KEYS_IN_REPR else repr(self.copy())
+        if count > _MAX_KEYS_IN_REPR:
+            return f"with {count:,} keys"
+        return repr(decode_values(self._content.section(self._section)))
 
 
 class State(_Section, SharedData):
@@ -204,13 +229,13 @@ class State(_Section, SharedData):
     @property
     def counters(self) -> dict[str, float]:
         """The values of all counters."""
-        totals = {name: self._content.total(name) for name in self._content.names(COUNTER)}
-        return self._content.returned.watch(ALL_COUNTERS, totals, json.dumps(totals).encode())
+        totals: dict[str, float] = {name: self._content.total(name) for name in self._content.names(COUNTER)}
+        return cast("dict[str, float]", live(totals, CounterTotals()))
 
     @property
     def maps(self) -> dict[str, StateMap]:
         """All maps with content."""
-        return {name: StateMap(self._content, name, None) for name in self._content.names(MAP)}
+        return {name: self._map(name, None) for name in self._content.names(MAP)}
 
     def map(self, name: str, until: float | None = None) -> StateMap:
         """Return a separate dict within this state, for instance for the votes on a question.
@@ -221,7 +246,12 @@ class State(_Section, SharedData):
         """
         if until is not None and (isinstance(until, bool) or not isinstance(until, (int, float))):
             raise StateError(name, f"until= is a time of node.clock in seconds, not {until!r}")
-        return StateMap(self._content, check_name(name), until)
+        return self._map(check_name(name), until)
+
+    def _map(self, name: str, until: float | None) -> StateMap:
+        found = StateMap(self._content, name, until)
+        found._is_blind = self._is_blind
+        return found
 
     def batch(self) -> AbstractContextManager[None]:
         """Make all writes of a ``with`` block together at its end, or none if the block raises an exception.
@@ -233,22 +263,26 @@ class State(_Section, SharedData):
 
     def sync(self, timeout: float | None = None) -> int:
         """Wait up to ``timeout`` seconds until this node and all other members have the same writes. Returns the number
-        of members that have all writes of this node, which can be 0. Raises NodeStopped.
+        of members that have all writes of this node, which can be 0. Raises Conflict, NodeStopped.
 
         If some members can be reached only through other members, the call waits for them too, but the result counts
         only this node's peers. After a timeout, this node may still lack writes of others.
         """
         try:
-            return self._content.agreement().get(timeout)
+            members = self._content.agreement().get(timeout)
         except RecvTimeout:
-            return self._content.agreeing
+            members = self._content.agreeing
+        self._content.raise_lost_update()
+        return members
 
     async def sync_async(self, timeout: float | None = None) -> int:
         """Like ``sync``, for a task of asyncio or trio."""
         try:
-            return await self._content.agreement().get_async(timeout)
+            members = await self._content.agreement().get_async(timeout)
         except RecvTimeout:
-            return self._content.agreeing
+            members = self._content.agreeing
+        self._content.raise_lost_update()
+        return members
 
     def close(self) -> None:
         """Close the state on this node, for all threads, and leave the group if nothing else of this node needs it.
@@ -278,19 +312,22 @@ class StateMap(_Section):
     """A dict within a state: see ``State.map``."""
 
     def __init__(self, content: Content, name: str, until: float | None) -> None:
-        super().__init__(content, MAP + name)
+        super().__init__(content, MAP + name, until)
         self.name = name
-        self.until = until
+
+    @property
+    def until(self) -> float | None:
+        """The time of the cluster's clock after which this node can no longer write to the map."""
+        return self._until
+
+    @until.setter
+    def until(self, until: float | None) -> None:
+        self._until = until
 
     @property
     def closed(self) -> bool:
         """Whether ``until`` has passed."""
         return self.until is not None and self._content.time > self.until
-
-    def _check_open(self, key: str) -> None:
-        if self.closed:
-            late = self._content.time - (self.until or 0.0)
-            raise MapClosed(key, f"the map {self.name!r} was closed {late:.1f} s before")
 
     def __repr__(self) -> str:
         return f"<StateMap {self.name} {self._summary()}>"
@@ -335,10 +372,26 @@ class Counter:
             return f"<Counter {self.name} closed>"
 
 
-def _change(returned: CopyWatcher, replica: Replica, update: Update) -> Change:
+def blind[S](state: S) -> S:
+    """Return a view of a state and its maps for zyre's own pages, which want the later write to win. Keys are read as
+    plain copies, and no write or ``pop`` rests on these reads, so none raises Conflict. Other mappings are returned as
+    they are."""
+    if not isinstance(state, State):
+        return state
+    view = State(state._content)
+    view._is_blind = True
+    return cast("S", view)
+
+
+def _handed_out(content: Content, until: float | None, slot: Slot, value: Any, encoded: bytes) -> Any:
+    """Return a decoded value as the program gets it: a list or dict is replaced with one that writes through."""
+    return live(value, KeySource(content, slot, encoded, until)) if type(value) in CONTAINERS else value
+
+
+def _change(content: Content, until: float | None, replica: Replica, update: Update) -> Change:
     slot, item, lost = update
     _, writer_id, encoded = item
     author = author_of(replica, slot, item)
     name = replica.names.get(writer_id, "") if author is None else author.name
-    value = None if encoded is None else returned.watch(slot, decode_value(encoded), encoded)
+    value = None if encoded is None else _handed_out(content, until, slot, decode_value(encoded), encoded)
     return Change(slot[1], value, name, lost and decode_value(lost), encoded is None)

@@ -3,20 +3,17 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Iterable, Mapping
 from contextlib import suppress
-from functools import lru_cache, partial
+from functools import lru_cache
 from typing import Any, Final, NamedTuple
 
 from zyre.errors import Closed, InvalidPayload, UsageError
 from zyre.payload import codec_of, plain_number
-from zyre.services.copies.inspection import CONTAINERS, is_flat
-from zyre.state.replica import COUNTER, MAP, Slot
 from zyre.state.wire import MAX_SECTION_NAME_BYTES
 from zyre.support.quick_json import make_encoder
 
 __all__ = [
-    "ALL_COUNTERS",
     "MAX_VALUE_BYTES",
     "Change",
     "MapClosed",
@@ -25,14 +22,10 @@ __all__ = [
     "check_name",
     "decode_value",
     "decode_values",
-    "describe_changed_copy",
     "encode_value",
     "read_value",
 ]
 
-#: We warn if a program changes a returned dict in place. For the dict from ``state.counters``, which has no key of its
-#: own, that check uses this pseudo key. No real counter has it, because counter names are never empty.
-ALL_COUNTERS: Final[Slot] = (COUNTER, "")
 #: Size limits of a value and of a key in bytes. Programs should store larger data in files, and only the names of these
 #: files in the state.
 MAX_VALUE_BYTES: Final = 65_536
@@ -184,27 +177,9 @@ def _decode_together(texts: list[bytes]) -> list[Any]:
 
 
 def read_value(encoded: bytes) -> Any:
-    """Like ``decode_value``, but faster for a small value that was read recently."""
-    if len(encoded) > _MAX_CACHED_BYTES:
-        return decode_value(encoded)
-    return _reader_of(encoded)()
+    """Like ``decode_value``, but faster for a small value that was read recently. A list or dict may come from a cache,
+    so the caller must copy it."""
+    return decode_value(encoded) if len(encoded) > _MAX_CACHED_BYTES else _decode_cached(encoded)
 
 
-@lru_cache(_CACHED_VALUES)
-def _reader_of(encoded: bytes) -> Callable[[], Any]:
-    """Return a function that creates a fresh object for an encoded value. For a list or dict without nested containers,
-    it makes a shallow copy, which is faster than decoding again."""
-    if is_flat(encoded) and type(value := decode_value(encoded)) in CONTAINERS:
-        return value.copy  # type: ignore[no-any-return]
-    return partial(decode_value, encoded)
-
-
-def describe_changed_copy(subject: str, slot: Slot) -> tuple[str, str]:
-    """Return two texts for the warning that the program has changed a copy in place: what it has changed, and what it
-    should do instead. ``subject`` is a text such as "the state of 'HOME'"."""
-    if slot == ALL_COUNTERS:
-        return f"the dict state.counters of {subject}", "add to the counter: state.counter(name).add(1)"
-    section, key = slot
-    owner = f"state.map({section.removeprefix(MAP)!r})" if section else "state"
-    what = f"a list or dict that it had read from the key {key!r} in {subject}, or assigned to it"
-    return what, f"assign it afterwards: {owner}[{key!r}] = value"
+_decode_cached: Final = lru_cache(_CACHED_VALUES)(decode_value)

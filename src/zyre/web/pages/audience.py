@@ -10,6 +10,7 @@ from __future__ import annotations
 from time import monotonic
 from typing import Final
 
+from zyre.state.shared import blind
 from zyre.web.site.page import Page
 from zyre.web.stores.devices import is_person
 
@@ -32,7 +33,7 @@ class Audience:
     """The people on a page, without screens and the host's phone."""
 
     def __init__(self, page: Page) -> None:
-        self._page, self._map = page, page.state.map("audience")
+        self._page, self._map = page, blind(page.state).map("audience")
         self._seen: set[str] = set()
         self._number: int | None = None
         self._next_at = 0.0

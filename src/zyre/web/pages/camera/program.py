@@ -30,6 +30,7 @@ from cryptography.hazmat.primitives.ciphers import Cipher, algorithms
 from starlette.responses import Response
 
 from zyre.errors import InvalidConfig
+from zyre.state.shared import blind
 from zyre.support.disk.checked_text import read_or_give_up, write_checked
 from zyre.web.access.new_links import new_key
 from zyre.web.files.media.ffmpeg import MISSING, has_ffmpeg
@@ -161,7 +162,7 @@ class _Camera:
             source, format = default_webcam()
             if source and has_ffmpeg():
                 self.open(source, format)
-        obstacle, state = self.obstacle(), self._page.state
+        obstacle, state = self.obstacle(), blind(self._page.state)
         problem = obstacle.sentence if obstacle else ""
         facts = {"hasSource": bool(self._source), "hasSecret": bool(self._key), "problem": problem}
         if any(state.get(name) != value for name, value in facts.items()):

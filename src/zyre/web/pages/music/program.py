@@ -22,6 +22,7 @@ from zyre.peer_versions import speaks_other_protocol
 from zyre.roster import Peer
 from zyre.services.runtime import runtime_of
 from zyre.share.own_node import GROUP
+from zyre.state.shared import blind
 from zyre.support.plain_text import counted
 from zyre.web.files.media.endings import FILMS
 from zyre.web.files.media.reading import Unreadable
@@ -93,9 +94,10 @@ class _Music:
     """Decides which song plays."""
 
     def __init__(self, page: Page, speaker: Loudspeaker, songs: Songs) -> None:
-        self._page, self._node, self._state, self._speaker, self._songs = page, page.node, page.state, speaker, songs
-        self._queue, self._skips = page.state.map("queue"), page.state.map("skips")
-        self.begun = Begun(page.state, lambda song: _is_song(song) and bool(songs.find(song)))
+        state = blind(page.state)
+        self._page, self._node, self._state, self._speaker, self._songs = page, page.node, state, speaker, songs
+        self._queue, self._skips = state.map("queue"), state.map("skips")
+        self.begun = Begun(state, lambda song: _is_song(song) and bool(songs.find(song)))
         self._headers = {_HEADER: "no", _LACKS: ""}
         self._turns = Turns(self._node.uuid)
         self._started_at = monotonic()

@@ -21,6 +21,7 @@ from typing import Any, Final
 
 from zyre.documents.replica import first_update, new_document
 from zyre.errors import InvalidConfig
+from zyre.state.shared import blind
 from zyre.support.disk.textfiles import decode_text, not_utf8, read_bytes
 from zyre.support.folders.changes import file_state
 from zyre.support.plain_text import counted, safe
@@ -100,7 +101,7 @@ class _Notes:
         self._saved = base.text if base else self._text() if is_base_lost else text
         """The text of the file when it was last equal to the document."""
         self._has_written = False
-        self._is_unsaved = bool(page.state.get("unsaved"))
+        self._is_unsaved = bool(blind(page.state).get("unsaved"))
         self._version = ""
         if self._read_at:
             self._take(text)

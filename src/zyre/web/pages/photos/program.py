@@ -17,6 +17,7 @@ from typing import Final, NamedTuple
 from starlette.responses import Response, StreamingResponse
 
 from zyre.files.landing import take_name
+from zyre.state.shared import blind
 from zyre.support.disk.busy_files import rename_file
 from zyre.support.plain_text import counted
 from zyre.web.files.media.archive import archive
@@ -60,7 +61,7 @@ def start(
     # The link to a party's wall must not open the owner's other walls, unless the options say that they are one.
     RelatedSites(page, "Photos" if hearts or group != "PHOTOS" else files.folder.resolve().name)
     since = max((file["changed"] for file in files.latest), default=0.0)
-    bylines = Bylines(page.state, files.folder)
+    bylines = Bylines(blind(page.state), files.folder)
     page.on_end(bylines.write)
     page.every(_BYLINE_DELAY, bylines.write)
     wall = _Wall(page, files.folder, bylines)

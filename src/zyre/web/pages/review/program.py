@@ -17,6 +17,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, Final
 
+from zyre.state.shared import blind
 from zyre.support.folders.left_out import reason_of
 from zyre.support.plain_text import counted
 from zyre.web.files.media.previews import PICTURES
@@ -90,7 +91,7 @@ class _Review:
     """Applies the guests' changes to the photos in one folder, one change at a time."""
 
     def __init__(self, page: Page, folder: Path) -> None:
-        self._page, self._folder, self._state = page, folder, page.state
+        self._page, self._folder, self._state = page, folder, blind(page.state)
         self._originals = Originals(folder)
         self._guard = threading.Lock()
 

@@ -10,6 +10,7 @@ from typing import Any, Final
 
 from starlette.responses import Response
 
+from zyre.state.shared import blind
 from zyre.support.plain_text import counted
 from zyre.web.digest import digest_of
 from zyre.web.pages.audience import count_audience
@@ -66,7 +67,7 @@ class _Talk:
     """The calls of the page, and the result."""
 
     def __init__(self, page: Page, path: Path, related: RelatedSites) -> None:
-        self._state, self._deck, self._related = page.state, Deck(page, path), related
+        self._state, self._deck, self._related = blind(page.state), Deck(page, path), related
         self._typed = TypedQuestions(page.data / f"{digest_of(os.fsencode(path.resolve())).hex()[:16]}.questions")
         self._written: dict[str, tuple[int, dict[str, Any]]] = {}
         """All questions that the file has had in this run, by id, each with the index of its slide. A question that is

@@ -12,6 +12,7 @@ from typing import Any, Final
 
 from zyre.errors import InvalidConfig, PayloadError
 from zyre.events import Event, Shout
+from zyre.state.shared import blind
 from zyre.support.plain_text import counted
 from zyre.web.pages.audience import count_audience
 from zyre.web.pages.questions import answers_name, count_answers, new_question
@@ -70,7 +71,7 @@ class _Vote:
     """The questions of one run."""
 
     def __init__(self, page: Page) -> None:
-        self._page, self._state = page, page.state
+        self._page, self._state = page, blind(page.state)
         self._asked: dict[str, dict[str, Any]] = {}
         self._guard = threading.RLock()
 

@@ -1,0 +1,67 @@
+"""Connects the lists and dicts that a program reads from a state to their keys, so that they write through."""
+
+from __future__ import annotations
+
+from contextlib import AbstractContextManager, nullcontext
+from typing import Any
+
+from zyre.errors import StoreError
+from zyre.state.content import Content
+from zyre.state.replica import MAP, Slot
+from zyre.state.values import MapClosed, StateError, encode_value
+from zyre.support.live_values import Source
+
+__all__ = ["CounterTotals", "KeySource", "check_open"]
+
+
+def check_open(content: Content, slot: Slot, until: float | None) -> None:
+    """Raise MapClosed if the deadline ``until`` for writes to a map has passed."""
+    if until is not None and (late := content.time - until) > 0:
+        raise MapClosed(slot[1], f"the map {slot[0].removeprefix(MAP)!r} was closed {late:.1f} s before")
+
+
+class KeySource(Source):
+    """The key from which a value was read. ``saved`` is the encoded value that the key must still have for a change."""
+
+    __slots__ = ("_content", "_has_saved", "_slot", "_until")
+
+    def __init__(self, content: Content, slot: Slot, encoded: bytes, until: float | None) -> None:
+        self._content = content
+        self._slot = slot
+        self._until = until
+        self._has_saved = False
+        self.saved = encoded
+
+    def changing(self) -> AbstractContextManager[object]:
+        return self._content.changing
+
+    def save(self, value: Any) -> None:
+        check_open(self._content, self._slot, self._until)
+        encoded = encode_value(self._slot[1], value)
+        try:
+            self._content.replace(self._slot, self.saved, encoded, self)
+        except StoreError:  # the write has taken effect, although it is not stored yet
+            self.saved, self._has_saved = encoded, True
+            raise
+        self.saved, self._has_saved = encoded, True
+
+    def has_written(self, content: Content, slot: Slot, encoded: bytes) -> bool:
+        """Whether an assignment only repeats the last change in place, as at the end of ``state["cast"] += ["Ann"]``.
+        A second write could replace a value that has arrived in between."""
+        is_repeated = self._has_saved and content is self._content and slot == self._slot and encoded == self.saved
+        return is_repeated and (content.was_just_changed_by(self) or content.peek(slot) == encoded)
+
+
+class CounterTotals(Source):
+    """The source of the dict ``state.counters``, which refuses all changes."""
+
+    __slots__ = ()
+
+    def __init__(self) -> None:
+        self.saved = None
+
+    def changing(self) -> AbstractContextManager[object]:
+        return nullcontext()
+
+    def save(self, value: Any) -> None:
+        raise StateError("counters", "state.counters cannot be changed: use state.counter(name).add(1)")
