@@ -202,3 +202,15 @@ def test_updates_of_a_missing_key_do_not_replace_a_stored_value(lan, tmp_path, a
     add(state, "tea")
     lan.run_for(3)
     assert stored["list"] == state["list"] == ["milk", "tea"]
+
+
+@pytest.mark.parametrize("others", range(6))
+def test_a_write_in_the_first_second_of_the_clock_beats_a_default(lan, others):
+    for number in range(others):  # these vary the writer ids
+        lan.node(f"other {number}")
+    left, right = lan.node("alice").state("SHOW"), lan.node("bob").state("SHOW")
+    right["scene"] = 2
+    with left._content.locked() as sync:
+        sync.add_defaults({("", "scene"): b"1"}, lan.now, is_last=True)
+    lan.run_for(3)
+    assert left["scene"] == right["scene"] == 2

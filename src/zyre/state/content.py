@@ -28,7 +28,7 @@ from zyre.state.group_sync import GroupSync
 from zyre.state.guest_notes import count_values
 from zyre.state.lost_updates import MAX_READ_AGE, MAX_READS, Reads, is_same_assignment
 from zyre.state.machine import StateMachine
-from zyre.state.replica import COUNTER, Replica, Slot, Update
+from zyre.state.replica import COUNTER, Replica, Slot, Update, timestamp
 from zyre.state.values import MAX_VALUE_BYTES, StateError
 from zyre.state.wire import Flag, encode_body
 from zyre.state.wrong_clocks import SECOND
@@ -455,7 +455,7 @@ class Content:
         self._require_capacity(self.group)
         self.dispatch_updates()
         replica, file = self._sync.replica, self._file
-        time = max(round(self._clock() * SECOND), replica.latest + 1)
+        time = max(timestamp(round(self._clock() * SECOND)), replica.latest + 1)
         if file is not None:
             if not file.failure:
                 file.write(encode_write(replica, values, time))

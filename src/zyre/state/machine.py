@@ -12,7 +12,7 @@ from zyre.identity import PeerId
 from zyre.services.machine import Frames
 from zyre.services.tree.machine import BRANCH, SharedMachine
 from zyre.state.group_sync import GroupSync
-from zyre.state.replica import Replica
+from zyre.state.replica import Replica, timestamp
 from zyre.state.wire import Changes, decode
 from zyre.state.wrong_clocks import MAX_FUTURE_MICROSECONDS, SECOND, clocks_differ, has_future_writes, is_consistent
 from zyre.wire.services import STATE
@@ -62,7 +62,7 @@ class StateMachine(SharedMachine[GroupSync]):
 
     def _time(self) -> int:
         """Return the cluster's time in microseconds."""
-        return max(0, round(self._clock() * SECOND))
+        return timestamp(round(self._clock() * SECOND))
 
     def _correct_future_writes(self, sync: GroupSync, time: int) -> None:
         """Reset timestamps that lie in the future to the current time. They come from writes that were made while the

@@ -31,7 +31,7 @@ from zyre.state.conflicts import Conflicts, Loser
 from zyre.state.lost_updates import OwnUpdates
 from zyre.state.wire import Changes, ContextFrame, Flag, Item, Slot, Writer, new_item
 
-__all__ = ["COUNTER", "MAP", "Replica", "Slot", "Update", "beats"]
+__all__ = ["COUNTER", "MAP", "Replica", "Slot", "Update", "beats", "timestamp"]
 
 COUNTER: Final = "+"
 """First character in the names of sections that are counters. (Sections divide the keys of a state.) Such a section has
@@ -520,6 +520,15 @@ class Replica:
                 lost = self._lose(slot, item)
                 self.own_updates.note_loss(slot, item, None)
             self.updates.append(Update(slot, Item(item.time, 0, None), lost))
+
+
+def timestamp(microseconds: int) -> int:
+    """Return the timestamp of an ordinary write at a time of the cluster's clock.
+
+    A simulated or unset clock begins at zero, where the timestamps of default values lie. So the first two seconds are
+    compressed into the second one, which keeps their order.
+    """
+    return max(microseconds, _MIN_WRITE_TIME + max(0, microseconds) // 2)
 
 
 def _default_writer_id(writer_id: int, former: int, now: int) -> int:
