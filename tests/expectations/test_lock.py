@@ -119,6 +119,13 @@ async def test_a_lock_from_asyncio_wait_for_excludes_and_is_released(port):
         assert not door(node).held
 
 
+async def test_a_task_that_has_lost_its_lock_raises_at_the_end_of_the_block(port):
+    async with zyre.AsyncNode("alice", port=port, interface="lo") as node:
+        with pytest.raises(zyre.LockLost):
+            async with door(node):
+                node.leave("G")
+
+
 async def test_a_blocking_lock_refuses_a_second_task_of_its_thread(port):
     async def enter(lock):
         with lock:

@@ -191,14 +191,55 @@ def test_after_a_pause_acquire_returns_only_valid_tokens(lan, nodes):
     assert tokens == sorted(set(tokens))
 
 
-def test_a_block_that_has_lost_the_lock_keeps_other_threads_out_and_says_so(lan, nodes, caplog):
-    first = in_a_block(lan, nodes[0], 9)
-    lan.stall(nodes[0], LEASE + 1)
+def lose(lan, node):
+    lan.stall(node, LEASE + 1)
     lan.run_for(LEASE + 2)
-    second = in_a_block(lan, nodes[0], 0)
+
+
+def test_a_block_that_has_lost_the_lock_keeps_other_threads_out_and_raises(lan, nodes, caplog):
+    with ExitStack() as block:
+        block.enter_context(door(nodes[0]))
+        lose(lan, nodes[0])
+        second = in_a_block(lan, nodes[0], 0)
+        lan.run_for(LEASE)
+        assert not second.finished
+        with pytest.raises(zyre.LockLost, match="the lock 'door' of the group 'G' was lost"):
+            block.close()
     lan.run_until(lambda: second.finished)
-    assert first.finished
-    assert ["was lost before the end" in text for text in caplog.messages] == [True]
+    assert caplog.messages == []
+
+
+@pytest.mark.parametrize("calls", [["release"], ["acquire"], ["release", "acquire"], ["acquire", "release"]], ids=str)
+def test_no_call_in_the_block_hides_a_loss(lan, nodes, calls):
+    with ExitStack() as block:
+        block.enter_context(lock := door(nodes[0]))
+        lose(lan, nodes[0])
+        for call in calls:
+            getattr(lock, call)()
+        with pytest.raises(zyre.LockLost):
+            block.close()
+    assert is_free(lan, nodes[1])
+
+
+def test_a_loss_does_not_replace_another_exception(lan, nodes):
+    def fail():
+        lose(lan, nodes[0])
+        raise KeyError
+
+    with pytest.raises(KeyError), door(nodes[0]):
+        fail()
+
+
+def test_only_the_blocks_that_contain_a_loss_raise(lan, nodes):
+    lock = door(nodes[0])
+    with ExitStack() as outer:
+        outer.enter_context(lock)
+        with pytest.raises(zyre.LockLost), lock:
+            lose(lan, nodes[0])
+        with lock:
+            assert lock.held
+        with pytest.raises(zyre.LockLost):
+            outer.close()
 
 
 def test_busy_threads_let_another_member_in(lan, nodes):

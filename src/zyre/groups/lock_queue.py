@@ -41,6 +41,8 @@ class Turn(Attention):
         self.admitted_at = 0.0
         self.token: int | None = None
         """The token with which the caller was first admitted."""
+        self.was_lost = False
+        """Whether the lease had already been lost when the caller released the lock inside its ``with`` block."""
         self.is_reported = False
         """Whether a warning was already logged that other callers are waiting for this holder."""
         self.is_notified = False

@@ -145,21 +145,21 @@ class LockTable:
 
     # -- releasing a lock ----------------------------------------------------------------------------------------
 
-    def exit_block(self, turn: Turn) -> None:
-        """End a ``with`` block."""
+    def exit_block(self, turn: Turn, token: int) -> bool:
+        """End a ``with`` block that began with ``token``. Returns whether the lock was lost inside the block."""
         with self._mutex:
             if not turn.blocks:  # the block has called ``release``, and perhaps ``acquire`` after that
                 holder = self._holder(turn.queue.key)
-                if holder is not None and holder.caller is turn.caller and not holder.blocks:
-                    self._end(holder)
-                return
+                if holder is None or holder.caller is not turn.caller or holder.blocks:
+                    return turn.was_lost
+                is_lost = turn.was_lost or self._is_lost(holder, holder.token)
+                self._end(holder)
+                return is_lost
+            is_lost = self._is_lost(turn, token)
             turn.blocks -= 1
-            if turn.blocks or (turn.acquires and not turn.began_with_block):
-                return
-            is_lost = self._is_lost(turn)
-            self._end(turn)
-        if is_lost:
-            _warn_of_loss(turn)
+            if not turn.blocks and (turn.began_with_block or not turn.acquires):
+                self._end(turn)
+            return is_lost
 
     def release(self, key: Key, caller: Caller) -> None:
         """Implements ``Lock.release``."""
@@ -172,10 +172,10 @@ class LockTable:
                 holder.acquires -= 1
                 return
             is_refused = holder.caller is not caller and holder.blocks > 0
-            is_lost = self._is_lost(holder)
             is_nested = holder.acquires > 1 and not self._has_explained_nesting
             self._has_explained_nesting |= is_nested
             if not is_refused:
+                holder.was_lost = self._is_lost(holder, holder.token)
                 if holder.caller is caller:
                     self._expect_releases(holder, holder.acquires - 1)
                 self._end(holder)
@@ -185,8 +185,6 @@ class LockTable:
                 key[1],
                 describe(holder.caller),
             )
-        elif is_lost and holder.began_with_block:
-            _warn_of_loss(holder)
         elif is_nested:
             _log.warning(
                 "release() has freed the lock %r, although its holder had called acquire() several times. To keep it "
@@ -197,8 +195,11 @@ class LockTable:
     def _holder(self, key: Key) -> Turn | None:
         return self.queues[key].holder if key in self.queues else None
 
-    def _is_lost(self, turn: Turn) -> bool:
-        return not self._host.lifecycle.over and turn.queue.token != turn.token
+    def _is_lost(self, turn: Turn, token: int | None) -> bool:
+        """Whether the lease with ``token`` has ended. A program that stops its node releases its locks on purpose."""
+        if self._host.lifecycle.over:
+            return turn.queue.closed is not None and turn.queue.closed.defect is not None
+        return turn.queue.token != token
 
     def _end(self, turn: Turn) -> None:
         queue = turn.queue
@@ -242,13 +243,3 @@ class LockTable:
         if released - began < _MAX_STREAK_SECONDS or not self._host.roster.in_group(turn.queue.key[0]):
             return float("-inf")
         return released + longest_handover(lease) + _ROUND_TRIP
-
-
-def _warn_of_loss(turn: Turn) -> None:
-    _log.warning(
-        "the lock %r of the group %r was lost before the end of its 'with' block, so another member may have held it "
-        "too. The process was paused, did not reach a majority, or left the group. Check lock.held in long blocks, and "
-        "let the resource refuse old tokens",
-        turn.queue.key[1],
-        turn.queue.key[0],
-    )

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from zyre.core.host import Lifecycle, require_own_process
-from zyre.errors import LockTimeout
+from zyre.errors import LockLost, LockTimeout
 from zyre.groups.lock_queue import Turn
 from zyre.groups.lock_table import LockTable
 from zyre.groups.lock_wait import LockWait
@@ -34,8 +34,8 @@ class BaseLock:
         self._host = runtime_of(node).host
         self._limit = VoteLimit(node, "group.lock")
         self._table = requests
-        self._blocks: list[Turn] = []
-        """The turn of each ``with`` block on this object that has not ended."""
+        self._blocks: list[tuple[Turn, int]] = []
+        """The turn and the token of each ``with`` block on this object that has not ended."""
 
     def __repr__(self) -> str:
         return f"<{type(self).__name__} {self.name} of {self.group}{', held' if self.held else ''}>"
@@ -99,23 +99,26 @@ class BaseLock:
             wait.give_up()
             raise
         if is_block:
-            self._blocks.append(wait.turn)
+            self._blocks.append((wait.turn, token))
         return token
 
-    def _exit_block(self) -> None:
+    def _exit_block(self, error: object) -> None:
+        """End a block. Raises LockLost, unless the block is ending with the exception ``error``."""
         # A block may end in another thread or task than it began in, as in a generator or an ExitStack.
         caller, blocks = self._caller(), self._blocks[::-1]
-        turn = next((turn for turn in blocks if turn.caller is caller), blocks[0] if blocks else None)
-        if turn is None:  # no block was entered, as with ``ExitStack.push(lock)``
+        block = next((block for block in blocks if block[0].caller is caller), blocks[0] if blocks else None)
+        if block is None:  # no block was entered, as with ``ExitStack.push(lock)``
             self.release()
         elif self._host.lifecycle is not Lifecycle.FORKED:
-            self._blocks.remove(turn)
-            self._table.exit_block(turn)
+            self._blocks.remove(block)
+            was_lost = self._table.exit_block(*block)
+            if was_lost and error is None:
+                raise LockLost(self.group, self.name)
 
 
 class Lock(BaseLock):
     """A lock among the members of a group and their threads: see ``Group.lock``. ``with lock as token:`` acquires and
-    releases it."""
+    releases it. If the lock was lost inside the block, the end of the block raises LockLost."""
 
     def acquire(self, timeout: float | None = None) -> int:
         """Wait for the lock, and return its fencing token (see ``token``). Raises LockTimeout, NodeStopped."""
@@ -124,8 +127,8 @@ class Lock(BaseLock):
     def __enter__(self) -> int:
         return run(self._acquire(None, blocking(self._host), is_block=True))
 
-    def __exit__(self, *error: object) -> None:
-        self._exit_block()
+    def __exit__(self, kind: object = None, *details: object) -> None:
+        self._exit_block(kind)
 
     def _caller(self) -> Caller:
         return work_of_thread()
@@ -133,7 +136,7 @@ class Lock(BaseLock):
 
 class AsyncLock(BaseLock):
     """A lock among the members of a group and their tasks: see ``AsyncGroup.lock``. ``async with lock as token:``
-    acquires and releases it."""
+    acquires and releases it. If the lock was lost inside the block, the end of the block raises LockLost."""
 
     async def acquire(self, timeout: float | None = None) -> int:
         """Wait for the lock, and return its fencing token (see ``token``). Raises LockTimeout, NodeStopped."""
@@ -142,5 +145,5 @@ class AsyncLock(BaseLock):
     async def __aenter__(self) -> int:
         return await self._acquire(None, new_async_parker, is_block=True)
 
-    async def __aexit__(self, *error: object) -> None:
-        self._exit_block()
+    async def __aexit__(self, kind: object = None, *details: object) -> None:
+        self._exit_block(kind)
