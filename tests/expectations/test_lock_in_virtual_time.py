@@ -74,7 +74,7 @@ def test_the_holder_enters_again(lan, nodes, outer, inner):
         token = enter(first, outer)
         with ExitStack() as second:
             assert enter(second, inner) == token
-        assert door(nodes[0]).held == ("with" in (outer, inner)), "one release ends all calls of acquire"
+        assert door(nodes[0]).held
     assert is_free(lan, nodes[1])
 
 
@@ -122,7 +122,8 @@ def test_a_block_may_release_early_and_acquire_again(lan, nodes):
 def test_a_release_that_is_left_over_does_not_free_the_next_holder(lan, nodes, cause):
     lock = door(nodes[0])
     if cause == "nesting":
-        lock.acquire(), lock.acquire(), lock.release()
+        lock.acquire(), lock.acquire()
+        lose(lan, nodes[0])
     elif cause == "loss":
         lock.acquire()
         lan.stall(nodes[0], LEASE + 1)
@@ -130,7 +131,9 @@ def test_a_release_that_is_left_over_does_not_free_the_next_holder(lan, nodes, c
     lan.spawn(lambda: (lock.acquire(), lan.sleep(60)), on=nodes[0])
     lan.run_until(lambda: lock.held)
     lan.run_for(0.1)
-    if cause == "timeout":
+    if cause == "nesting":
+        lock.release()
+    elif cause == "timeout":
         with pytest.raises(zyre.LockTimeout, match=r"of this program did not release it within 0\.5 s"):
             lock.acquire(0.5)
     lock.release()
@@ -299,12 +302,28 @@ def test_a_wait_for_a_leader_or_a_worker_that_does_not_come_says_so(lan, caplog,
     assert sum(text.startswith("still waiting") for text in caplog.messages) == 1
 
 
-def test_a_release_that_ends_several_calls_of_acquire_says_so(lan, caplog):
-    lock = lan.node("alone").group("G").lock("door", size=1)
-    assert lock.acquire() == lock.acquire()
+def test_each_acquire_needs_its_own_release_from_any_thread(lan, nodes, caplog):
+    lock = door(nodes[0])
+    assert lock.acquire() == lock.acquire() == lock.acquire()
     lock.release()
+    in_another_thread(lan, lock.release)
+    assert not is_free(lan, nodes[1])
+    lock.release()
+    assert is_free(lan, nodes[1])
+    assert caplog.messages == []
+
+
+def test_blocks_and_calls_of_acquire_are_counted_together(lan, nodes):
+    with (lock := door(nodes[0])):
+        lock.acquire()
+    assert lock.held
+    lock.release()
+    with lock as token:
+        with lock:
+            lock.release()
+            assert lock.acquire() == token
+        assert lock.held
     assert not lock.held
-    assert "had called acquire() several times" in caplog.text
 
 
 def test_a_wait_for_missing_members_says_so(lan, caplog):

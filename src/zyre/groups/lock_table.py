@@ -1,8 +1,8 @@
 """Decides which thread or task of a node is admitted to a lock, and which call releases it.
 
-A ``with`` block behaves like that of ``threading.RLock``. ``acquire`` and ``release`` are more lenient than those of an
-RLock, because programs rely on that. One ``release`` undoes any number of ``acquire`` calls. Any thread may call
-``release``, even if the lock is not held. A lock that was lost need not be released.
+As with ``threading.RLock``, the holder's blocks and calls of ``acquire`` are counted, and the lock is free when all of
+them have ended. ``release`` is more lenient than that of an RLock, because programs rely on that. Any thread may call
+it, even if the lock is not held. A lock that was lost need not be released.
 
 In detail:
 
@@ -58,12 +58,11 @@ class LockTable:
         self.queues: dict[Key, LockQueue] = {}
         self._spare_releases: WeakKeyDictionary[Caller, Counter[Key]] = WeakKeyDictionary()
         """For each caller, the number of ``release`` calls to ignore. A caller may call ``release`` without holding the
-        lock, typically in a ``finally``, if its ``acquire`` has failed, was nested, or got a lease that was lost later.
+        lock, typically in a ``finally``, if its ``acquire`` has failed, or got a lease that was lost later.
         Such a call must not release the lock of the next holder."""
         self._streaks: dict[Key, tuple[float, float]] = {}
         """For each recently used lock: when the node's streak of uninterrupted use began, and when the node last
         released the lock."""
-        self._has_explained_nesting = False
         self.has_explained_start = False
         """Whether a warning has said that the node must run for one lease before it votes."""
 
@@ -153,11 +152,12 @@ class LockTable:
                 if holder is None or holder.caller is not turn.caller or holder.blocks:
                     return turn.was_lost
                 is_lost = turn.was_lost or self._is_lost(holder, holder.token)
-                self._end(holder)
+                self._undo_one(holder)
                 return is_lost
             is_lost = self._is_lost(turn, token)
             turn.blocks -= 1
-            if not turn.blocks and (turn.began_with_block or not turn.acquires):
+            # If the block has called ``acquire`` to get a lost lock back, that call needs no ``release``.
+            if not turn.blocks and (not turn.acquires or (is_lost and turn.began_with_block)):
                 self._end(turn)
             return is_lost
 
@@ -168,29 +168,24 @@ class LockTable:
             is_spare = self._take_spare_release(key, caller)
             if holder is None or (is_spare and not has_ended(holder.caller)):
                 return
-            if holder.caller is caller and holder.blocks and holder.acquires:
-                holder.acquires -= 1
+            if holder.caller is caller or not holder.blocks:
+                self._undo_one(holder)
                 return
-            is_refused = holder.caller is not caller and holder.blocks > 0
-            is_nested = holder.acquires > 1 and not self._has_explained_nesting
-            self._has_explained_nesting |= is_nested
-            if not is_refused:
-                holder.was_lost = self._is_lost(holder, holder.token)
-                if holder.caller is caller:
-                    self._expect_releases(holder, holder.acquires - 1)
-                self._end(holder)
-        if is_refused:
-            _log.warning(
-                "release() leaves the lock %r held: %s has it in a 'with' block, and releases it at the block's end",
-                key[1],
-                describe(holder.caller),
-            )
-        elif is_nested:
-            _log.warning(
-                "release() has freed the lock %r, although its holder had called acquire() several times. To keep it "
-                "until the outermost use ends, write 'with lock:'",
-                key[1],
-            )
+        _log.warning(
+            "release() leaves the lock %r held: %s has it in a 'with' block, and releases it at the block's end",
+            key[1],
+            describe(holder.caller),
+        )
+
+    def _undo_one(self, holder: Turn) -> None:
+        """Undo one call of ``acquire``. If there is none, end the hold of one ``with`` block early."""
+        if holder.acquires:
+            holder.acquires -= 1
+        else:
+            holder.blocks -= 1
+        if not holder.is_admitted:
+            holder.was_lost = self._is_lost(holder, holder.token)
+            self._end(holder)
 
     def _holder(self, key: Key) -> Turn | None:
         return self.queues[key].holder if key in self.queues else None

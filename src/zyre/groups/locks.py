@@ -56,7 +56,7 @@ class BaseLock:
         return self.token is not None
 
     def release(self) -> None:
-        """Release the lock, however often ``acquire`` was called. Does nothing if it is not held.
+        """Undo one call of ``acquire``, and free the lock if that was the last one. Does nothing if it is not held.
 
         Any thread or task may release a lock that was taken with ``acquire``. A lock that another thread or task holds
         in a ``with`` block stays held.
