@@ -327,6 +327,8 @@ BINDINGS = {
     "VOTE": extension(leases.VOTE, leases.Vote),
     "HELD": extension(leases.HELD, leases.Claim),
     "RELEASE": extension(leases.RELEASE, leases.Release),
+    "VOTERS": extension(leases.VOTERS, leases.Voters),
+    "MISSING": extension(leases.MISSING, leases.Missing),
     "POLL": polling(leases.POLLING, polls.Poll),
     "POLL-ANSWER": polling(leases.POLLING, polls.Answer),
     "POLL-OUTCOME": polling(leases.POLLING, polls.Outcome),

@@ -40,7 +40,7 @@ EXTENSIONS = {
     "indirect_probe": (indirect_probe.Enquire, indirect_probe.Seen),
     "introductions": (introductions.Introduce,),
     "key_rotation": (key_rotation.Pause,),
-    "leases": (leases.Claim, leases.Vote, leases.Release),
+    "leases": (leases.Claim, leases.Vote, leases.Release, leases.Voters, leases.Missing),
     "revocations": (revocations.Notice,),
     "state_sync": (state_sync.Change, state_sync.Check, state_sync.Confirm, state_sync.Follow, state_sync.Tell),
     "terms": (terms.GroupTerm,),

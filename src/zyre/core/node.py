@@ -27,6 +27,7 @@ from zyre.core.discovery.network_change import NetworkChange
 from zyre.core.discovery.roll_call import RollCalls
 from zyre.core.dispatch import Dispatch
 from zyre.core.effects import Effect, ItemOpened, LinkRefused, PeerRefused, Report
+from zyre.core.elections.census import Census
 from zyre.core.elections.election_messages import Elections
 from zyre.core.elections.lease_voting import Leases
 from zyre.core.elections.polling.large_groups import LargeGroups
@@ -109,7 +110,7 @@ class NodeMachine:
         "identity", "introductions", "leases", "name", "outgoing", "overlay", "reliable", "settled", "state_sync",
         "gaps", "transfers", "circuits", "_exits", "lost_peers", "newest_receiver", "newest_sender", "port",
         "roll_calls", "_ways", "slow_peers", "trust", "views", "pairing", "lossless", "lossless_receiver",
-        "mixed_shouts", "_tails",
+        "mixed_shouts", "_tails", "census",
     )  # fmt: skip
 
     def __init__(self, profile: NodeProfile, signer: Signer | None = None) -> None:
@@ -227,6 +228,7 @@ class NodeMachine:
             self._elections.terms,
             self._elections,
             self.leases,
+            self.census,
             collisions,
             self.handshake,
             pairing,
@@ -299,6 +301,7 @@ class NodeMachine:
         self.circuits.follow_exits(now)
         if self._groups.live:
             self.outgoing.live_groups.follow()
+        self.census.follow(now)
         self._elections.follow(now)
 
     def _make_messaging(self, shared: Shared, reach: Reach) -> None:
@@ -393,7 +396,8 @@ class NodeMachine:
         )
         large = LargeGroups(shared, overlay.is_too_large, self.is_sparse, is_overloaded)
         self._elections = Elections(shared, reach, large)
-        self.leases = Leases(shared, reach, large, self._elections.terms, asides=self.asides)
+        self.census = Census(shared, membership.await_entries)
+        self.leases = Leases(shared, reach, large, self._elections.terms, self.census, asides=self.asides)
 
     # -- start and stop of the node ------------------------------------------------------------------------------
 
@@ -460,6 +464,7 @@ class NodeMachine:
         self.views.use(group, user, item)
         is_new = self._groups.join(group)
         self.state_sync.announce(group, now)
+        self.census.joined(group, now)
         if is_new:
             self._elections.stand(group, now)
         return is_new
@@ -478,6 +483,7 @@ class NodeMachine:
             return False
         self._elections.withdraw(group)
         self.leases.withdraw(group)
+        self.census.withdraw(group)
         self.state_sync.announce(group, now)
         return True
 

@@ -26,6 +26,7 @@ __all__ = [
     "PENDING",
     "READY",
     "REASONS",
+    "REASONS_OF_SILENCE",
     "TRANSITIONS",
     "REASONS_WITHOUT_GOODBYE",
     "Action",
@@ -177,6 +178,8 @@ REASONS: Final[dict[Action, ExitReason]] = {
 #: Reasons of Exit events for peers that have sent no goodbye. Such a peer may still run, and not know that it was
 #: removed.
 REASONS_WITHOUT_GOODBYE: Final = ("expired", "unreachable", "crashed")
+#: Reasons of Exit events for peers that may be on the other side of a network partition.
+REASONS_OF_SILENCE: Final = ("expired", "unreachable")
 
 
 class Phase(IntEnum):

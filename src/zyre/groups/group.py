@@ -267,9 +267,9 @@ class Group(BaseGroup):
         After the nodes have started, acquiring the first lock can take as long as ``lease``.
 
         ``size`` is the largest number of members that the group can have; a majority of them must agree. Without
-        ``size``, a majority of the members that this node can see is enough, so during a network partition both sides
-        can hold the lock. All users of the lock must pass the same ``size`` and ``lease``. Only paired nodes of this
-        package vote. With ``open=True``, strangers may vote and take this lock, too.
+        ``size``, a majority of the members that have met must agree, and a member that falls silent still counts until
+        a majority has agreed to go on without it. All users of the lock must pass the same ``size`` and ``lease``. Only
+        paired nodes of this package vote. With ``open=True``, strangers may vote and take this lock, too.
 
         The lock also keeps out the other threads and tasks of this program, which get it in the order of their arrival.
         Its holder may enter again. Raises InvalidName, InvalidConfig. Acquiring the lock raises UsageError if a large

@@ -25,6 +25,8 @@ _MIN_WARNED_WAIT_SECONDS: Final = 1.0
 #: If fewer than this many seconds of its timeout remain, a call skips the pause that lets other members go first. It
 #: might otherwise time out although the lock is free.
 _MIN_SECONDS_TO_YIELD: Final = 1.0
+#: Maximum number of silent members that a message names.
+_MAX_NAMES: Final = 8
 
 _log = logging.getLogger("zyre")
 
@@ -52,6 +54,7 @@ class LockWait:
         self._began = host.now()
         self._explain_at = self._began + _EXPLAIN_AFTER
         self._ask_at = 0.0
+        self._has_named_silent = False
         self.turn = table.enqueue(key, caller)
 
     def poll(self) -> int | None:
@@ -78,9 +81,25 @@ class LockWait:
     def _timed_out(self) -> LockTimeout:
         holder, timeout = self.turn.queue.holder, self._timeout or 0.0
         if holder is None or holder is self.turn:
+            if why := self._lack_of_majority():
+                return LockTimeout(*self._key, timeout, why, advice_for(self._host, *self._key))
             return LockTimeout(*self._key, timeout, advice=advice_for(self._host, *self._key))
         why = f"{describe(holder.caller)} of this program did not release it within {timeout:g} s"
         return LockTimeout(*self._key, timeout, why)
+
+    def _lack_of_majority(self) -> str:
+        """Name the silent members that a lock without a size is waiting for. Returns "" if there are none."""
+        if self._size or self._host.lifecycle.over:
+            return ""
+        names = self._host.ask(lambda machine: machine.census.awaited_members(*self._key))
+        if not names:
+            return ""
+        more = f" and {len(names) - _MAX_NAMES} more" if len(names) > _MAX_NAMES else ""
+        return (
+            f"the members that are here are no majority without {', '.join(map(repr, names[:_MAX_NAMES]))}{more}, "
+            "which fell silent and could hold the lock on the other side of a network partition. Reconnect the silent "
+            "members. If they are gone for good, stop the group's remaining programs and start them again"
+        )
 
     def _explain(self, now: float) -> None:
         """Log why the call waits, unless it is for the usual reason that another member holds the lock."""
@@ -105,6 +124,11 @@ class LockWait:
     def _explain_votes(self, waited: float) -> None:
         host, (group, name) = self._host, self._key
         if host.ask(lambda machine: machine.leases.has_voted_for_another(group, name, host.protocol_time())):
+            return
+        if why := self._lack_of_majority():
+            if self._timeout is None and not self._has_named_silent:
+                self._has_named_silent = True
+                _log.warning("still waiting for the lock %r of the group %r: %s", name, group, why)
             return
         members = host.roster.nodes.in_group(group)
         present = 1 + sum(bool(peer.extensions) and is_admitted(host, peer, group, name) for peer in members)

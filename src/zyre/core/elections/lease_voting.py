@@ -3,7 +3,7 @@ for a limited time.
 
 All admitted members with extensions vote; lease_state.py has the rules. Plain 36/ZRE peers get no messages about leases
 and do not count, nor do strangers; see ``voters``. In a large group, ``polling.campaigns`` carries the requests and
-votes.
+votes. If the program has stated no size, ``census`` knows which members count for a majority.
 
 Members with another version of zyre's protocol hold votes of their own, which this node cannot see. While they are
 enough for a majority, this node neither requests nor renews a lease, because both sides could have a holder.
@@ -18,10 +18,11 @@ that long, because it can have granted a lock only to itself.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence, Set
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from zyre.core.effects import Warn
+from zyre.core.elections.census import Census
 from zyre.core.elections.lease_state import LEADER, MAX_TERM, Claim, VoterState, token_of
 from zyre.core.elections.polling.large_groups import LargeGroups, has_polling
 from zyre.core.elections.terms import Terms
@@ -105,7 +106,9 @@ class Leases(Part):
     Events about locks are appended to ``asides``. That list goes only to subscribers, not to the node's event queue.
     """
 
-    def __init__(self, shared: Shared, reach: Reach, large: LargeGroups, terms: Terms, *, asides: list[object]) -> None:
+    def __init__(
+        self, shared: Shared, reach: Reach, large: LargeGroups, terms: Terms, census: Census, *, asides: list[object]
+    ) -> None:
         super().__init__(shared)
         self._reach = reach
         self._large = large
@@ -116,6 +119,7 @@ class Leases(Part):
         self._name = profile.name
         self._started_at = 0.0
         self._terms = terms
+        self._census = census
         self._asides = asides
         self._voter_states: dict[tuple[str, str], VoterState] = {}
         self._claims: dict[tuple[str, str], Claim] = {}
@@ -371,8 +375,14 @@ class Leases(Part):
             # report the loss.
             return
         present = 1 + sum(1 for _ in self._voting_peers(claim))
-        if claim.count(voter, present) and now < claim.held_until:
+        if not self.satisfies_census(claim, claim.granted | {voter}):
+            claim.granted.add(voter)
+        elif claim.count(voter, present) and now < claim.held_until:
             self._win(claim, now)
+
+    def satisfies_census(self, claim: Claim, voters: Set[PeerId]) -> bool:
+        """Whether ``voters`` are a majority of the known members. A claim with a stated size does not need that."""
+        return bool(claim.size) or self._census.is_majority(claim.group, claim.name, voters)
 
     def _win(self, claim: Claim, now: float) -> None:
         milliseconds = int((claim.held_until - now) * 1000)

@@ -35,6 +35,7 @@ from zyre.core.states import (
     PENDING,
     READY,
     REASONS,
+    REASONS_OF_SILENCE,
     TRANSITIONS,
     Action,
     Input,
@@ -774,7 +775,7 @@ class Membership(Part):
         if entered:
             self._delivery.losses.on_exit(record.to_public(), record.incarnation, reason, record.quiet_at)
         self._close(record, flush=reason == "revoked")
-        self._groups.remove(record)
+        self._groups.remove(record, is_silent=reason in REASONS_OF_SILENCE)
         if entered:
             self._directory.remember_vanished(record, reason)
             self._directory.changed = True

@@ -30,7 +30,7 @@ from zyre.core.part import Component, Shared
 from zyre.core.peers.followers import longest_header
 from zyre.core.peers.groups import Arrival, Departure
 from zyre.core.peers.peer import PeerRecord
-from zyre.core.states import ALIVE, READY, Violation
+from zyre.core.states import ALIVE, READY, REASONS_OF_SILENCE, Violation
 from zyre.core.timers import NEVER
 from zyre.endpoint import Endpoint
 from zyre.events import Exit, ExitReason, Join, Leave, Returned, Updated
@@ -234,7 +234,7 @@ class Table(Component):
         for entry in entries if absent else ():
             if entry.peer in absent and entry.public is not None:
                 self._gaps.on_return(entry.public, entry.incarnation)
-        if self._groups.watched or self._groups.live:
+        if self._groups.own or self._groups.watched or self._groups.live:
             joins = (event for entry in entries for event in entry.events if isinstance(event, Join))
             self._groups.changes += (Arrival(join.group, join.peer) for join in joins)
 
@@ -377,8 +377,9 @@ class Table(Component):
         self._events.append(Exit(peer, public.name, reason))
         self._counters.exits[reason] += 1
         self.quiet.discard(peer)
-        if self._groups.watched:
-            self._groups.changes += (Departure(group, peer) for group in sorted(public.groups))
+        if self._groups.own or self._groups.watched:
+            silent = public if reason in REASONS_OF_SILENCE else None
+            self._groups.changes += (Departure(group, peer, silent) for group in sorted(public.groups))
         self._membership.on_unlisted(peer)
 
     def doubt_all(self, seconds: float) -> None:

@@ -53,6 +53,8 @@ class Departure(NamedTuple):
 
     group: str
     peer: PeerId
+    silent: Peer | None = None
+    """The peer as it was last known, if it has only fallen silent and may still be running."""
 
 
 class NewFollower(NamedTuple):
@@ -189,7 +191,7 @@ class Groups:
         self.remove(record)
         del self.changes[before:]
 
-    def exit(self, record: PeerRecord, group: str) -> bool:
+    def exit(self, record: PeerRecord, group: str, silent: Peer | None = None) -> bool:
         """Remove a peer from a group. Returns False if it was not a member."""
         if group not in record.groups:
             return False
@@ -199,13 +201,14 @@ class Groups:
         del members[record.peer]
         if not members:
             del self._members[group]
-        self.changes.append(Departure(group, record.peer))
+        self.changes.append(Departure(group, record.peer, silent))
         return True
 
-    def remove(self, record: PeerRecord) -> None:
+    def remove(self, record: PeerRecord, *, is_silent: bool = False) -> None:
         """Remove a peer from all groups."""
+        silent = record.to_public() if is_silent and record.groups else None
         for group in sorted(record.groups):  # a fixed order, because the order of a set differs between processes
-            self.exit(record, group)
+            self.exit(record, group, silent)
         if self._follower_records.get(record.peer) is record:
             del self._follower_records[record.peer]
             self.followers.discard(record.peer)

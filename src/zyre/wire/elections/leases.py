@@ -5,20 +5,51 @@ Specified in docs/reference/protocol/wire-membership.md.
 
 from __future__ import annotations
 
-from typing import Final, NamedTuple
+from typing import Annotated, Final, NamedTuple
 
-from zyre.wire.codec import Number4, Number8, ShortStr
+from zyre.wire.codec import Count, Number4, Number8, ShortStr
 
-__all__ = ["CLAIM", "HELD", "MESSAGE_NAMES", "POLLING", "RELEASE", "VOTE", "Claim", "Release", "Vote"]
+__all__ = [
+    "CLAIM",
+    "HELD",
+    "VOTERS",
+    "MESSAGE_NAMES",
+    "MISSING",
+    "NEVER_SHRUNK",
+    "POLLING",
+    "RELEASE",
+    "UNOPENED",
+    "VOTE",
+    "Claim",
+    "Voters",
+    "Missing",
+    "Release",
+    "Vote",
+]
 
 CLAIM: Final = 48
 VOTE: Final = 49
 HELD: Final = 50
 RELEASE: Final = 51
+VOTERS: Final = 54
+MISSING: Final = 55
 #: Id of the message that carries a poll about a lease in a large group; see the module ``polls``.
 POLLING: Final = 60
 
-MESSAGE_NAMES: Final = {CLAIM: "CLAIM", VOTE: "VOTE", HELD: "HELD", RELEASE: "RELEASE", POLLING: "LEASE-POLLING"}
+MESSAGE_NAMES: Final = {
+    CLAIM: "CLAIM",
+    VOTE: "VOTE",
+    HELD: "HELD",
+    RELEASE: "RELEASE",
+    VOTERS: "VOTERS",
+    MISSING: "MISSING",
+    POLLING: "LEASE-POLLING",
+}
+
+#: In VOTERS and MISSING, this name stands for all leases that are not open to strangers. No lock can have it.
+UNOPENED: Final = "\0"
+#: The ``age`` in VOTERS if the sender has never excluded a silent member.
+NEVER_SHRUNK: Final = (1 << 63) - 1
 
 
 class Claim(NamedTuple):
@@ -52,3 +83,27 @@ class Release(NamedTuple):
     group: ShortStr
     name: ShortStr
     term: Number8
+
+
+class Voters(NamedTuple):
+    """The members that count for a majority, as the sender knows them. Each set of members is a series of UUIDs.
+    ``age`` is the time in milliseconds since the sender last excluded a silent member.
+    """
+
+    group: ShortStr
+    name: ShortStr
+    is_answer: bool
+    age: Number8
+    views: Annotated[tuple[bytes, ...], Count("B", 255)]
+    absent: bytes
+    ended: bytes
+
+
+class Missing(NamedTuple):
+    """Asks whether the receiver misses the members ``peers``, too. Only a receiver that does sends an answer."""
+
+    group: ShortStr
+    name: ShortStr
+    number: Number4
+    is_answer: bool
+    peers: bytes

@@ -13,6 +13,7 @@ releases a lease names a waiting member as the next favourite.
 from __future__ import annotations
 
 import math
+from collections.abc import Set
 from dataclasses import dataclass
 from typing import Any, Final, Protocol
 
@@ -53,6 +54,7 @@ class LeaseRecords(Protocol):
     def claim_of(self, group: str, name: str) -> Claim | None: ...
     def voter_state(self, group: str, name: str) -> VoterState: ...
     def may_vote(self, seconds: float, now: float) -> bool: ...
+    def satisfies_census(self, claim: Claim, voters: Set[PeerId]) -> bool: ...
     def next_term(self, claim: Claim, now: float) -> int: ...
     def ask_at(self, claim: Claim, at: float) -> None: ...
     def take(self, claim: Claim) -> None: ...
@@ -94,7 +96,7 @@ class Campaigns(Polls):
         campaign = self._campaigns.get((claim.group, claim.name))
         if claim.held:
             self._poll(topic, claim, now)
-        elif len(electorate.able) + 1 < claim.needed(electorate.voters):
+        elif not self._is_enough(claim, electorate.able | {self._own}):
             self._back_off(claim, now + _RETRY_INTERVAL, now)
         elif campaign is not None and now >= campaign.began_at + min(claim.seconds, _STALL_TIMEOUT):
             # The campaign has gone on too long without a majority. Release its votes, because another claimant may be
@@ -179,7 +181,11 @@ class Campaigns(Polls):
             return False
         # Count distinct identities, because a member that has forgotten a poll replies to it a second time.
         named = set(voters.hex(" ", UUID_BYTES).upper().split())
-        return len(named.intersection(electorate.able)) + (self._own in named) >= needed
+        return self._is_enough(claim, {peer for peer in (self._own, *electorate.able) if peer in named})
+
+    def _is_enough(self, claim: Claim, voters: Set[PeerId]) -> bool:
+        needed = claim.needed(self._large.electorate(claim.group).voters)
+        return len(voters) >= needed and self._leases.satisfies_census(claim, voters)
 
     def release(self, claim: Claim) -> None:
         """Free the votes that polls have won for a claim."""

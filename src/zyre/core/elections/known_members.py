@@ -1,0 +1,119 @@
+"""The rules for a majority in a group that has no stated size. They follow dynamic voting, in which a majority of the
+last members may replace them with the present ones.
+
+A member that has left or crashed cannot hold a lock any more, so it stops counting at once. A silent member may be on
+the other side of a network partition, so it keeps counting until a majority has agreed to go on without it.
+
+A *view* is a set of members that have been together. A claimant needs a majority of each of its views, and of all
+members that it knows. The views keep newcomers from turning the smaller side of a partition into a majority.
+
+Members do not change their views at the same moment, so a change has two steps. First, each member adds the new view to
+its old ones. Later, when all members of the new view must have done that, each member deletes the old ones. If a
+partition interrupts the change, any two members still have a view in common, and only one side has a majority of it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Set
+from dataclasses import dataclass, field
+from typing import Final
+
+from zyre.core.timers import NEVER
+from zyre.identity import PeerId
+
+__all__ = ["MAX_VIEWS", "Absence", "KnownMembers"]
+
+#: Maximum number of views. Each change that is interrupted leaves one behind, and the next complete change deletes all.
+MAX_VIEWS: Final = 8
+#: Maximum number of members that are remembered as ended, and as having been silent. A member that returns after more
+#: changes than this may wait for members that have long ended.
+_MAX_REMEMBERED: Final = 1024
+
+
+def _remember(peers: dict[PeerId, None], peer: PeerId) -> None:
+    """Add a peer to an ordered set, and forget the oldest one if the set is full."""
+    peers[peer] = None
+    if len(peers) > _MAX_REMEMBERED:
+        del peers[next(iter(peers))]
+
+
+@dataclass(slots=True)
+class Absence:
+    """A silent member that still counts."""
+
+    name: str
+    host: str = ""
+    successor: PeerId | None = None
+    """A member that has arrived from the same computer since."""
+
+
+@dataclass(slots=True, eq=False)
+class KnownMembers:
+    """The members that count for a majority. The parameter ``present`` always includes this node."""
+
+    views: list[frozenset[PeerId]] = field(default_factory=list)
+    absent: dict[PeerId, Absence] = field(default_factory=dict)
+    ended: dict[PeerId, None] = field(default_factory=dict)
+    """The members that have recently left or crashed."""
+    outdated: dict[PeerId, None] = field(default_factory=dict)
+    """The members that have been silent, and have not been told since what they have missed."""
+    shrunk_at: float = -NEVER
+    """The time of the last step that excluded silent members. Of two nodes, the one with the later step is right."""
+    is_hearsay: bool = False
+    """Whether this node is a newcomer that has its views from another member."""
+
+    def everyone(self, present: Set[PeerId]) -> set[PeerId]:
+        return {*present, *self.absent}
+
+    def is_majority(self, voters: Set[PeerId], present: Set[PeerId]) -> bool:
+        return all(2 * len(view & voters) > len(view) for view in (*self.views, self.everyone(present)))
+
+    def miss(self, silent: dict[PeerId, Absence], present: Set[PeerId]) -> None:
+        """Keep counting members that have fallen silent."""
+        self.absent |= silent
+        for peer in silent:
+            _remember(self.outdated, peer)
+        if set(silent).difference(*self.views):
+            self._add_view(self.everyone(present))
+
+    def welcome(self, peer: PeerId, host: str) -> None:
+        self.ended.pop(peer, None)
+        if self.absent.pop(peer, None) is None and peer not in self.outdated and host:
+            for absence in self.absent.values():
+                if absence.host == host:
+                    absence.successor = peer
+
+    def end(self, peers: Iterable[PeerId]) -> None:
+        """Stop counting members that have left or crashed."""
+        peers = sorted(peers)
+        for peer in peers:
+            self.absent.pop(peer, None)
+            self.outdated.pop(peer, None)
+            _remember(self.ended, peer)
+        self.views = [rest for view in self.views if (rest := view.difference(peers))]
+
+    def propose(self, present: Set[PeerId], now: float) -> None:
+        """Take the first step of a change. The present members must be a majority."""
+        self._add_view(present)
+        if self.absent:
+            self.shrunk_at = now
+
+    def settle(self, present: Set[PeerId], now: float) -> None:
+        """Take the second step of a change: only the present members count from now on."""
+        if self.absent:
+            self.shrunk_at = now
+        self.views, self.absent, self.is_hearsay = [frozenset(present)], {}, False
+
+    def adopt(self, views: Iterable[frozenset[PeerId]], absent: Set[PeerId], present: Set[PeerId]) -> None:
+        """Replace the views with those of a member that knows better."""
+        self.views = [rest for view in views if (rest := view.difference(self.ended))]
+        missing = sorted(set(absent).union(*self.views).difference(present, self.ended))
+        self.absent = {peer: self.absent.get(peer) or Absence(peer[:6]) for peer in missing}
+        for peer in missing:
+            _remember(self.outdated, peer)
+
+    def _add_view(self, members: Set[PeerId]) -> None:
+        if members not in self.views:
+            self.views.append(frozenset(members))
+            if len(self.views) > MAX_VIEWS:
+                del self.views[1]
