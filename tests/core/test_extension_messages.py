@@ -35,7 +35,7 @@ FIELDS = {
     zre.LEADER: "ss", state_sync.CHANGE: "8xdl", state_sync.CHECK: "8x", state_sync.CONFIRM: "8",
     state_sync.ASK: "", state_sync.TELL: "81ld", incarnations.TWIN: "s", incarnations.COLLISION: "8ss",
     leases.CLAIM: "ss844", leases.VOTE: "ss8418", leases.HELD: "ss844", leases.RELEASE: "ss8",
-    leases.VOTERS: "ss181444", leases.MISSING: "ss414",
+    leases.VOTERS: "ss1814444", leases.MISSING: "ss414",
     terms.TERM: "s8", terms.SEEN: "s8", indirect_probe.ENQUIRE: "u", indirect_probe.SEEN: "u4",
     introductions.ROLL_CALL: "s", introductions.ROLL: "s2uss",
     introductions.ASK: "", introductions.INTRODUCE: "2us", lossless.PROBE: "148", lossless.ACK: "1148",

@@ -396,7 +396,7 @@ class NodeMachine:
         )
         large = LargeGroups(shared, overlay.is_too_large, self.is_sparse, is_overloaded)
         self._elections = Elections(shared, reach, large)
-        self.census = Census(shared, membership.await_entries)
+        self.census = Census(shared, self._elections, membership.await_entries)
         self.leases = Leases(shared, reach, large, self._elections.terms, self.census, asides=self.asides)
 
     # -- start and stop of the node ------------------------------------------------------------------------------
@@ -481,7 +481,7 @@ class NodeMachine:
         self.views.release(group, PROGRAM)
         if not self._groups.leave(group):
             return False
-        self._elections.withdraw(group)
+        self._elections.leave(group)
         self.leases.withdraw(group)
         self.census.withdraw(group)
         self.state_sync.announce(group, now)

@@ -67,8 +67,9 @@ class BaseGroup:
     def contest(self, size: int | None = None, lease: float = 3.0, *, open: bool = False) -> None:
         """Join the group and become a candidate for its leadership.
 
-        Without ``size``, libzyre's election decides: the lowest UUID wins. If the network splits, each side has its own
-        leader.
+        Without ``size``, libzyre's election decides: the lowest UUID wins. If the network splits a group of three or
+        more members, only a side with a majority has a leader. In a group of two, or with nodes of libzyre, each side
+        has its own.
 
         With ``size``, the largest number of members that the group can have, a leader needs the votes of a majority of
         ``size``. So there is at most one leader, even if the network splits. It leads for ``lease`` seconds, and renews

@@ -11,7 +11,9 @@ from copy import deepcopy
 from dataclasses import dataclass, field
 from typing import Final, NamedTuple, TypeAlias
 
+from zyre.core.elections.election_messages import Elections
 from zyre.core.elections.known_members import MAX_VIEWS, Absence, KnownMembers
+from zyre.core.elections.lease_state import LEADER
 from zyre.core.elections.voters import is_voter, lease_item
 from zyre.core.part import Handler, Part, ReportHandler, Shared
 from zyre.core.peers.groups import Arrival, Departure
@@ -60,10 +62,11 @@ class _Step(NamedTuple):
 class Census(Part):
     """Decides whether some members are a majority of a group that has no stated size."""
 
-    __slots__ = ("_await_entries", "_counts", "_has_extensions", "_own", "_step")
+    __slots__ = ("_await_entries", "_counts", "_elections", "_has_extensions", "_own", "_step")
 
-    def __init__(self, shared: Shared, await_entries: Callable[[Part], None]) -> None:
+    def __init__(self, shared: Shared, elections: Elections, await_entries: Callable[[Part], None]) -> None:
         super().__init__(shared)
+        self._elections = elections
         self._await_entries = await_entries
         self._has_extensions = bool(shared.profile.extensions)
         self._own = shared.profile.identity
@@ -90,6 +93,13 @@ class Census(Part):
         if count is None or self._has_majority(count):
             return []
         return sorted(absence.name for absence in count.known.absent.values())
+
+    def _review(self, count: _Count, now: float) -> None:
+        """Tell the group's contest whether the present members may have a leader."""
+        group, known = count.key[0], count.known
+        if count is self._count_for(group, LEADER):
+            may_lead = not known.absent or known.may_lead(self._present(count.key))
+            self._elections.review(group, known.absent.keys() - known.partners, now, may_lead=may_lead)
 
     def _count_for(self, group: str, name: str) -> _Count | None:
         return self._counts.get((group, name)) or self._counts.get((group, leases.UNOPENED))
@@ -172,6 +182,7 @@ class Census(Part):
             self._inform(count, peer, now)
         if has_changed:
             self._restart(count, now)
+        self._review(count, now)
 
     def _is_member(self, key: _Key, peer: PeerId) -> bool:
         record = self._groups.connected(key[0]).get(peer)
@@ -233,6 +244,7 @@ class Census(Part):
         ]
         if ended:
             known.end(ended)
+            self._review(count, now)
             self._tell(count, self._connected(count.key).values(), now)
 
     def _propose(self, count: _Count, present: Set[PeerId], now: float) -> None:
@@ -277,8 +289,8 @@ class Census(Part):
         known = count.known
         age = int(min((now - known.shrunk_at) * 1000, leases.NEVER_SHRUNK))
         views = tuple(map(_pack, known.views))
-        message = leases.Voters(*count.key, is_answer, age, views, _pack(known.absent), _pack(known.ended))
-        fields = encode_extension(message)
+        others = map(_pack, (known.absent, known.ended, known.partners))
+        fields = encode_extension(leases.Voters(*count.key, is_answer, age, views, *others))
         for record in records:
             self._delivery.send(record, leases.VOTERS, fields)
 
@@ -289,7 +301,7 @@ class Census(Part):
         if count is None or len(told.views) > MAX_VIEWS or not self._is_member(key, record.peer):
             return
         views, absent, ended = list(map(_unpack, told.views)), _unpack(told.absent), _unpack(told.ended)
-        known, present = count.known, self._present(key)
+        known, present, partners = count.known, self._present(key), _unpack(told.partners)
         before = known.views[:], set(known.absent)
         known.end(ended.intersection(known.absent))
 
@@ -298,7 +310,7 @@ class Census(Part):
         # Ignore the views of a member that has its history with others. It could make a healthy group wait for them.
         has_met = any(record.peer in view for view in known.views) or any(self._own in view for view in views)
         if is_newcomer or (has_met and shrunk_at > known.shrunk_at + self._step / 2):
-            known.adopt(views, absent, present)
+            known.adopt(views, absent, partners, present)
             known.is_hearsay |= is_newcomer
             known.shrunk_at = shrunk_at
             self._await_entries(self)
@@ -307,6 +319,7 @@ class Census(Part):
 
         if before != (known.views, set(known.absent)):
             self._restart(count, now)
+            self._review(count, now)
             if self._directory.listed_in(told.group):  # most members have no connection to the sender
                 self._tell(count, self._connected(key).values(), now, is_answer=True)
 

@@ -6,6 +6,9 @@ after a crash; see ``RecentlyDeparted``.
 
 Strangers take no part unless the program has opened the election; see ``voters``.
 
+Each side of a network partition holds its own election. If the group has three or more members, only a side with a
+majority reports the result; see ``Elections.review``.
+
 In a large group, this election is postponed, and ``polling.rankings`` finds the same leader.
 """
 
@@ -24,6 +27,7 @@ from zyre.core.peers.groups import Arrival, Departure
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.peers.reach import Reach
 from zyre.core.states import Violation
+from zyre.core.timers import NEVER
 from zyre.errors import DecodeError, InvalidPeer
 from zyre.identity import PeerId
 from zyre.wire import zre
@@ -76,11 +80,18 @@ class Postponed(NamedTuple):
     group: str
 
 
+class Resumption(NamedTuple):
+    """Timer after which the results of a group's elections are reported again."""
+
+    group: str
+
+
 class Elections(Part):
     """The elections of all groups in which this node is a candidate or has received election messages."""
 
     __slots__ = (
         "_by_group",
+        "_mixed",
         "_own",
         "_postponed",
         "_rankings",
@@ -109,6 +120,8 @@ class Elections(Part):
         self._started = False
         self._by_group: dict[str, Election] = {}
         self._postponed: set[str] = set()
+        self._mixed: set[str] = set()
+        """The groups in which a plain peer has voted. It leads without a majority, so the other members do, too."""
         self._groups.watched = self._by_group
         self._recently_departed = RecentlyDeparted()
 
@@ -146,10 +159,36 @@ class Elections(Part):
     def withdraw(self, group: str) -> None:
         """Stop taking part in a group's elections."""
         self._by_group.pop(group, None)
+        self._mixed.discard(group)
         self._recently_departed.forget(group)
         self.terms.forget(group)
         if self._rankings is not None:
             self._rankings.withdraw(group)
+
+    def leave(self, group: str) -> None:
+        self.withdraw(group)
+        self.terms.withheld.pop(group, None)
+
+    def review(self, group: str, silent: Collection[PeerId], now: float, *, may_lead: bool) -> None:
+        """Withhold a group's leader while the present members are too few to have one.
+
+        Results are also withheld for a moment after a majority has returned, so that it can finish its election. The
+        same holds after the leader has fallen silent, because that leader may notice the partition a little later than
+        this node, and must step down first.
+        """
+        if group in self._mixed:
+            return
+        if not may_lead:
+            self.terms.withhold(group, NEVER, now)
+        elif self.terms.withheld.get(group) == NEVER or self.terms.leader(group) in silent:
+            self.terms.withhold(group, now + self._timeout, now)
+            self._timers.add(now + self._timeout, Resumption(group))
+
+    def _on_resumption(self, timer: Resumption, now: float) -> None:
+        if self.terms.withheld.get(timer.group, NEVER) <= now:
+            self.terms.resume(timer.group)
+            if self.terms.leader(timer.group) == self._own:  # the members may not know the new term
+                self.stand(timer.group, now)
 
     def _of(self, group: str) -> Election:
         election = self._by_group.get(group)
@@ -238,6 +277,7 @@ class Elections(Part):
             ResultResend: self._on_resend,
             Abstention: self._on_abstention,
             Postponed: self._on_postponed,
+            Resumption: self._on_resumption,
         }
 
     # -- messages and membership changes -------------------------------------------------------------------------
@@ -263,6 +303,10 @@ class Elections(Part):
             return
         if election.is_outdated(candidate, self._members(vote.group)):
             return
+        if not record.extensions and vote.group not in self._mixed:
+            self._mixed.add(vote.group)
+            if vote.group in self.terms.withheld:
+                self.terms.resume(vote.group)
         election.note_spelling(candidate, vote.candidate)
         is_new_voter = not (_is_zyre(record) or self._votes_to_all or record.peer in election.voters)
         if message_id == zre.ELECT and is_new_voter:

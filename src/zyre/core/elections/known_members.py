@@ -28,6 +28,7 @@ MAX_VIEWS: Final = 8
 #: Maximum number of members that are remembered as ended, and as having been silent. A member that returns after more
 #: changes than this may wait for members that have long ended.
 _MAX_REMEMBERED: Final = 1024
+_PAIR: Final = 2
 
 
 def _remember(peers: dict[PeerId, None], peer: PeerId) -> None:
@@ -45,6 +46,8 @@ class Absence:
     host: str = ""
     successor: PeerId | None = None
     """A member that has arrived from the same computer since."""
+    is_partner: bool = False
+    """Whether the member was one of two. It does not count for a contest, in which the other one takes over."""
 
 
 @dataclass(slots=True, eq=False)
@@ -68,10 +71,23 @@ class KnownMembers:
     def is_majority(self, voters: Set[PeerId], present: Set[PeerId]) -> bool:
         return all(2 * len(view & voters) > len(view) for view in (*self.views, self.everyone(present)))
 
+    @property
+    def partners(self) -> set[PeerId]:
+        return {peer for peer, absence in self.absent.items() if absence.is_partner}
+
+    def may_lead(self, present: Set[PeerId]) -> bool:
+        """Whether the present members may have a leader. Two members need no majority, or neither could replace the
+        other."""
+        partners = self.partners
+        views = (view - partners for view in (*self.views, self.everyone(present)))
+        return all(len(view) <= _PAIR or 2 * len(view & present) > len(view) for view in views)
+
     def miss(self, silent: dict[PeerId, Absence], present: Set[PeerId]) -> None:
         """Keep counting members that have fallen silent."""
         self.absent |= silent
-        for peer in silent:
+        is_pair = len(self.everyone(present) - self.partners) <= _PAIR
+        for peer, absence in silent.items():
+            absence.is_partner = is_pair
             _remember(self.outdated, peer)
         if set(silent).difference(*self.views):
             self._add_view(self.everyone(present))
@@ -104,12 +120,15 @@ class KnownMembers:
             self.shrunk_at = now
         self.views, self.absent, self.is_hearsay = [frozenset(present)], {}, False
 
-    def adopt(self, views: Iterable[frozenset[PeerId]], absent: Set[PeerId], present: Set[PeerId]) -> None:
+    def adopt(
+        self, views: Iterable[frozenset[PeerId]], absent: Set[PeerId], partners: Set[PeerId], present: Set[PeerId]
+    ) -> None:
         """Replace the views with those of a member that knows better."""
         self.views = [rest for view in views if (rest := view.difference(self.ended))]
         missing = sorted(set(absent).union(*self.views).difference(present, self.ended))
         self.absent = {peer: self.absent.get(peer) or Absence(peer[:6]) for peer in missing}
         for peer in missing:
+            self.absent[peer].is_partner = peer in partners
             _remember(self.outdated, peer)
 
     def _add_view(self, members: Set[PeerId]) -> None:

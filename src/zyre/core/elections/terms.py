@@ -28,7 +28,7 @@ from zyre.core.own_addresses import Locality
 from zyre.core.part import Handler, Part, ReportHandler, Shared
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.peers.reach import Reach
-from zyre.events import Leader
+from zyre.events import Leader, Leaderless
 from zyre.identity import PeerId
 from zyre.roster import Leadership
 from zyre.wire import zre
@@ -85,6 +85,9 @@ class Terms(Part):
         self.voted: set[str] = set()
         """Groups in which this node wants the leader to be elected by majority vote. In these groups, the result of
         libzyre's election is not reported."""
+        self.withheld: dict[str, float] = {}
+        """Groups in which another side of a partition may have the leader, each with the time at which that ends.
+        Elections go on there, but their results are not reported."""
 
     def start(self, locality: Locality, now: float) -> None:
         """Store the start time for ``time_of_day``."""
@@ -100,6 +103,8 @@ class Terms(Part):
         """The leader of a group; None if there is none or its term is not known yet."""
         leader_term = self._leader_terms.get(group)
         if leader_term is None or leader_term.leader is None or leader_term.term is None or group in self.voted:
+            return None
+        if group in self.withheld:
             return None
         return Leadership(leader_term.leader, self._name_of(leader_term.leader), leader_term.term, leader_term.term)
 
@@ -149,7 +154,8 @@ class Terms(Part):
 
     def leader(self, group: str) -> PeerId | None:
         """The winner of a group's election, even if its term is not known yet."""
-        return self._of(group).leader
+        leader_term = self._leader_terms.get(group)
+        return None if leader_term is None else leader_term.leader
 
     def highest(self, group: str) -> int:
         return self._of(group).highest
@@ -179,6 +185,27 @@ class Terms(Part):
                 leader_term.leader = leader_term.term = None
             if leader_term.reported is not None and leader_term.reported[0] == peer:
                 leader_term.reported = None
+
+    def withhold(self, group: str, until: float, now: float) -> None:
+        """Report that a group has no leader, and report no new one before ``resume`` is called."""
+        self.withheld[group] = until
+        leader_term = self._leader_terms.get(group)
+        if leader_term is None or leader_term.reported is None:
+            return
+        (leader, term), leader_term.reported = leader_term.reported, None
+        is_present = leader in self._groups.connected(group) or leader in self._directory.listed_in(group)
+        if (is_present or leader == self._own) and group not in self.voted:
+            self._events.append(Leaderless(leader, self._name_of(leader), group, term))
+        if leader_term.leader == self._own:  # if this node leads again, it does so in a new term
+            leader_term.term = None
+            self.lead(group, now)
+
+    def resume(self, group: str) -> None:
+        """Report the winner of the last election, which was withheld."""
+        del self.withheld[group]
+        leader_term = self._leader_terms.get(group)
+        if leader_term is not None and leader_term.term is not None:
+            self._report(group, leader_term, leader_term.term)
 
     def forget(self, group: str) -> None:
         self._leader_terms.pop(group, None)
@@ -255,7 +282,7 @@ class Terms(Part):
         if leader is None:
             return
         leader_term.term = term
-        if group in self.voted:
+        if group in self.voted or group in self.withheld:
             return
         # A leader that was reelected with its old term is not reported again.
         if not term or leader_term.reported != (leader, term):

@@ -97,6 +97,7 @@ class Voters(NamedTuple):
     views: Annotated[tuple[bytes, ...], Count("B", 255)]
     absent: bytes
     ended: bytes
+    partners: bytes
 
 
 class Missing(NamedTuple):
