@@ -157,6 +157,17 @@ def test_a_member_that_another_one_still_hears_keeps_counting(lan):
     assert (gets_lock(a), gets_lock(e)) == (False, False)
 
 
+def test_strangers_count_only_for_a_lock_that_is_open_to_them(lan):
+    a, *strangers = nodes = [lan.node(name, groups=["ALL"], paired=name == "a") for name in "axy"]
+    for node in nodes:
+        door(node, open=True)
+    lan.run_for(LEASE + 1)
+    lan.partition([a])
+    lan.run_for(NOTICED)
+    assert (gets_lock(a), gets_lock(strangers[0])) == (False, True)
+    assert a.group("ALL").lock("private", lease=LEASE).acquire(LEASE)
+
+
 def test_a_stated_size_replaces_the_known_members(lan):
     a, _ = meet(lan, "ab")
     lan.partition([a])

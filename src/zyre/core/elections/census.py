@@ -7,7 +7,6 @@ VOTERS tells a member that returns, or joins the smaller side of a partition, wh
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence, Set
-from copy import deepcopy
 from dataclasses import dataclass, field
 from typing import Final, NamedTuple, TypeAlias
 
@@ -128,7 +127,7 @@ class Census(Part):
             if item[0] == kind and item[1].startswith(prefix):
                 key = group, item[1].removeprefix(prefix)
                 if key not in self._counts:
-                    self._counts[key] = _Count(key, deepcopy(counts[0].known))
+                    self._counts[key] = _Count(key, counts[0].known.copy())
                 counts.append(self._counts[key])
         return counts
 
@@ -152,26 +151,21 @@ class Census(Part):
 
     def _apply(self, count: _Count, changes: list[Arrival | Departure], now: float) -> None:
         known, trust = count.known, self._directory.trust
-        arrived = [change.peer for change in changes if isinstance(change, Arrival) and change.peer is not None]
-        if len(arrived) == len(changes) and not (known.absent or known.outdated or known.ended):
-            if any(self._is_member(count.key, peer) for peer in arrived):  # the usual case, in constant time
-                self._restart(count, now)
-            return
-        present = self._present(count.key)
-        gone = {one.peer: one.silent for one in changes if isinstance(one, Departure) and one.peer not in present}
+        members = {one.peer for one in changes if one.peer is not None and self._is_member(count.key, one.peer)}
+        gone = {one.peer: one.silent for one in changes if isinstance(one, Departure) and one.peer not in members}
         silent = {
             peer: Absence(last.name, _host_of(last.address))
             for peer, last in gone.items()
             if last is not None and last.extensions and is_voter(trust, last, *count.key)
         }
         # A stranger that comes and goes must not delay a change.
-        arrived = [peer for peer in arrived if peer in present]
+        arrived = sorted(members)
         has_changed = bool(arrived or silent) or any(not view.isdisjoint(gone) for view in known.views)
         known.end(peer for peer, last in gone.items() if last is None)
         if silent:
-            known.miss(silent, present)
+            known.miss(silent, self._present(count.key))
             self._await_entries(self)
-        elif known.is_hearsay and not (known.views and known.views[0] & present):
+        elif known.is_hearsay and not (known.views and known.views[0] & self._present(count.key)):
             # All members from which this newcomer could have its views have ended. If it kept waiting for members that
             # it has never met, and told the next newcomer to, no restart would ever end the wait.
             count.known = known = KnownMembers(ended=known.ended)
@@ -187,7 +181,8 @@ class Census(Part):
     def _is_member(self, key: _Key, peer: PeerId) -> bool:
         record = self._groups.connected(key[0]).get(peer)
         if record is None:
-            return peer in self._directory.listed
+            entry = self._directory.listed.get(peer)
+            return entry is not None and entry.public is not None and key[0] in entry.public.groups
         return bool(record.extensions) and is_voter(self._directory.trust, record, *key)
 
     def entered(self, record: PeerRecord, now: float) -> None:

@@ -15,7 +15,7 @@ partition interrupts the change, any two members still have a view in common, an
 from __future__ import annotations
 
 from collections.abc import Iterable, Set
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Final
 
 from zyre.core.timers import NEVER
@@ -65,6 +65,10 @@ class KnownMembers:
     is_hearsay: bool = False
     """Whether this node is a newcomer that has its views from another member."""
 
+    def copy(self) -> KnownMembers:
+        absent = {peer: replace(absence) for peer, absence in self.absent.items()}
+        return replace(self, views=self.views[:], absent=absent, ended=dict(self.ended), outdated=dict(self.outdated))
+
     def everyone(self, present: Set[PeerId]) -> set[PeerId]:
         return {*present, *self.absent}
 
@@ -106,7 +110,8 @@ class KnownMembers:
             self.absent.pop(peer, None)
             self.outdated.pop(peer, None)
             _remember(self.ended, peer)
-        self.views = [rest for view in self.views if (rest := view.difference(peers))]
+        if peers:
+            self.views = [rest for view in self.views if (rest := view.difference(peers))]
 
     def propose(self, present: Set[PeerId], now: float) -> None:
         """Take the first step of a change. The present members must be a majority."""
