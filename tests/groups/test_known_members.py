@@ -23,6 +23,12 @@ def meet(lan, names, seconds=LEASE + 1):
     return nodes
 
 
+def regroup(lan, *sides):
+    """Replace all partitions with a new one."""
+    lan.heal()
+    lan.partition(*sides)
+
+
 def door(node, **options):
     return node.group("ALL").lock("door", lease=LEASE, **options)
 
@@ -93,7 +99,7 @@ def test_a_member_that_changes_sides_does_not_make_a_second_majority(lan, apart)
     a, b, c, d, e = nodes = meet(lan, "abcde", AGREED)
     lan.partition([d, e])
     lan.run_for(apart)
-    lan.partition([a, b], [c, d, e])
+    regroup(lan, [a, b], [c, d, e])
     for node in nodes:
         lan.spawn(door(node).acquire, on=node)
     for _ in range(150):
@@ -196,7 +202,7 @@ def test_a_large_group_has_one_holder_and_shrinks_by_agreement(lan):
     lan.run_for(AGREED)
     assert (gets_lock(nodes[0]), gets_lock(nodes[-1])) == (False, True)
     lan.run_for(3 * AGREED)
-    lan.partition(nodes[:15], nodes[15:])
+    regroup(lan, nodes[:15], nodes[15:])
     lan.run_for(AGREED)
     assert (gets_lock(nodes[0]), gets_lock(nodes[12]), gets_lock(nodes[-1])) == (False, False, True)
     lan.heal()
@@ -208,7 +214,7 @@ def test_a_large_group_has_one_holder_and_shrinks_by_agreement(lan):
 @pytest.mark.parametrize(("members", "seed"), list(product([2, 3, 5, 7], range(2))))
 def test_random_cuts_pauses_and_crashes_never_give_two_holders(lan, members, seed):
     chance, nodes = random.Random(f"{lan.seed} {seed}"), meet(lan, "abcdefg"[:members])
-    turns = []
+    turns, crashed = [], []
 
     def program(node):
         for _ in range(1000):
@@ -224,15 +230,19 @@ def test_random_cuts_pauses_and_crashes_never_give_two_holders(lan, members, see
         trouble = chance.choice(("cut",) * 6 + ("heal", "heal", "pause", "crash"))
         if trouble == "cut":
             sides = {node: chance.choice((0, 0, 0, 1, 1, 2)) for node in nodes}
-            lan.partition(*([node for node in nodes if sides[node] == side] for side in sorted(set(sides.values()))))
+            regroup(lan, *([node for node in nodes if sides[node] == side] for side in sorted(set(sides.values()))))
         elif trouble == "heal":
             lan.heal()
         elif trouble == "pause":
             lan.stall(chance.choice(nodes), chance.choice((2, 15, 40)))
         elif len(nodes) > max(2, members - 2):
-            lan.kill(nodes.pop(chance.randrange(len(nodes))))
+            crashed.append(nodes.pop(chance.randrange(len(nodes))))
+            lan.kill(crashed[-1])
         lan.run_for(chance.uniform(1, AGREED))
     lan.heal()
+    lan.run_for(NOTICED)
+    for node in crashed:  # after a crash behind a cut, only a restart shows that the member has ended
+        lan.restart(node).join("ALL")
     lan.run_for(3 * AGREED)
     before = len(turns)
     lan.run_for(AGREED)

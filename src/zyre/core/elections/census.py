@@ -284,7 +284,7 @@ class Census(Part):
         known = count.known
         age = int(min((now - known.shrunk_at) * 1000, leases.NEVER_SHRUNK))
         views = tuple(map(_pack, known.views))
-        others = map(_pack, (known.absent, known.ended, known.partners))
+        others = _pack(known.absent), _pack(known.ended), _pack(known.partners)
         fields = encode_extension(leases.Voters(*count.key, is_answer, age, views, *others))
         for record in records:
             self._delivery.send(record, leases.VOTERS, fields)
