@@ -18,10 +18,9 @@ with zyre.Node(tent, store=f"{tent}.db") as node:
 
     def follow():
         for record in log.read(since="beginning"):
-            if record:  # not a notice that old records are gone
-                contact, again = record.text, " again" if record.text in first else ""
-                first.setdefault(contact, record.name)
-                print(f"{record.name}: {contact}{again}", flush=True)
+            contact, again = record.text, " again" if record.text in first else ""
+            first.setdefault(contact, record.name)
+            print(f"{record.name}: {contact}{again}", flush=True)
 
     threading.Thread(target=follow, daemon=True).start()
     for line in sys.stdin:
@@ -33,7 +32,7 @@ with zyre.Node(tent, store=f"{tent}.db") as node:
                 transmitter.acquire()
                 print(f"* {tent} transmits on {band}", flush=True)
             case ["LOG"]:
-                for record in filter(None, log.read(since="beginning", order="time").at_hand()):
+                for record in log.read(since="beginning", order="time").at_hand():
                     print(datetime.fromtimestamp(record.time, UTC).strftime("%H:%M"), record.text, flush=True)
             case [_, _] as words if (contact := " ".join(words)) in first:
                 print(f"* {first[contact]} has this contact already", flush=True)

@@ -13,11 +13,22 @@ from zyre.eventlog.agreed.replica import AgreedReplica
 from zyre.eventlog.history import Keep
 from zyre.eventlog.machine import LogMachine
 from zyre.eventlog.reading import Reading
+from zyre.eventlog.records import Missed, Record
 from zyre.services.testing import Network
 
 GROUP = "SCORES"
 DAY = 86400.0
 NAMES = ("ada", "bob", "cleo", "dora", "emil", "fay")
+
+
+def entries(reading):
+    """Yield the records that have arrived, and the exception of each gap."""
+    while True:
+        try:
+            yield from reading.at_hand()
+            return
+        except Missed as gap:
+            yield gap
 
 
 class Program(LogMachine):
@@ -48,14 +59,14 @@ class Program(LogMachine):
         self.log.append([int(1e15 + self.network.now * 1e6)] * count, contents, self.member.now())
 
     def read(self):
-        return Reading(None, self.log, "beginning")
+        return Reading(None, self.log, "")  # from the position before all records, so that each gap is reported
 
     def look(self):
         """Let all readers read on. They get each stream without duplicates, and each gap is reported by a Missed."""
         for reading, heads in self.readers:
-            for entry in reading.at_hand():
+            for entry in entries(reading):
                 key = entry.writer, entry.life
-                if entry:
+                if isinstance(entry, Record):
                     assert entry.number == heads[key] + 1, (entry, heads[key])
                     assert entry.content == content_of(key, entry.number)
                 else:
@@ -213,9 +224,9 @@ class Voter(Program):
     def look(self):
         """Read on, and compare with the order in which others have read."""
         network = self.network
-        for entry in self.readers[0][0].at_hand():
+        for entry in entries(self.readers[0][0]):
             key = entry.writer, entry.life, entry.number
-            if not entry:
+            if isinstance(entry, Missed):
                 assert network.keep < 10_000, f"nothing was trimmed, but {entry}"
                 continue
             assert entry.content == content_of(key[:2], entry.number)

@@ -169,7 +169,7 @@ def test_a_limit_may_be_written_as_a_float(lan):
         log.append(f"{number}")
     late = lan.node("bob").eventlog("SCORES").read()
     lan.run_for(5)
-    assert [record.text for record in late.at_hand() if record] == [f"{number}" for number in range(900, 1000)]
+    assert [record.text for record in late.at_hand()] == [f"{number}" for number in range(900, 1000)]
     assert len(texts(log.read(datetime.fromtimestamp(1e-6, UTC)))) == 100, "the times of removed records are not known"
 
 
@@ -321,7 +321,7 @@ def test_a_writer_waits_for_a_member_that_could_miss_records(lan, alice, bob):
     lan.run_for(3)
     lan.spawn(lambda: [log.append(bytes(33_000)) for _ in range(200)])
     lan.run_for(5)
-    assert [entry.number for entry in reading.at_hand() if entry] == list(range(1, 201))
+    assert [entry.number for entry in reading.at_hand()] == list(range(1, 201))
 
 
 def test_a_burst_is_sent_in_few_messages_and_each_record_gets_a_later_time(lan, logs):

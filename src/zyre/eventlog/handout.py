@@ -27,7 +27,7 @@ class Handout(Iterator[Record | Missed]):
 
     def __init__(self, guard: ShieldedLock, on_moved: Callable[[], object]) -> None:
         self.records: Iterator[Record | Missed] = iter(())
-        self.unfinished: dict[Caller, Record | Missed | None] = {}
+        self.unfinished: dict[Caller, Record | None] = {}
         """For each thread or task that reads, the record that it got last, or None if it has asked for the next one."""
         self.warning = ""
         """A warning to log when the program takes its next record, or ""."""
@@ -43,7 +43,9 @@ class Handout(Iterator[Record | Missed]):
                 # appears, we count the records of ended callers as finished.
                 for former in [one for one in self.unfinished if has_ended(one)]:
                     del self.unfinished[former]
-            entry = self.unfinished[caller] = next(self.records, None)
+            entry = next(self.records, None)
+            # A gap is finished once it is raised. Otherwise a program that does not catch it would fail in each run.
+            self.unfinished[caller] = None if isinstance(entry, Missed) else entry
         self.on_moved()
         if entry is None:
             raise StopIteration

@@ -43,7 +43,7 @@ class Keep(NamedTuple):
 class Stream:
     """The stored records of one stream: those that one node has appended during one run."""
 
-    __slots__ = ("_batches", "_firsts", "_start", "key", "last", "name", "trimmed")
+    __slots__ = ("_batches", "_firsts", "_start", "key", "last", "name", "trimmed", "unseen")
 
     def __init__(self, key: StreamKey) -> None:
         self.key = key
@@ -52,6 +52,8 @@ class Stream:
         """Number of the last record that has arrived, or that was skipped because no member has it any more."""
         self.trimmed = 0
         """Number of the last record that was removed."""
+        self.unseen = 0
+        """The records up to this number were already gone when this node first heard of the stream."""
         self._firsts: list[int] = []
         self._batches: list[Batch | None] = []
         self._start = 0
@@ -174,6 +176,12 @@ class History:
     def skip(self, key: StreamKey, last: int) -> None:
         """Add a ``Gap``: the records of a stream up to number ``last`` are missing, because no member has them any
         more."""
+        stream = self.stream(key)
+        if stream.last == stream.unseen:
+            stream.unseen = last
+        self._add_gap(key, last)
+
+    def _add_gap(self, key: StreamKey, last: int) -> None:
         self.stream(key).last = last
         self.batches[self.next] = Gap(key, last)
         self.next += 1
@@ -182,7 +190,7 @@ class History:
         """Add a ``Gap`` for the records of a stream up to ``last``, which were lost in a damaged file. Unlike after
         ``skip``, ``fill`` can add these records later."""
         self.holes.note(key, self.stream(key).last + 1, last, self.next)
-        self.skip(key, last)
+        self._add_gap(key, last)
 
     def fill(self, batch: Batch) -> Batch | None:
         """Restore records that were lost in a damaged file, from a batch that another member has sent.

@@ -298,7 +298,8 @@ class EventLog(SharedData):
 
         ``since`` is ``"beginning"``, ``"now"``, a number of records before the end, a time (a datetime, or seconds
         since 1970), or the ``position`` of an earlier reading. The records of each writer come in order, and exactly
-        once. If records have expired before they were read, the loop gets a Missed in their place.
+        once. If records have expired before they were read, the loop raises MessagesLost, and can then read on.
+        ``"beginning"`` is the oldest record that is kept, so records that had expired earlier raise nothing.
 
         With ``order="time"``, the records of all writers are sorted by time, so all members read them in the same
         order. Each record is then returned 50 ms later, in case an earlier one arrives. If a record arrives too late

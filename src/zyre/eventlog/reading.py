@@ -7,7 +7,7 @@ from collections.abc import AsyncIterator, Callable, Iterable, Iterator
 from contextlib import AbstractContextManager, nullcontext
 from datetime import UTC, datetime
 from operator import length_hint
-from typing import TYPE_CHECKING, Any, Final, TypeAlias
+from typing import TYPE_CHECKING, Any, Final, NoReturn, TypeAlias
 
 from zyre.core.timers import NEVER
 from zyre.errors import InvalidConfig, NodeStopped, RecvTimeout, WouldBlock
@@ -51,7 +51,10 @@ class _Planned(Exception):
 
 class Reading:
     """One reader of a log, for ``for`` or ``async for``. Ends when the node stops, or after ``close``. If several
-    threads or tasks use it, each record goes to one of them."""
+    threads or tasks use it, each record goes to one of them.
+
+    If records were removed before they were read, the read raises MessagesLost. The next read continues after the gap.
+    """
 
     def __init__(
         self,
@@ -92,6 +95,8 @@ class Reading:
         """Records before this time, in microseconds since 1970, are skipped."""
         self._count: int | None = None
         self._is_new_only = False
+        self._began_at: float | None = None
+        """With ``since="beginning"``: the cluster's time when the reading began."""
         self._is_sorting = False
         self._planned = 0.0
         """With ``order="time"``: the time at which the reorder buffer releases records, as known when the current wait
@@ -110,8 +115,10 @@ class Reading:
 
     def _begin(self, since: Since) -> None:
         if since == "beginning":
-            return
-        if since == "now":
+            self._began_at = self._replica._clock()
+            self._place = self._history.first
+            self._read = {key: max(stream.trimmed, stream.unseen) for key, stream in self._history.streams.items()}
+        elif since == "now":
             self._is_new_only = True
             self._place = self._history.next
             self._read = {key: stream.last for key, stream in list(self._history.streams.items())}
@@ -139,58 +146,59 @@ class Reading:
 
     # -- the program's side ----------------------------------------------------------------------------------------
 
-    def __iter__(self) -> Iterator[Entry]:
+    def __iter__(self) -> Iterator[Record]:
         return self
 
-    def __next__(self) -> Entry:
+    def __next__(self) -> Record:
         for entry in self._ready:
-            return entry
+            return entry if isinstance(entry, Record) else _report(entry)
         try:
             return self.get()
         except NodeStopped:
             raise StopIteration from None
 
-    def __aiter__(self) -> AsyncIterator[Entry]:
+    def __aiter__(self) -> AsyncIterator[Record]:
         return self
 
-    async def __anext__(self) -> Entry:
+    async def __anext__(self) -> Record:
         self._turn += 1
         if self._turn % TURN:
             for entry in self._ready:
-                return entry
+                return entry if isinstance(entry, Record) else _report(entry)
         try:
             return await self.get_async()
         except NodeStopped:
             raise StopAsyncIteration from None
 
-    def get(self, timeout: float | None = None) -> Entry:
-        """Return the next record, and wait for it up to ``timeout`` seconds. Raises RecvTimeout, NodeStopped."""
+    def get(self, timeout: float | None = None) -> Record:
+        """Return the next record, and wait for it up to ``timeout`` seconds. Raises RecvTimeout, MessagesLost,
+        NodeStopped."""
         for entry in self._ready:
-            return entry
+            return entry if isinstance(entry, Record) else _report(entry)
         deadline = deadline_of(self._host.now, timeout)
         while True:  # another thread may take all records that the feed has returned
             wait, is_over = self._next_wait(deadline)
             try:
                 for entry in self._continue_with(self.feed.get(wait)):
-                    return entry
+                    return entry if isinstance(entry, Record) else _report(entry)
             except _Planned:
                 pass
             except RecvTimeout:
                 if is_over:
                     raise RecvTimeout(timeout or 0.0) from None
 
-    async def get_async(self, timeout: float | None = None) -> Entry:
+    async def get_async(self, timeout: float | None = None) -> Record:
         """Like ``get``, for a task of asyncio or trio."""
         if length_hint(self._prepared):
             await checkpoint()
         for entry in self._ready:
-            return entry
+            return entry if isinstance(entry, Record) else _report(entry)
         deadline = deadline_of(self._host.now, timeout)
         while True:
             wait, is_over = self._next_wait(deadline)
             try:
                 for entry in self._continue_with(await self.feed.get_async(wait)):
-                    return entry
+                    return entry if isinstance(entry, Record) else _report(entry)
             except _Planned:
                 pass
             except RecvTimeout:
@@ -218,18 +226,20 @@ class Reading:
         due = max(0.001, self._order.next_at - self._host.unadjusted_time())
         return (due, False) if left is None or due < left else (left, True)
 
-    def get_nowait(self) -> Entry:
-        """Return the next record. Raises WouldBlock if there is none yet, NodeStopped if none will come."""
+    def get_nowait(self) -> Record:
+        """Return the next record. Raises WouldBlock if there is none yet, NodeStopped if none will come, and
+        MessagesLost at a gap."""
         while True:
             for entry in self._ready:
-                return entry
+                return entry if isinstance(entry, Record) else _report(entry)
             try:
                 self._continue_with(self.feed.get_nowait())
             except _Planned:
                 raise WouldBlock from None
 
-    def at_hand(self) -> Iterator[Entry]:
-        """Iterate over the records that have arrived. The iteration ends instead of waiting for new ones."""
+    def at_hand(self) -> Iterator[Record]:
+        """Iterate over the records that have arrived. The iteration ends instead of waiting for new ones. After
+        MessagesLost, call this method again to read on."""
         if not self._is_new_only:
             self._is_alone = self.before_read() and not self._replica.members
         try:
@@ -258,7 +268,7 @@ class Reading:
             return None
         return self._position(() if self._handout is None else self._handout.unfinished.values())
 
-    def _position(self, unfinished: Iterable[Entry | None]) -> str:
+    def _position(self, unfinished: Iterable[Record | None]) -> str:
         """Encode the reader's position as text: for each stream, the number of the last record that the program has
         got. If a stream has a record in ``unfinished``, the position stays before that record, so that it is read
         again."""
@@ -268,12 +278,15 @@ class Reading:
                 places = {
                     key: max(number, places.get(key, 0)) for key, number in list(self._replica.old.items())
                 } | places
+            elif self._began_at is not None:
+                for key in list(self._replica.old):
+                    places[key] = max(places.get(key, 0), self._expired_before(key))
             returned = len(self._chunk) - length_hint(self._prepared)
             for entry in self._chunk[:returned]:
                 places[entry.writer, entry.life] = entry.number
             for one in unfinished:
                 if one is not None:
-                    before = (one.first if isinstance(one, Missed) else one.number) - 1
+                    before = one.number - 1
                     places[one.writer, one.life] = min(before, places.get((one.writer, one.life), 0))
         return ",".join(f"{writer}:{writer_id:x}:{number}" for (writer, writer_id), number in places.items() if number)
 
@@ -371,7 +384,19 @@ class Reading:
         """Return the number up to which this reader skips the records of a stream: those that it has already read, and
         those from before its starting point."""
         last = self._read.get(key, 0)
-        return max(last, self._replica.old.get(key, 0)) if self._is_new_only else last
+        if self._is_new_only:
+            return max(last, self._replica.old.get(key, 0))
+        return last or self._expired_before(key)
+
+    def _unseen(self, key: StreamKey) -> int:
+        """For a reader from the beginning, return how many of a stream's first records never reached this node."""
+        stream = self._history.streams.get(key)
+        return 0 if stream is None or self._began_at is None else stream.unseen
+
+    def _expired_before(self, key: StreamKey) -> int:
+        """For a reader from the beginning, return how many of a stream's first records were already gone when this node
+        joined the log. They are no loss, because the reader begins with the oldest record that is kept."""
+        return min(self._unseen(key), self._replica.old.get(key, 0))
 
     def _take(self, batch: Batch) -> list[Entry]:
         """Return the records of a batch that were not read yet. If earlier records are missing, the list begins with a
@@ -385,11 +410,16 @@ class Reading:
                 return []
             self._begun.add(key)
             last = max(last, batch.first - 1 + early, batch.kept - 1)
+        elif not last and self._began_at is not None and batch.first == self._unseen(key) + 1 > 1:
+            # A member that came later has brought this stream. If the stream's oldest kept record is older than the
+            # reading, then so are the missing ones.
+            if batch.times()[0] < self._began_at * 1e6:
+                last = self._delivered[key] = batch.first - 1
         if batch.end <= last:
             return []
         entries: list[Entry] = []
         if batch.kept > last + 1:
-            entries.append(Missed(key[0], batch.name, key[1], last + 1, batch.kept - 1))
+            entries.append(Missed(self._replica.group, key[0], batch.name, key[1], last + 1, batch.kept - 1))
         entries += records_of(batch, max(last + 1, batch.kept))
         self._note(key, batch.end)
         return entries
@@ -407,10 +437,13 @@ class Reading:
         stream = self._history.streams.get(key)
         if end <= last:
             return []
+        if not last and end <= self._unseen(key) and not self._replica.has_one_order:
+            return []  # ``_take`` decides whether this is a loss, when the stream's first batch arrives
         self._note(key, end)
         if self._from_time and key not in self._begun:
             return []
-        return [Missed(key[0], key[0].short if stream is None else stream.name, key[1], last + 1, end)]
+        name = key[0].short if stream is None else stream.name
+        return [Missed(self._replica.group, key[0], name, key[1], last + 1, end)]
 
     def _note(self, key: StreamKey, number: int) -> None:
         """Advance this reader's position in a stream to the record ``number``, so that the records up to it are not
@@ -423,6 +456,10 @@ class Reading:
     def _note_delivered(self, key: StreamKey, number: int) -> None:
         self._before_chunk.setdefault(key, self._delivered.get(key, 0))
         self._delivered[key] = number
+
+
+def _report(gap: Missed) -> NoReturn:
+    raise gap from None
 
 
 def _parse_position(text: str) -> dict[StreamKey, int]:

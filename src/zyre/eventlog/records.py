@@ -1,10 +1,11 @@
-"""The entries that a program reads from an event log: records, and notices of missing ones."""
+"""The records that a program reads from an event log, and the exception for missing ones."""
 
 from __future__ import annotations
 
 from itertools import repeat
-from typing import Any, Literal, NamedTuple
+from typing import Any, NamedTuple
 
+from zyre.errors import MessagesLost
 from zyre.eventlog.wire import Batch
 from zyre.identity import PeerId
 from zyre.payload import Payload
@@ -39,42 +40,29 @@ class Record(_Fields, Payload):
         return self.writer
 
 
-class Missed(NamedTuple):
-    """Returned in place of records that were removed before the program could read them: the records ``first`` to
-    ``last`` from one run of a node.
+class Missed(MessagesLost):
+    """Records of the event log of ``group`` were removed before a reader got them. You can read on.
 
-    In a condition, a Missed is false. It has no content, so ``if record:`` skips it.
+    These are the records ``first`` to ``last`` of the run ``life`` of a node. ``writer`` is the identity of that node,
+    and ``name`` is its name.
     """
 
-    writer: PeerId
-    name: str
-    life: int
-    first: int
-    last: int
+    def __init__(self, group: str, writer: PeerId, name: str, life: int, first: int, last: int) -> None:
+        super().__init__(group, name, writer, last - first + 1)
+        self.args = group, writer, name, life, first, last
+        self.group, self.writer, self.name, self.life, self.first, self.last = group, writer, name, life, first, last
 
     @property
     def number(self) -> int:
         """Number of the last missing record."""
         return self.last
 
-    @property
-    def text(self) -> str:
-        """An empty text."""
-        return ""
-
-    @property
-    def content(self) -> tuple[bytes, ...]:
-        """No frames."""
-        return ()
-
-    def unpack(self, frame: int = 0, *, copy: bool = True) -> None:
-        """Return None."""
-
-    def json(self, frame: int = 0) -> None:
-        """Return None."""
-
-    def __bool__(self) -> Literal[False]:
-        return False
+    def __str__(self) -> str:
+        return (
+            f"the event log of {self.group!r} has lost {self.count:,} of the records of {self.name!r} before this "
+            "program read them. Catch zyre.MessagesLost to read on. If the program has read too slowly or was cut off "
+            "for too long, raise keep=, keep_bytes= or keep_seconds= of node.eventlog()"
+        )
 
 
 def records_of(batch: Batch, first: int) -> list[Record]:

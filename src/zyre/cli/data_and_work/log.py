@@ -18,7 +18,7 @@ from zyre.cli.common.refused_nodes import refusals_explained
 from zyre.cli.common.sending import EVENT_DISCARD_INTERVAL, forget_events, messages
 from zyre.cli.common.unpaired_nodes import unpaired_advice, unpaired_reported
 from zyre.cli.common.waiting import check_reader, deadline_after
-from zyre.eventlog import EventLog, Missed, Reading, Receipt, Record
+from zyre.eventlog import EventLog, Missed, Reading, Receipt
 from zyre.peer_versions import upgrade_advice
 from zyre.services.meeting.pairing_hint import omit_pairing_hints
 from zyre.support.event_json import content_record, timestamp
@@ -179,7 +179,7 @@ def _follow(node: zyre.Node, reading: Reading, output: Output, count: int | None
         if left <= 0:
             break
         try:
-            printed += _print(reading.get(left), output)
+            printed += _print_next(reading, left, output)
         except zyre.RecvTimeout:
             check_reader()
     return printed
@@ -190,22 +190,24 @@ def _print_all(reading: Reading, output: Output) -> int:
     printed = 0
     try:
         while True:
-            printed += _print(reading.get(_SETTLE_DELAY), output)
+            printed += _print_next(reading, _SETTLE_DELAY, output)
     except zyre.RecvTimeout:
         return printed
 
 
-def _print(entry: Record | Missed, output: Output) -> bool:
-    """Print a record, or a notice of missing ones. Return whether it is a record."""
-    if isinstance(entry, Missed):
-        what = f"record {entry.first}" if entry.first == entry.last else f"records {entry.first} to {entry.last}"
+def _print_next(reading: Reading, timeout: float, output: Output) -> bool:
+    """Print the next record, or a notice of missing ones. Return whether it is a record. Raises RecvTimeout."""
+    try:
+        entry = reading.get(timeout)
+    except Missed as gap:
+        what = f"record {gap.first}" if gap.first == gap.last else f"records {gap.first} to {gap.last}"
         output.result(
             "missed",
-            f"{what} of {entry.name} have been removed",
-            peer=str(entry.writer),
-            name=entry.name,
-            first=entry.first,
-            last=entry.last,
+            f"{what} of {gap.name} have been removed",
+            peer=str(gap.writer),
+            name=gap.name,
+            first=gap.first,
+            last=gap.last,
         )
         return False
     moment = utc_time(entry.time)

@@ -622,12 +622,14 @@ class AgreedReplica(ReplicaProtocol):
             self.latest = batch.time
 
     def _skip(self, streams: dict[StreamKey, int]) -> None:
-        """Skip the records in entries that the leader has removed before this member got them; readers get a ``Missed``
-        instead. ``streams`` has the number of the last skipped record of each stream."""
+        """Skip the records in entries that the leader has removed before this member got them; readers raise
+        ``Missed`` for them. ``streams`` has the number of the last skipped record of each stream."""
+        is_joining = self._known_commit < 0 or self._applied < self._old_until
         for key, last in streams.items():
             if last > self.history.stream(key).last:
                 self.history.skip(key, last)
-                self.old[key] = last
+                if is_joining:
+                    self.old[key] = last
         self._streams, self._base_streams = dict(streams), dict(streams)
         self._places.clear()
         self._applied = self.consensus.base.place

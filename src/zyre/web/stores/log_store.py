@@ -17,8 +17,9 @@ from typing import Any, Final
 
 from zyre.conversion.arrays.large_integers import has_long_number, warn_of_value
 from zyre.conversion.arrays.plain import plain_frames
-from zyre.errors import NodeStopped, PayloadError, StoreError, UsageError
+from zyre.errors import MessagesLost, NodeStopped, PayloadError, StoreError, UsageError
 from zyre.eventlog.log import EventLog
+from zyre.eventlog.reading import Reading
 from zyre.eventlog.receipt import Receipt
 from zyre.eventlog.records import Record as LogRecord
 from zyre.node.base import BaseNode
@@ -74,7 +75,7 @@ class LogStore(Store):
         await log.wait_complete_async(_CATCH_UP_TIMEOUT)
         reading = log.read()
         try:
-            old = await asyncio.to_thread(lambda: [one for one in reading.at_hand() if isinstance(one, LogRecord)])
+            old = await asyncio.to_thread(_kept_records, reading)
             await asyncio.to_thread(old.sort, key=_rank_of)
             await asyncio.to_thread(self._note_aged, old[: -self._limits.records])
             for record in old[-self._limits.records :]:
@@ -82,9 +83,10 @@ class LogStore(Store):
             self._log = log
             self.publish()
             while True:
-                for entry in (await reading.get_async(), *reading.at_hand()):
-                    if isinstance(entry, LogRecord):
-                        self._note(entry)
+                with suppress(MessagesLost):
+                    self._note(await reading.get_async())
+                for record in _kept_records(reading):
+                    self._note(record)
                 self.publish()
         finally:
             reading.close()
@@ -163,6 +165,16 @@ class LogStore(Store):
             self._unread.discard(id)
             raise
         self._receipt = max(receipt, self._receipt or receipt, key=lambda one: one.number)
+
+
+def _kept_records(reading: Reading) -> list[LogRecord]:
+    """Return the records that have arrived. Gaps are skipped, because a page shows only the latest records."""
+    records: list[LogRecord] = []
+    while True:
+        with suppress(MessagesLost):
+            for record in reading.at_hand():
+                records.append(record)  # noqa: PERF402 - the records before a gap must stay in the list
+            return records
 
 
 def _require_room(log: EventLog) -> None:
