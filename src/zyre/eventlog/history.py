@@ -43,7 +43,7 @@ class Keep(NamedTuple):
 class Stream:
     """The stored records of one stream: those that one node has appended during one run."""
 
-    __slots__ = ("_batches", "_firsts", "_start", "key", "last", "name", "trimmed", "unseen")
+    __slots__ = ("_batches", "_firsts", "_start", "key", "last", "name", "time", "trimmed", "unseen")
 
     def __init__(self, key: StreamKey) -> None:
         self.key = key
@@ -52,6 +52,8 @@ class Stream:
         """Number of the last record that has arrived, or that was skipped because no member has it any more."""
         self.trimmed = 0
         """Number of the last record that was removed."""
+        self.time = 0
+        """The highest timestamp of the records that have arrived, in microseconds since 1970."""
         self.unseen = 0
         """The records up to this number were already gone when this node first heard of the stream."""
         self._firsts: list[int] = []
@@ -77,6 +79,7 @@ class Stream:
         self._batches.append(batch)
         self.name = batch.name
         self.last = batch.end
+        self.time = max(self.time, batch.time)
 
     def insert(self, batch: Batch) -> None:
         """Insert a batch before later batches of the stream, in the order of record numbers. This restores records that

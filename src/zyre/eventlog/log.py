@@ -104,6 +104,7 @@ class EventLog(SharedData):
         """The earliest time for the next message with new records. Until then, records wait, to be sent together."""
         self._next = 0
         self._was_complete = False
+        self._lacking = 0
         self._is_over = False
         self._readings: tuple[weakref.ref[Reading], ...] = ()
         self._handouts: dict[str, Handout] = {}
@@ -292,7 +293,7 @@ class EventLog(SharedData):
 
     # -- reading ---------------------------------------------------------------------------------------------------
 
-    def read(self, since: Since = "beginning", order: str = "writer") -> Reading:
+    def read(self, since: Since = "beginning", order: str = "causal") -> Reading:
         """Read old records and then new ones, with ``for`` or ``async for``. The loop waits for new records, until the
         node stops.
 
@@ -300,6 +301,10 @@ class EventLog(SharedData):
         since 1970), or the ``position`` of an earlier reading. The records of each writer come in order, and exactly
         once. If records have expired before they were read, the loop raises MessagesLost, and can then read on.
         ``"beginning"`` is the oldest record that is kept, so records that had expired earlier raise nothing.
+
+        The default order is causal: a record comes after all records that its writer had when it appended it. Records
+        that were appended independently may come in another order on each member. ``order="writer"`` returns the
+        records as they arrive, and keeps only the order of each writer.
 
         With ``order="time"``, the records of all writers are sorted by time, so all members read them in the same
         order. Each record is then returned 50 ms later, in case an earlier one arrives. If a record arrives too late
@@ -311,7 +316,7 @@ class EventLog(SharedData):
         """
         return self._attach(Reading(self._bell.host, self._replica, since, order, self._runner))
 
-    def reader(self, name: str, since: Since = "beginning", order: str = "writer") -> Reading:
+    def reader(self, name: str, since: Since = "beginning", order: str = "causal") -> Reading:
         """Continue to read where the reader with this name has stopped, even if the node was restarted. The first time,
         begin at ``since``.
 
@@ -428,8 +433,13 @@ class EventLog(SharedData):
             for reference in self._readings:
                 if (reading := reference()) is not None:
                     reading.feed.close(partial(NodeStopped, "get") if self._runner.over else self._closed)
-        elif history.next != self._next or self._replica.is_complete != self._was_complete:
+        elif (
+            history.next != self._next
+            or self._replica.is_complete != self._was_complete
+            or self._replica.lacking != self._lacking  # readers may have waited for records that will not come
+        ):
             self._next, self._was_complete = history.next, self._replica.is_complete
+            self._lacking = self._replica.lacking
             for reference in self._readings:
                 if (reading := reference()) is not None:
                     reading.feed.put()

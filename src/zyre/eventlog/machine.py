@@ -65,6 +65,8 @@ class LogMachine(SharedMachine[Replica | AgreedReplica]):
             transit=self.transit,
         )
         restore(replica.history)
+        for stream in replica.history.streams.values():
+            replica.note_time(stream.time)
         replica.trim(now)
         self.add(group, replica, now)
         return replica

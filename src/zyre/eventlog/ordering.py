@@ -1,5 +1,5 @@
-"""A reorder buffer that sorts the records of all writers by time. Each record is held back for a moment, in case an
-earlier one is still in flight."""
+"""Reorder buffers that sort the records of all writers by time. They hold a record back while an earlier one may still
+be in flight."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from typing import Final, TypeAlias
 from zyre.eventlog.records import Missed, Record
 from zyre.eventlog.wire import StreamKey
 
-__all__ = ["MAX_CLOCK_SKEW", "REORDER_DELAY", "TimeOrder"]
+__all__ = ["MAX_CLOCK_SKEW", "REORDER_DELAY", "CausalOrder", "TimeOrder"]
 
 #: Seconds for which a record is held back. This is longer than a message takes in a local network.
 REORDER_DELAY: Final = 0.05
@@ -21,6 +21,40 @@ MAX_CLOCK_SKEW: Final = 60.0
 Entry: TypeAlias = Record | Missed
 #: The sort key of a record: its time, its stream and its number. All members compute the same key.
 _Rank: TypeAlias = tuple[float, StreamKey, int]
+
+
+class CausalOrder:
+    """Returns each record after all records that its writer had when it appended it.
+
+    Timestamps come from a hybrid logical clock, so sorting by them puts a cause before its reaction. Unlike
+    ``TimeOrder``, this buffer delays a record only while earlier records are known to be missing.
+    """
+
+    def __init__(self) -> None:
+        self._waiting: list[tuple[float, int, Entry]] = []
+        self._added = 0
+        self._times: dict[StreamKey, float] = {}
+
+    def __bool__(self) -> bool:
+        """Whether any records are held back."""
+        return bool(self._waiting)
+
+    def add(self, entries: Iterable[Entry]) -> None:
+        """Add records that have arrived. Records of one stream keep their order, even if their times are wrong."""
+        for entry in entries:
+            key = entry.writer, entry.life
+            time = self._times[key] = max(self._times.get(key, 0.0), entry.time if isinstance(entry, Record) else 0.0)
+            self._added += 1
+            heapq.heappush(self._waiting, (time, self._added, entry))
+
+    def release(self, horizon: float) -> list[Entry]:
+        """Return the records with times up to ``horizon``."""
+        released: list[Entry] = []
+        while self._waiting and self._waiting[0][0] <= horizon:
+            released.append(heapq.heappop(self._waiting)[2])
+        if not self._waiting:
+            self._times.clear()
+        return released
 
 
 class TimeOrder:

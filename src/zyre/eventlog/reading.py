@@ -13,7 +13,7 @@ from zyre.core.timers import NEVER
 from zyre.errors import InvalidConfig, NodeStopped, RecvTimeout, WouldBlock
 from zyre.eventlog.handout import Handout
 from zyre.eventlog.history import Gap
-from zyre.eventlog.ordering import MAX_CLOCK_SKEW, REORDER_DELAY, TimeOrder
+from zyre.eventlog.ordering import MAX_CLOCK_SKEW, REORDER_DELAY, CausalOrder, TimeOrder
 from zyre.eventlog.quick_feed import QuickFeed
 from zyre.eventlog.records import Missed, Record, records_of
 from zyre.eventlog.wire import Batch, StreamKey
@@ -61,11 +61,11 @@ class Reading:
         host: Host,
         replica: Replica | AgreedReplica,
         since: Since,
-        order: str = "writer",
+        order: str = "causal",
         runner: Runner[Any] | None = None,
     ) -> None:
-        if order not in ("writer", "time"):
-            raise InvalidConfig(f"order= is 'writer' or 'time', not {order!r}")
+        if order not in ("causal", "time", "writer"):
+            raise InvalidConfig(f"order= is 'causal', 'time' or 'writer', not {order!r}")
         self._host = host
         self._replica = replica
         self._history = replica.history
@@ -104,6 +104,11 @@ class Reading:
         self._begun: set[StreamKey] = set()
         """Streams that have reached ``_from_time``. The times of their later records are not checked."""
         self._order = TimeOrder() if order == "time" else None
+        self._causal = CausalOrder() if order == "causal" and not replica.has_one_order else None
+        self._ordered_until = 0
+        """With causal order: the batches before this position need no sorting, because they have arrived in order."""
+        self._is_direct = self._order is None
+        """Whether records go from the log straight into ``_chunk``, and not through a reorder buffer."""
         self._hold: Callable[[], AbstractContextManager[object]] = nullcontext if runner is None else runner.use
         """Returns a context manager. While it is active, no records are added to the log."""
         with self._hold():
@@ -300,12 +305,23 @@ class Reading:
             return [self._prepared]
         if self._count is not None and not self._find_last(self._count):
             return []
-        if self._place == self._history.next and self._order is None and self._handout is None:
+        end = self._history.next
+        if self._place == end and self._order is None and self._handout is None and not self._causal:
             return []  # fast path: this method runs after each record if they arrive one by one
+        horizon = NEVER
+        # The end and the horizon must be from the same moment, and another thread may just have added records.
+        if self._causal is not None and (self._replica.lacking or end != self._history.next):
+            with self._hold():
+                end, horizon = self._history.next, self._replica.horizon
         with self._guard:
             self._before_chunk = {}
-            self._chunk = self._next_chunk() if self._order is None else self._next_in_order(self._order)
-            for entry in self._chunk if self._order is not None else ():
+            if self._order is not None:
+                self._chunk = self._next_in_order(self._order)
+            elif self._causal is not None:
+                self._chunk = self._next_causal(self._causal, end, horizon)
+            else:
+                self._chunk = self._next_chunk(end)
+            for entry in () if self._is_direct else self._chunk:
                 self._note_delivered((entry.writer, entry.life), entry.number)
             self._prepared = iter(self._chunk)
             if self._handout is not None:
@@ -323,9 +339,10 @@ class Reading:
         """
         return self._replica.is_complete or self._is_alone or (self.feed.is_closed and self._handout is None)
 
-    def _next_chunk(self) -> list[Entry]:
+    def _next_chunk(self, end: int) -> list[Entry]:
+        """Decode the next records from the batches before the position ``end``."""
         chunk: list[Entry] = []
-        while len(chunk) < _CHUNK_RECORDS:
+        while len(chunk) < _CHUNK_RECORDS and self._place < end:
             batch = self._history.batches.get(self._place)
             if batch is not None:
                 self._place += 1
@@ -337,12 +354,38 @@ class Reading:
                 break
         return chunk
 
+    def _next_causal(self, order: CausalOrder, end: int, horizon: float) -> list[Entry]:
+        """Return the next records in causal order, from the batches before the position ``end``."""
+        self._is_direct = True
+        if self._place < self._ordered_until and (chunk := self._next_chunk(self._ordered_until)):
+            return chunk
+        if not order and self._are_in_order(end, horizon):
+            self._ordered_until = end
+            return self._next_chunk(end)
+        self._is_direct = False
+        while chunk := self._next_chunk(end):
+            order.add(chunk)
+        return order.release(horizon)
+
+    def _are_in_order(self, end: int, horizon: float) -> bool:
+        """Whether the unread batches before ``end`` can be returned as they have arrived. This is the usual case for
+        new records and for a single writer, and lets us decode the records only as the program asks for them."""
+        if end - self._place == 1 and horizon == NEVER:
+            return True
+        key, latest = None, 0
+        for place in range(max(self._place, self._history.first), end):
+            if isinstance(batch := self._history.batches.get(place), Batch):
+                if batch.key != key and batch.times()[0] < latest:
+                    return False
+                key, latest = batch.key, max(latest, batch.time)
+        return latest / 1e6 <= horizon
+
     def _next_in_order(self, order: TimeOrder) -> list[Entry]:
         """Return the next records in the order of time. At the start, all old records are sorted together."""
         if not self._is_sorting and not self._is_complete:
             return []
         now = self._host.unadjusted_time()
-        while chunk := self._next_chunk():
+        while chunk := self._next_chunk(self._history.next):
             order.add(chunk, now)
         if not self._is_sorting:
             self._is_sorting = True
@@ -406,7 +449,7 @@ class Reading:
         if self._from_time and key not in self._begun:
             early = next((i for i, time in enumerate(batch.times()) if time >= self._from_time), None)
             if early is None:
-                self._note(key, batch.end)
+                self._read[key] = self._delivered[key] = batch.end
                 return []
             self._begun.add(key)
             last = max(last, batch.first - 1 + early, batch.kept - 1)
@@ -449,7 +492,7 @@ class Reading:
         """Advance this reader's position in a stream to the record ``number``, so that the records up to it are not
         read again."""
         self._read[key] = number
-        if self._order is None:  # ``_note_delivered``, inlined to save a call for each record
+        if self._is_direct:  # ``_note_delivered``, inlined to save a call for each record
             self._before_chunk.setdefault(key, self._delivered.get(key, 0))
             self._delivered[key] = number
 

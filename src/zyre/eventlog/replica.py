@@ -9,6 +9,10 @@ Records must also reach members that have no connection to the writer. So member
 streams (DIGEST), and exchange HEADS again if the hashes differ. Unlike in periodic anti-entropy, a DIGEST is sent only
 if there is a sign that records are missing; ``DigestForwarder`` decides that.
 
+A record can overtake the record of another writer that it reacts to. So a message with records also names the streams
+that have grown at its sender, its *causes*. If the receiver lacks some of these records, it fetches them, and its
+readers hold later records back; see ``Replica.horizon``.
+
 A large group forms a spanning tree. There, a member forwards each new record to its *branches*, the neighbours in the
 tree, without waiting for a FETCH.
 """
@@ -99,6 +103,8 @@ class _Member:
         """The member's digest and ours at the last comparison, so that the same difference does not trigger HEADS
         twice. The member's digest is None if we have only sent ours. The whole value is None before the first
         comparison."""
+        self.told = 0
+        """The member has heard of the batches before this position of our history, from HEADS or as causes."""
         self.has_listed = False
         """Whether the member's complete HEADS have arrived, and we have not asked for new ones since."""
 
@@ -175,6 +181,8 @@ class Replica(ReplicaProtocol):
         self._members: dict[PeerId, _Member] = {}
         self._searches: dict[StreamKey, _Search] = {}
         self._lacking: set[StreamKey] = set()
+        self._grown: dict[StreamKey, int] = {}
+        """For the streams of other writers that have grown last, the position of the newest batch, in rising order."""
         self._filling: dict[StreamKey, PeerId] = {}
         """For each stream with records that were lost in a damaged file, the member that we have asked for them."""
         self._wanted: dict[PeerId, list[tuple[StreamKey, int]]] = {}
@@ -238,6 +246,26 @@ class Replica(ReplicaProtocol):
     @property
     def is_settled(self) -> bool:
         return not self._lacking
+
+    @property
+    def lacking(self) -> int:
+        """Number of streams with records that other members have, and that have not arrived yet."""
+        return len(self._lacking)
+
+    @property
+    def horizon(self) -> float:
+        """The time, in seconds since 1970, up to which no record can be a reaction to one that this node still lacks.
+
+        A reaction has a later timestamp than its cause, and a missing record has a later one than the last record of
+        its stream that has arrived. The caller must hold the lock of the state machine.
+        """
+        horizon = NEVER
+        for key in self._lacking:
+            stream = self.history.streams.get(key)
+            if stream is None or not stream.time:
+                return -NEVER
+            horizon = min(horizon, stream.time / 1e6)
+        return horizon
 
     # -- large groups ----------------------------------------------------------------------------------------------
 
@@ -342,6 +370,8 @@ class Replica(ReplicaProtocol):
     def _send_heads(self, peer: PeerId, asks: bool) -> None:
         member = self._members.get(peer)
         sends = member is not None and self.own in member.next
+        if member is not None:
+            member.told = self.history.next
         for message in wire.encode_heads(self.group, self.own[1], self.history.spans(), asks=asks, sends=sends):
             self._send_with_reach(peer, message)
 
@@ -428,18 +458,27 @@ class Replica(ReplicaProtocol):
 
     def _add(self, batch: Batch, born: float, now: float) -> None:
         batch.born = born
+        if batch.key != self.own:
+            self._grown.pop(batch.key, None)
+            self._grown[batch.key] = self.history.next
+            if len(self._grown) > wire.MAX_STREAMS:
+                del self._grown[next(iter(self._grown))]
         self.history.add(batch)
         if self._trim_at == NEVER:
             self._trim_at = now + _TRIM_INTERVAL
         if self._on_added is not None:
             self._on_added(batch)
         if batch.time > self.latest:
-            if batch.time >= self._latest_valid:
-                self._latest_valid = int((self._clock() + MAX_CLOCK_SKEW) * 1e6)
-            if batch.time < self._latest_valid:
-                self.latest = batch.time
+            self.note_time(batch.time)
         if self.history.records > self.history.keep or self.history.size > self.history.max_bytes:
             self.trim(now)
+
+    def note_time(self, time: int) -> None:
+        """Raise ``latest`` to the timestamp of a record, unless it comes from a wrong clock."""
+        if time >= self._latest_valid:
+            self._latest_valid = int((self._clock() + MAX_CLOCK_SKEW) * 1e6)
+        if self.latest < time < self._latest_valid:
+            self.latest = time
 
     def trim(self, now: float) -> None:
         """Remove the oldest records if there are too many, and those that are too old."""
@@ -503,8 +542,27 @@ class Replica(ReplicaProtocol):
         return stream.following(batch, MAX_MESSAGE_BYTES, MAX_RECORDS, self._age * _MAX_AGE_SPREAD_FRACTION)
 
     def _send_batch(self, member: _Member, batch: Batch, now: float) -> None:
-        self._send_with_reach(member.peer, batch.frame, now - batch.born)
+        age = now - batch.born
+        if self._grown and (causes := self._take_causes(member)):
+            frames = b"" if age < 1 else wire.encode_age(age), self.forwarder.frame_for(member.peer)
+            self._send(member.peer, batch.frame, *frames, wire.encode_causes(causes))
+        else:
+            self._send_with_reach(member.peer, batch.frame, age)
         self._note_sent(member, batch, now)
+
+    def _take_causes(self, member: _Member) -> list[Span]:
+        """Return the streams of third writers that have grown since we last told a member of them.
+
+        A spanning tree needs no causes, because a reaction travels along the same branches as its cause, behind it.
+        """
+        told, member.told = member.told, self.history.next
+        causes = []
+        for key, place in () if self.routes.is_tree else reversed(self._grown.items()):
+            if place < told:
+                break
+            if key != (member.peer, member.writer_id) and (stream := self.history.streams.get(key)):
+                causes.append(stream.span)
+        return causes
 
     def _note_sent(self, member: _Member, batch: Batch, now: float) -> None:
         if member.unacked_bytes < _MIN_ACK_BYTES:
@@ -539,6 +597,8 @@ class Replica(ReplicaProtocol):
         if kind == wire.RECORDS:  # the most frequent messages come first
             if member is not None:
                 self.forwarder.receive_reach(peer, rest, now)
+                if len(rest) > 1 and self.forwarder.takes_changes:
+                    self._note_spans(peer, wire.decode_causes(rest[1]), now)
                 self._on_records(member, wire.decode_records(frame), now - age, now)
                 if self._wanted:
                     self._request()
@@ -604,7 +664,20 @@ class Replica(ReplicaProtocol):
             self.old.update((span.key, max(span.last, self.old.get(span.key, 0))) for span in heads.spans)
         if self.history.holes:
             self._ask_for_lost(peer, heads.spans)
-        for span in heads.spans:
+        self._note_spans(peer, heads.spans, now)
+        if heads.ends:
+            self._settle_at = NEVER
+            key = (peer, heads.writer_id)
+            search = self._search(key)
+            # Subscribe to the peer's own stream, unless we are already fetching its old records: a second FETCH would
+            # bring them all twice. In that case, ``_settle`` subscribes once they have arrived.
+            is_fetching = search.asked in search.sources and (search.asked != peer or not heads.asks)
+            if not is_fetching and (search.asked != peer or not heads.sends):
+                self._seek(key, search, now)
+
+    def _note_spans(self, peer: PeerId, spans: Sequence[Span], now: float) -> None:
+        """Note which records a member has, and look for those that this node lacks."""
+        for span in spans:
             is_new = span.key not in self._searches
             if is_new and len(self._searches) >= _MAX_SEARCHES:
                 continue
@@ -616,15 +689,6 @@ class Replica(ReplicaProtocol):
                     self._seek(span.key, search, now)
                 else:
                     self._plan_retry(span.key, search, now + _FETCH_TIMEOUT)
-        if heads.ends:
-            self._settle_at = NEVER
-            key = (peer, heads.writer_id)
-            search = self._search(key)
-            # Subscribe to the peer's own stream, unless we are already fetching its old records: a second FETCH would
-            # bring them all twice. In that case, ``_settle`` subscribes once they have arrived.
-            is_fetching = search.asked in search.sources and (search.asked != peer or not heads.asks)
-            if not is_fetching and (search.asked != peer or not heads.sends):
-                self._seek(key, search, now)
 
     def _ask_for_lost(self, peer: PeerId, spans: Sequence[Span]) -> None:
         """Ask a member for the records that were lost in a damaged file of this node, if its ``spans`` cover them."""

@@ -17,6 +17,10 @@
 HEADS, DIGEST and RECORDS have two more frames. The first has the age of the records in seconds (8 bytes), and is empty
 if they are new. The second is a ``Reach``; see zyre.services.reach.
 
+RECORDS can have a further frame, its *causes*: the streams of other writers that have grown at the sender since its
+last RECORDS to this receiver. Each is listed as in HEADS. The records may be reactions to these, so readers wait for
+them.
+
 A stream contains the records that one node has appended during one run, numbered from 1. ``life`` is the writer id,
 which identifies that run. If all frames have the same size, the flag EQUAL is set, and the size is sent only once. A
 received batch is validated at once, but split into records only when a program reads it. The files of a log store
@@ -56,6 +60,7 @@ __all__ = [
     "StreamKey",
     "decode_ack",
     "decode_age",
+    "decode_causes",
     "decode_digest",
     "decode_fetch",
     "decode_gone",
@@ -65,6 +70,7 @@ __all__ = [
     "encode_ack",
     "encode_age",
     "encode_begin",
+    "encode_causes",
     "encode_closed",
     "encode_digest",
     "encode_fetch",
@@ -386,18 +392,35 @@ def encode_heads(group: str, writer_id: int, spans: Sequence[Span], *, asks: boo
         part = spans[start : start + MAX_STREAMS]
         ends = start + MAX_STREAMS >= len(spans)
         flags = (_ASKS if asks and ends else 0) | (_ENDS if ends else 0) | (_SENDS if sends else 0)
-        entries = (_SPAN.pack(span.key[0].octets, span.key[1], span.first, span.last) for span in part)
-        yield b"".join((encode_begin(HEADS, group), struct.pack(">QB", writer_id, flags), *entries))
+        yield b"".join((encode_begin(HEADS, group), struct.pack(">QB", writer_id, flags), _pack_spans(part)))
 
 
 def decode_heads(cursor: Cursor) -> Heads:
     """Decode the fields of HEADS. Raises DecodeError."""
     writer_id = cursor.number8("life")
     flags = cursor.number1("flags")
+    return Heads(writer_id, bool(flags & _ASKS), bool(flags & _ENDS), bool(flags & _SENDS), _take_spans(cursor))
+
+
+def encode_causes(spans: Sequence[Span]) -> bytes:
+    """Encode the frame with the causes of RECORDS."""
+    return _pack_spans(spans)
+
+
+def decode_causes(frame: bytes | memoryview) -> list[Span]:
+    """Decode the frame with the causes of RECORDS. Raises DecodeError."""
+    return _take_spans(Cursor(bytes(frame), 0))
+
+
+def _pack_spans(spans: Sequence[Span]) -> bytes:
+    return b"".join(_SPAN.pack(span.key[0].octets, span.key[1], span.first, span.last) for span in spans)
+
+
+def _take_spans(cursor: Cursor) -> list[Span]:
     entries = _rest(cursor, _SPAN.size)
     spans = [Span((PeerId.parse(writer), writer_id), *span) for writer, writer_id, *span in _SPAN.iter_unpack(entries)]
     _check(spans)
-    return Heads(writer_id, bool(flags & _ASKS), bool(flags & _ENDS), bool(flags & _SENDS), spans)
+    return spans
 
 
 def encode_digest(group: str, digest: int) -> bytes:

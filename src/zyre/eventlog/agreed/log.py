@@ -145,12 +145,12 @@ class AgreedLog(EventLog):
     def read(self, since: Since = "beginning", order: str = "agreed") -> Reading:
         """Read old records and then new ones, in the order of the log. Only agreed records are read."""
         _check_order(order)
-        return super().read(since)
+        return super().read(since, "writer")
 
     def reader(self, name: str, since: Since = "beginning", order: str = "agreed") -> Reading:
         """Continue to read where the reader with this name has stopped."""
         _check_order(order)
-        return super().reader(name, since)
+        return super().reader(name, since, "writer")
 
     def is_stored(self, number: int) -> bool:
         """Whether a record of this node is agreed."""
@@ -197,5 +197,5 @@ class AgreedLog(EventLog):
 
 
 def _check_order(order: str) -> None:
-    if order != "agreed":
+    if order not in ("agreed", "causal"):  # the agreed order is causal, too
         raise InvalidConfig(f"this event log has one order, 'agreed', and cannot be read in the order {order!r}")

@@ -94,6 +94,9 @@ class AgreedReplica(ReplicaProtocol):
 
     has_one_order = True
     """Whether the history has the same order on all members."""
+    lacking = 0
+    horizon = NEVER
+    """Records are committed after their causes, so readers never hold one back; see ``Replica.horizon``."""
 
     def __init__(
         self,
