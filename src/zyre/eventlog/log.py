@@ -13,6 +13,7 @@ from zyre.core.host import why_not
 from zyre.errors import InvalidConfig, NodeStopped, ObjectClosed, UsageError
 from zyre.eventlog.disk import Disk
 from zyre.eventlog.handout import Handout
+from zyre.eventlog.other_order import OtherOrder
 from zyre.eventlog.reading import Reading, Since
 from zyre.eventlog.receipt import KeptReceipts, Receipt
 from zyre.eventlog.replica import Replica
@@ -133,7 +134,10 @@ class EventLog(SharedData):
         """
         has_failed = isinstance(self._disk, Disk) and bool(self._disk.failure)
         is_kept = (isinstance(self._disk, Disk) and not has_failed) or self._is_for_guests
-        return [Writes(self._subject, self._last_answers, is_kept, has_failed)] if self._number else []
+        subject = self._subject
+        if self._replica.agreed_peers:
+            subject, is_kept = f"{subject} (open it with order='agreed', as its other members do)", False
+        return [Writes(subject, self._last_answers, is_kept, has_failed)] if self._number else []
 
     # -- appending -------------------------------------------------------------------------------------------------
 
@@ -168,6 +172,8 @@ class EventLog(SharedData):
 
     def _append(self, content: tuple[Any, ...], codec: str | Codec | None) -> tuple[Receipt, bool]:
         self.require_running()
+        if self._replica.agreed_peers:
+            raise OtherOrder(self.group)
         if self._limit is not None:
             self._limit.require(self.group)
         frames = encode_content(content, codec)
@@ -412,7 +418,13 @@ class EventLog(SharedData):
         new_parker: NewParker = new_async_parker,
     ) -> bool:
         """Like ``wait_until``, for a task of asyncio or trio."""
-        check = self._or_over(condition)
+
+        def is_met() -> bool:
+            if self._replica.agreed_peers:
+                raise OtherOrder(self.group)
+            return condition()
+
+        check = self._or_over(is_met)
         if timeout is None and cause is not None and not await self._bell.wait_async(check, SILENCE, new_parker):
             advice = upgrade_advice(self._bell.host.roster.in_group(self.group))
             _log.warning("still waiting for %s: %s%s", self._subject, cause(), advice)
@@ -436,6 +448,7 @@ class EventLog(SharedData):
         elif (
             history.next != self._next
             or self._replica.is_complete != self._was_complete
+            or self._replica.agreed_peers
             or self._replica.lacking != self._lacking  # readers may have waited for records that will not come
         ):
             self._next, self._was_complete = history.next, self._replica.is_complete

@@ -9,12 +9,14 @@ from functools import partial
 from zyre.core.timers import NEVER
 from zyre.errors import DecodeError
 from zyre.eventlog.agreed.replica import AgreedReplica
+from zyre.eventlog.agreed.wire import OFFER, OFFER_FIELDS
 from zyre.eventlog.history import History
 from zyre.eventlog.replica import Replica
 from zyre.eventlog.wire import Batch, StreamKey, decode_age, encode_closed, open_message
 from zyre.identity import PeerId
 from zyre.services.machine import Frames
 from zyre.services.tree.machine import BRANCH, SharedMachine
+from zyre.wire.fields import Cursor
 from zyre.wire.services import EVENTLOG
 
 __all__ = ["LogMachine"]
@@ -116,9 +118,14 @@ class LogMachine(SharedMachine[Replica | AgreedReplica]):
             replica = self.groups.get(group)
             if replica is None or not self.accepts(group, peer, now):
                 return
-            if isinstance(replica, Replica):
+            if not isinstance(replica, Replica):
+                replica.receive(peer, kind, message, start, now, decode_age(frames))
+            elif kind != OFFER:
                 replica.receive(peer, kind, message, start, now, decode_age(frames), frames[2:])
             else:
-                replica.receive(peer, kind, message, start, now, decode_age(frames))
+                offer = Cursor(message, start).value(OFFER_FIELDS.form.take)
+                # If the peer neither wants to vote nor has met a voter, there may be no agreed log at all.
+                if offer.size or offer.choice.is_founded:
+                    replica.note_agreed(peer)
         except DecodeError as error:
             self.refuse(peer, error)

@@ -14,6 +14,7 @@ from zyre.errors import InvalidConfig, NodeStopped, RecvTimeout, WouldBlock
 from zyre.eventlog.handout import Handout
 from zyre.eventlog.history import Gap
 from zyre.eventlog.ordering import MAX_CLOCK_SKEW, REORDER_DELAY, CausalOrder, TimeOrder
+from zyre.eventlog.other_order import OtherOrder
 from zyre.eventlog.quick_feed import QuickFeed
 from zyre.eventlog.records import Missed, Record, records_of
 from zyre.eventlog.wire import Batch, StreamKey
@@ -300,6 +301,8 @@ class Reading:
     def _more(self) -> list[Iterator[Entry]]:
         """Decode the next chunk of records for the feed. Returns a list with one iterator over them, or an empty list
         if there are no new records."""
+        if self._replica.agreed_peers and not self.feed.is_closed:
+            raise OtherOrder(self._replica.group)
         if length_hint(self._prepared):
             # If another thread or task has decoded a chunk of records and some are still unread, continue with those.
             return [self._prepared]

@@ -179,6 +179,8 @@ class Replica(ReplicaProtocol):
         self._last_gone: PeerId | None = None
         self._present: set[PeerId] = set()
         self._members: dict[PeerId, _Member] = {}
+        self.agreed_peers: set[PeerId] = set()
+        """The peers that have a log of this group with ``order="agreed"``. They exchange no records with this log."""
         self._searches: dict[StreamKey, _Search] = {}
         self._lacking: set[StreamKey] = set()
         self._grown: dict[StreamKey, int] = {}
@@ -350,6 +352,7 @@ class Replica(ReplicaProtocol):
     def leave(self, peer: PeerId, now: float) -> None:
         """Remove a member that is gone, or has left the group."""
         self._present.discard(peer)
+        self.agreed_peers.discard(peer)
         self._filling = {key: asked for key, asked in self._filling.items() if asked != peer}
         if (member := self._members.pop(peer, None)) is None:
             return
@@ -363,6 +366,11 @@ class Replica(ReplicaProtocol):
                 self._seek(key, search, now)
         self.forwarder.remove(peer, now)
         self._request()
+
+    def note_agreed(self, peer: PeerId) -> None:
+        """Note that a peer has opened the log of this group with ``order="agreed"``."""
+        if peer in self._present:
+            self.agreed_peers.add(peer)
 
     def _send_with_reach(self, peer: PeerId, message: bytes, age: float = 0.0) -> None:
         self._send(peer, message, b"" if age < 1 else wire.encode_age(age), self.forwarder.frame_for(peer))
@@ -410,11 +418,11 @@ class Replica(ReplicaProtocol):
         records, and closing waits until they have ours."""
         takers = [peer for peer, member in self._members.items() if self._is_served(member)]
         answers = SyncProgress(
-            silent=sorted(self._present - self._members.keys()),
+            silent=sorted(self._present - self._members.keys() - self.agreed_peers),
             has_content=bool(self._members) and any(key != self.own for key in self.old),
             is_fetching=bool(self._lacking),
             is_serving=len(takers) < len(self._members),
-            unserved=sorted(self._members.keys() - takers),
+            unserved=sorted((self._members.keys() | self.agreed_peers) - set(takers)),
             has_unknown_members=self.forwarder.has_unknown_members,
             takers=takers,
             last_gone=self._last_gone,
@@ -609,6 +617,8 @@ class Replica(ReplicaProtocol):
 
     def _on_other(self, peer: PeerId, member: _Member | None, kind: int, cursor: Cursor, now: float) -> None:
         """Process a message that contains no records."""
+        if kind in (wire.HEADS, wire.CLOSED):
+            self.agreed_peers.discard(peer)
         if kind == wire.HEADS:
             self._on_heads(peer, wire.decode_heads(cursor), now)
         elif member is None:

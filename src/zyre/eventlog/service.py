@@ -79,13 +79,24 @@ class EventLogs:
             log = self._logs.get(check_group(group))
             if log is None:
                 self._require_opening(group)
-                log = self._open_agreed(group, limits, votes) if order else self._open(group, limits)
+                is_agreed = bool(order) or self._has_stored_agreed(group)
+                log = self._open_agreed(group, limits, votes) if is_agreed else self._open(group, limits)
                 self._runner.other_versions.watch(group, f"the event log of {group!r}")
-            elif isinstance(log, AgreedLog) != bool(order):
-                raise InvalidConfig(f"this node has opened the event log of {group!r} with another order= before")
+            elif order and not isinstance(log, AgreedLog):
+                raise InvalidConfig(
+                    f"this node has opened the event log of {group!r} without order='agreed' before. Pass it in the "
+                    "first call, too, or close that log"
+                )
             elif group not in self._node.groups:  # the program has left the group since it opened the log
                 self._join(group)
             return log
+
+    def _has_stored_agreed(self, group: str) -> bool:
+        """Whether the store has an agreed log of a group, and no records of an ordinary one."""
+        if self._folder is None:
+            return False
+        ordinary, agreed = self._folder / file_name(group), self._folder / f"{file_name(group)}.agreed"
+        return any(agreed.glob("*.agreed")) and not any(ordinary.glob("*.records"))
 
     def _check_order(self, order: str | None, votes: int) -> None:
         if order not in (None, "agreed"):

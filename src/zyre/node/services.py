@@ -219,7 +219,9 @@ class Services:
                 print(record.name, record.json())
 
         With ``order="agreed"``, all members read the records in one order, on which a majority of the voters decides. A
-        member becomes a voter by giving ``size``, the number of voters. A voter needs a store.
+        member becomes a voter by giving ``size``, the number of voters. A voter needs a store. If you leave out
+        ``order``, you get the agreed log that this node has open or in its store. If only other members have one,
+        reading and appending raise InvalidConfig.
 
         Only paired computers are members, or voters. With ``open=True`` on both sides, any computer in the network is.
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 import time
+from collections.abc import Callable
 from contextlib import nullcontext
 from datetime import datetime
 
@@ -18,7 +19,8 @@ from zyre.cli.common.refused_nodes import refusals_explained
 from zyre.cli.common.sending import EVENT_DISCARD_INTERVAL, forget_events, messages
 from zyre.cli.common.unpaired_nodes import unpaired_advice, unpaired_reported
 from zyre.cli.common.waiting import check_reader, deadline_after
-from zyre.eventlog import EventLog, Missed, Reading, Receipt
+from zyre.eventlog import AgreedLog, EventLog, Missed, Reading, Receipt
+from zyre.eventlog.other_order import OtherOrder
 from zyre.peer_versions import upgrade_advice
 from zyre.services.meeting.pairing_hint import omit_pairing_hints
 from zyre.support.event_json import content_record, timestamp
@@ -81,20 +83,42 @@ def log(
         if texts:
             if store is None:
                 eventlog.only_append()
-            _append(node, eventlog, texts, output, timeout, store)
+            eventlog, has_members = _in_its_order(node, eventlog, lambda one: _find_members(node, one, timeout, store))
+            _append(node, eventlog, texts, output, timeout, has_members, store)
             return
-        reading = eventlog.read(place, order="time")
         if is_following:
             output.hint(f"{node.name} reads the event log of {group}; press Ctrl-C to stop")
-            printed = _follow(node, reading, output, count, seconds)
+            _, printed = _in_its_order(
+                node, eventlog, lambda one: _follow(node, _read(one, place), output, count, seconds)
+            )
             if count is not None and printed < count:
                 raise NoResult(f"timeout: only {printed} of {count} records arrived within {seconds:g} s")
             return
-        _wait_for_records(node, eventlog, timeout, store)
-        printed = _print_all(reading, output)
+
+        def print_all(one: EventLog) -> int:
+            reading = _read(one, place)
+            _wait_for_records(node, one, timeout, store)
+            return _print_all(reading, output)
+
+        _, printed = _in_its_order(node, eventlog, print_all)
     if not printed:
         place = "" if since == "beginning" else f" since {since}"
         raise NoResult(f"the event log of {group!r} has no records{place}")
+
+
+def _in_its_order[T](node: zyre.Node, eventlog: EventLog, use: Callable[[EventLog], T]) -> tuple[EventLog, T]:
+    """Call ``use`` with the log. If the other members turn out to have an agreed log, join that one, and call ``use``
+    again. Return the log and the result."""
+    try:
+        return eventlog, use(eventlog)
+    except OtherOrder:
+        eventlog.close()
+    agreed = node.eventlog(eventlog.group, order="agreed", keep_seconds=_RETENTION_SECONDS)
+    return agreed, use(agreed)
+
+
+def _read(eventlog: EventLog, place: str | int | datetime) -> Reading:
+    return eventlog.read(place, order="agreed" if isinstance(eventlog, AgreedLog) else "time")
 
 
 def _place(text: str) -> str | int | datetime:
@@ -139,9 +163,14 @@ def _wait_for_records(node: zyre.Node, eventlog: EventLog, timeout: float, store
 
 
 def _append(
-    node: zyre.Node, eventlog: EventLog, texts: tuple[str, ...], output: Output, timeout: float, store: str | None
+    node: zyre.Node,
+    eventlog: EventLog,
+    texts: tuple[str, ...],
+    output: Output,
+    timeout: float,
+    has_members: bool,
+    store: str | None,
 ) -> None:
-    has_members = _find_members(node, eventlog, timeout, store)
     receipt = None
     appended = 0
     for frames in messages(texts):
@@ -162,7 +191,12 @@ def _append(
 
 
 def _confirm(eventlog: EventLog, receipt: Receipt, timeout: float, has_members: bool, store: str | None) -> None:
-    """Wait until the last record is on the disk (if there is a store) and at another member (if there is one)."""
+    """Wait until the last record is on the disk (if there is a store) and at another member (if there is one). In
+    an agreed log, wait until it is agreed."""
+    if isinstance(eventlog, AgreedLog):
+        if not receipt.wait_stored(timeout):
+            raise NoResult(f"the records were not agreed within {timeout:g} s: {eventlog.status}")
+        return
     if store is not None and not receipt.wait_stored(timeout):
         raise SystemFailure(f"the disk has not written the records within {timeout:g} s")
     if has_members and not receipt.wait(copies=2, timeout=timeout):

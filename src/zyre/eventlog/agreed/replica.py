@@ -33,6 +33,7 @@ from zyre.eventlog.history import History, Keep
 from zyre.eventlog.replica import MAX_CLOCK_SKEW, MAX_MESSAGE_BYTES, cut
 from zyre.eventlog.wire import (
     CLOSED,
+    HEADS,
     MAX_RECORDS,
     Batch,
     Content,
@@ -94,6 +95,8 @@ class AgreedReplica(ReplicaProtocol):
 
     has_one_order = True
     """Whether the history has the same order on all members."""
+    agreed_peers: frozenset[PeerId] = frozenset()
+    """Always empty, because only a log without agreed order is at odds with such peers."""
     lacking = 0
     horizon = NEVER
     """Records are committed after their causes, so readers never hold one back; see ``Replica.horizon``."""
@@ -671,6 +674,8 @@ class AgreedReplica(ReplicaProtocol):
         cursor = Cursor(frame, start)
         if kind == wire.OFFER:
             self._on_offer(peer, cursor.value(wire.OFFER_FIELDS.form.take), now)
+        elif kind == HEADS:  # the peer has left out order="agreed", and learns that from our OFFER
+            self._due.setdefault(peer, False)
         elif kind == CLOSED:
             self.leave(peer, now)
             self.enter(peer, now)  # the peer is still in the group, and may open the log again

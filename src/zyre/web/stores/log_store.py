@@ -18,7 +18,9 @@ from typing import Any, Final
 from zyre.conversion.arrays.large_integers import has_long_number, warn_of_value
 from zyre.conversion.arrays.plain import plain_frames
 from zyre.errors import MessagesLost, NodeStopped, PayloadError, StoreError, UsageError
+from zyre.eventlog.agreed.log import AgreedReceipt, NoMajority
 from zyre.eventlog.log import EventLog
+from zyre.eventlog.other_order import OtherOrder
 from zyre.eventlog.reading import Reading
 from zyre.eventlog.receipt import Receipt
 from zyre.eventlog.records import Record as LogRecord
@@ -70,9 +72,7 @@ class LogStore(Store):
     async def serve(self) -> None:
         """Pass the records of the log to the pages."""
         await asyncio.to_thread(note_opening, self._node, self._group)
-        log = await asyncio.to_thread(lambda: self._node.eventlog(self._group, keep_seconds=self._keep))
-        log._is_for_guests = True
-        await log.wait_complete_async(_CATCH_UP_TIMEOUT)
+        log = await self._open()
         reading = log.read()
         try:
             old = await asyncio.to_thread(_kept_records, reading)
@@ -92,6 +92,19 @@ class LogStore(Store):
             reading.close()
             for job in self._jobs:
                 job.cancel()
+
+    async def _open(self) -> EventLog:
+        """Open the log, and wait for its records. If the other members have an agreed log, join that one."""
+        node, group = self._node, self._group
+        log = await asyncio.to_thread(lambda: node.eventlog(group, keep_seconds=self._keep))
+        log._is_for_guests = True
+        try:
+            await log.wait_complete_async(_CATCH_UP_TIMEOUT)
+        except OtherOrder:
+            await asyncio.to_thread(log.close)
+            log = await asyncio.to_thread(lambda: node.eventlog(group, order="agreed", keep_seconds=self._keep))
+            await log.wait_complete_async(_CATCH_UP_TIMEOUT)
+        return log
 
     def _note_aged(self, records: list[LogRecord]) -> None:
         for record in records:
@@ -136,7 +149,7 @@ class LogStore(Store):
                 try:
                     await self._append(log, writer, id, write.get("value"))
                     outcomes.append(DONE)
-                except StoreError as error:
+                except (StoreError, NoMajority) as error:
                     outcomes.append(Outcome("disk", f"Not saved: {error}."))
                 except UsageError as error:
                     outcomes.append(Outcome("value", str(error)))
@@ -185,7 +198,10 @@ def _require_room(log: EventLog) -> None:
 
 async def _wait_until_safe(log: EventLog, receipt: Receipt) -> None:
     """Wait until a record is safe: written to this node's disk if the node has a store, and replicated to another
-    member if there is one. Raises StoreError."""
+    member if there is one. In an agreed log, a record is safe when it is agreed. Raises StoreError."""
+    if isinstance(receipt, AgreedReceipt):
+        await receipt.wait_agreed_async()
+        return
     if log._disk is not None:
         await receipt.wait_stored_async()
     while log.members and not await receipt.wait_async(2, _MEMBER_POLL_INTERVAL):
