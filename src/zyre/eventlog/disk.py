@@ -87,6 +87,7 @@ class Disk(LogFiles):
     def restore(self, history: History) -> None:
         """Read the records of earlier runs. Raises StoreError."""
         self._history = history
+        history.positions = self.places.positions
         self._open(self._read_files)
         self.start()
 

@@ -10,6 +10,7 @@ stored in ``batches``, and readers skip positions that are missing there.
 from __future__ import annotations
 
 from bisect import bisect_right
+from collections.abc import Mapping
 from hashlib import blake2b
 from typing import Final, NamedTuple
 
@@ -154,6 +155,11 @@ class History:
         self.records = 0
         self.size = 0
         self.holes = Holes()
+        self.positions: Mapping[str, Mapping[StreamKey, int]] = {}
+        """How far each named reader has read. Later records are not removed, whatever the limits say."""
+        self.unread: tuple[StreamKey, int] | None = None
+        """If the log is over its limit of records or bytes because a named reader has not read its oldest record: the
+        stream and the number of that record."""
         self._empty: dict[StreamKey, None] = {}
         self._hashes: dict[StreamKey, int] = {}
         self._changed: set[StreamKey] = set()
@@ -213,7 +219,12 @@ class History:
 
     def trim(self, expiry: float) -> float:
         """Remove the oldest records until the limits for number and size are met, and all batches that were ``born``
-        before ``expiry``. Returns the ``born`` of the oldest remaining batch, or NEVER if the history is empty."""
+        before ``expiry``. Returns the ``born`` of the oldest remaining batch, or NEVER if the history is empty.
+
+        The removal stops at the first record that a named reader has not read.
+        """
+        self.unread = None
+        positions = list(self.positions.values())
         while self.first < self.next:
             batch = self.batches[self.first]
             if isinstance(batch, Gap):
@@ -221,11 +232,17 @@ class History:
                 continue
             left = batch.end - batch.kept + 1
             excess = self.records - self.keep
-            if excess < left and self.size <= self.max_bytes and batch.born >= expiry:
-                if excess > 0:
-                    batch.kept += excess
+            is_due = excess >= left or self.size > self.max_bytes or batch.born < expiry
+            read = left
+            if positions:
+                read = min(position.get(batch.key, 0) for position in positions) - batch.kept + 1
+            if not is_due or read < left:
+                if (count := min(excess, read)) > 0:
+                    batch.kept += count
                     self.streams[batch.key].trimmed = batch.kept - 1
-                    self.records -= excess
+                    self.records -= count
+                if self.records > self.keep or self.size > self.max_bytes:
+                    self.unread = batch.key, max(batch.kept, batch.end - left + 1 + read)
                 return batch.born
             self._remove_oldest(batch, left)
         return NEVER

@@ -21,6 +21,8 @@ from zyre.support.disk.damage import give_up
 __all__ = ["Limits", "store_limits"]
 
 _DEFAULT: Final = Keep(records=100_000, size=64 * 1024 * 1024, age=86400.0)
+#: With a store, records have no limit of age unless the program gives one.
+_STORED_DEFAULT: Final = _DEFAULT._replace(age=math.inf)
 #: Stands for "unlimited" records or bytes. ``sys.maxsize`` would not do: on a 32-bit system, a stored log can be
 #: larger.
 _NO_LIMIT: Final = (1 << 63) - 1
@@ -61,9 +63,11 @@ def _stored_limits(folder: Path) -> Keep:
         records, size, age = json.loads(read_checked(path, _TITLE, unchecked_title=_TITLE))
         for limit in (records, size, age):
             require_positive("limit", limit)
-        return Keep(records, size, age)
+        # Version 1 saved its default of one day beside the limits that the program gave, always as a float.
+        is_default = isinstance(age, float) and age == _DEFAULT.age
+        return Keep(records, size, math.inf if is_default else age)
     except FileNotFoundError:
-        return _DEFAULT
+        return _STORED_DEFAULT
     except OSError as error:
         raise StoreError(f"{path} cannot be read: {error}") from error
     except (ValueError, TypeError, ZyreError) as error:
@@ -75,5 +79,7 @@ def _stored_limits(folder: Path) -> Keep:
 def store_limits(keep: Keep, folder: Path) -> None:
     """Store the limits for later runs."""
     if keep != _stored_limits(folder):
+        if keep.age == _DEFAULT.age:
+            keep = keep._replace(age=int(keep.age))  # as a float, it would be taken for the default of version 1
         with suppress(OSError):  # such as a full disk: the next start tries again
             write_checked(folder / "limits", _TITLE, json.dumps(keep))

@@ -10,7 +10,8 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from zyre.core.host import why_not
-from zyre.errors import InvalidConfig, NodeStopped, ObjectClosed, UsageError
+from zyre.core.timers import NEVER
+from zyre.errors import InvalidConfig, NodeStopped, ObjectClosed, StoreError, UsageError
 from zyre.eventlog.disk import Disk
 from zyre.eventlog.handout import Handout
 from zyre.eventlog.other_order import OtherOrder
@@ -149,7 +150,8 @@ class EventLog(SharedData):
 
         If a member lags so far behind that it could miss records, this call blocks until the member catches up. In an
         AsyncNode, ``append`` never blocks; use ``append_async`` to get this backpressure. Raises InvalidFrame,
-        InvalidPayload, UsageError, NodeStopped.
+        InvalidPayload, UsageError, NodeStopped, and StoreError if the log is full of records that a named reader has
+        not read.
         """
         receipt, is_full = self._append(content, codec)
         if is_full and self._waits and self._is_ahead():
@@ -174,6 +176,8 @@ class EventLog(SharedData):
         self.require_running()
         if self._replica.agreed_peers:
             raise OtherOrder(self.group)
+        if self._replica.history.unread is not None:
+            self._make_room()
         if self._limit is not None:
             self._limit.require(self.group)
         frames = encode_content(content, codec)
@@ -193,6 +197,22 @@ class EventLog(SharedData):
         if is_full or waiting == 1:
             self._flush_or_schedule(number, at_once=is_full)
         return Receipt(self, number), is_full
+
+    def _make_room(self) -> None:
+        """Remove the records over the limits that the named readers have read by now. Raises StoreError if the log is
+        still too large."""
+        places, history = self.disk.places, self._replica.history
+        places.refresh()
+        with self._runner.use():
+            history.trim(-NEVER)
+            unread = history.unread
+        if unread is not None:
+            names = " and ".join(map(repr, places.behind(*unread)))
+            raise StoreError(
+                f"{self._subject} is full with {history.records:,} records in {history.size:,} bytes, and the reader "
+                f"{names} has not read the oldest ones, so nothing was appended. Let it read on, raise keep= and "
+                "keep_bytes=, or call log.delete_reader(name) if it is not needed any more"
+            )
 
     def _next_time(self) -> int:
         """Return the timestamp for a new record, in microseconds of the cluster's clock. As in a hybrid logical clock,
@@ -324,7 +344,7 @@ class EventLog(SharedData):
 
     def reader(self, name: str, since: Since = "beginning", order: str = "causal") -> Reading:
         """Continue to read where the reader with this name has stopped, even if the node was restarted. The first time,
-        begin at ``since``.
+        begin at ``since``. The log keeps all records that the reader has not read, until ``delete_reader``.
 
         A record counts as read when the thread or task that got it asks for the next one. After a crash, the last
         records may be read again. Raises UsageError for a node without a store, InvalidConfig, StoreError.
@@ -348,7 +368,16 @@ class EventLog(SharedData):
             )
         self._handouts[name] = reading.track(self.disk.note_place)
         self.disk.places.keep(name, reading.place)
+        self.disk.note_place()
         return self._attach(reading)
+
+    def delete_reader(self, name: str) -> None:
+        """Delete the position of a named reader, so that the log no longer keeps records for it. A later reader with
+        this name begins at its ``since``. Does nothing if there is no such reader. Raises UsageError for a node without
+        a store, StoreError."""
+        self.require_running()
+        self.disk.places.delete(name)
+        self._handouts.pop(name, None)
 
     def _attach(self, reading: Reading) -> Reading:
         """Register a reader, so that new records wake it. This node's unsent records are flushed first, because the

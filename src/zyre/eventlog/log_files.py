@@ -65,10 +65,11 @@ class LogFiles(RecordFile):
     # -- reading at the start ----------------------------------------------------------------------------------------
 
     def _earlier_files(self, age: float) -> list[Path]:
-        """Return the files of earlier runs, oldest first, and load the time for which the folder has been in use.
-        ``age`` is the number of seconds for which records are kept."""
+        """Return the files of earlier runs, oldest first, and load the positions of readers and the time for which the
+        folder has been in use. ``age`` is the number of seconds for which records are kept."""
         # A pause between two runs ages the records by at most half of their age limit.
         self._lived.load(age / 2)
+        self.places.load_all()
         paths = sorted(path for path in self.folder.glob(f"*.{self._ending}") if path.stem.isdecimal())
         self._last_restored = self._number = max((int(path.stem) for path in paths), default=0)
         return paths

@@ -16,9 +16,9 @@ from zyre.eventlog.history import Gap
 from zyre.eventlog.ordering import MAX_CLOCK_SKEW, REORDER_DELAY, CausalOrder, TimeOrder
 from zyre.eventlog.other_order import OtherOrder
 from zyre.eventlog.quick_feed import QuickFeed
+from zyre.eventlog.reader_positions import parse_position
 from zyre.eventlog.records import Missed, Record, records_of
 from zyre.eventlog.wire import Batch, StreamKey
-from zyre.identity import PeerId
 from zyre.services.feed import Feed
 from zyre.support.deadline import deadline_of, seconds_until
 from zyre.support.signals import ShieldedLock
@@ -129,7 +129,7 @@ class Reading:
             self._place = self._history.next
             self._read = {key: stream.last for key, stream in list(self._history.streams.items())}
         elif isinstance(since, str):
-            self._read = _parse_position(since)
+            self._read = parse_position(since)
         elif isinstance(since, datetime):
             try:
                 self._from_time = int(since.timestamp() * 1e6)
@@ -444,6 +444,13 @@ class Reading:
         joined the log. They are no loss, because the reader begins with the oldest record that is kept."""
         return min(self._unseen(key), self._replica.old.get(key, 0))
 
+    def _follows_expired(self, batch: Batch) -> bool:
+        """Whether ``batch`` has the oldest kept records of its stream, and is older than a reading from the beginning.
+        The missing records before it are then no loss, even if a member has brought the stream only later."""
+        if self._began_at is None or batch.first != self._unseen(batch.key) + 1:
+            return False
+        return batch.first > 1 and batch.times()[0] < self._began_at * 1e6
+
     def _take(self, batch: Batch) -> list[Entry]:
         """Return the records of a batch that were not read yet. If earlier records are missing, the list begins with a
         ``Missed`` for them."""
@@ -456,11 +463,8 @@ class Reading:
                 return []
             self._begun.add(key)
             last = max(last, batch.first - 1 + early, batch.kept - 1)
-        elif not last and self._began_at is not None and batch.first == self._unseen(key) + 1 > 1:
-            # A member that came later has brought this stream. If the stream's oldest kept record is older than the
-            # reading, then so are the missing ones.
-            if batch.times()[0] < self._began_at * 1e6:
-                last = self._delivered[key] = batch.first - 1
+        elif not last and self._follows_expired(batch):
+            last = self._delivered[key] = batch.first - 1
         if batch.end <= last:
             return []
         entries: list[Entry] = []
@@ -506,16 +510,3 @@ class Reading:
 
 def _report(gap: Missed) -> NoReturn:
     raise gap from None
-
-
-def _parse_position(text: str) -> dict[StreamKey, int]:
-    places = {}
-    try:
-        for place in text.split(",") if text else ():
-            writer, writer_id, number = place.split(":")
-            places[PeerId.parse(writer), int(writer_id, 16)] = int(number)
-    except ValueError:
-        raise InvalidConfig(
-            f"{text!r} is no place to begin: use 'beginning', 'now', a number, a datetime or reading.position"
-        ) from None
-    return places

@@ -158,6 +158,7 @@ class EventLogs:
                 keep=keep,
                 now=now,
                 transit=machine.transit,
+                positions=None if disk is None else disk.places.positions,
             )
             machine.add(group, replica, now)
             if votes and replica.chosen and votes != replica.chosen:

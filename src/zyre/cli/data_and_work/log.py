@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import re
 import time
 from collections.abc import Callable
@@ -34,9 +35,6 @@ _SETTLE_DELAY = 0.3
 #: Minimum timeout, in seconds, for the log to become complete if it has no other members. A busy computer may need that
 #: long.
 _MIN_COMPLETION_TIMEOUT = 10.0
-#: The command's retention time for records, in seconds. It is longer than that of any program, so that the command
-#: shows and stores every record that others still have.
-_RETENTION_SECONDS = 100 * 365 * 86400.0
 
 
 @click.command()
@@ -79,17 +77,19 @@ def log(
         is_following = not texts and (follow or since == "now" or count is not None or seconds is not None)
         if not is_following and store is None:
             omit_pairing_hints(node)  # the error names them
-        eventlog = node.eventlog(group, keep_seconds=_RETENTION_SECONDS)
+        eventlog = node.eventlog(group, keep_seconds=_keep_seconds(store))
         if texts:
             if store is None:
                 eventlog.only_append()
-            eventlog, has_members = _in_its_order(node, eventlog, lambda one: _find_members(node, one, timeout, store))
+            eventlog, has_members = _in_its_order(
+                node, eventlog, store, lambda one: _find_members(node, one, timeout, store)
+            )
             _append(node, eventlog, texts, output, timeout, has_members, store)
             return
         if is_following:
             output.hint(f"{node.name} reads the event log of {group}; press Ctrl-C to stop")
             _, printed = _in_its_order(
-                node, eventlog, lambda one: _follow(node, _read(one, place), output, count, seconds)
+                node, eventlog, store, lambda one: _follow(node, _read(one, place), output, count, seconds)
             )
             if count is not None and printed < count:
                 raise NoResult(f"timeout: only {printed} of {count} records arrived within {seconds:g} s")
@@ -100,21 +100,28 @@ def log(
             _wait_for_records(node, one, timeout, store)
             return _print_all(reading, output)
 
-        _, printed = _in_its_order(node, eventlog, print_all)
+        _, printed = _in_its_order(node, eventlog, store, print_all)
     if not printed:
         place = "" if since == "beginning" else f" since {since}"
         raise NoResult(f"the event log of {group!r} has no records{place}")
 
 
-def _in_its_order[T](node: zyre.Node, eventlog: EventLog, use: Callable[[EventLog], T]) -> tuple[EventLog, T]:
+def _in_its_order[T](
+    node: zyre.Node, eventlog: EventLog, store: str | None, use: Callable[[EventLog], T]
+) -> tuple[EventLog, T]:
     """Call ``use`` with the log. If the other members turn out to have an agreed log, join that one, and call ``use``
     again. Return the log and the result."""
     try:
         return eventlog, use(eventlog)
     except OtherOrder:
         eventlog.close()
-    agreed = node.eventlog(eventlog.group, order="agreed", keep_seconds=_RETENTION_SECONDS)
+    agreed = node.eventlog(eventlog.group, order="agreed", keep_seconds=_keep_seconds(store))
     return agreed, use(agreed)
+
+
+def _keep_seconds(store: str | None) -> float | None:
+    """Without a store, the command shows every record that others still have. A store keeps its own limit, if any."""
+    return math.inf if store is None else None
 
 
 def _read(eventlog: EventLog, place: str | int | datetime) -> Reading:

@@ -16,7 +16,7 @@ send their records toward the root, and get committed entries from their neighbo
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from typing import Final, NamedTuple
 
@@ -90,7 +90,7 @@ class AgreedReplica(ReplicaProtocol):
     bytes, the identity for a new member. ``size`` is the number of voters, or 0 if this member does not want to vote.
 
     After each call, the caller must write the records of ``take_writes`` to the disk, and then call ``written``. A
-    member that does not vote needs no disk.
+    member that does not vote needs no disk. ``positions`` says how far the named readers have read.
     """
 
     has_one_order = True
@@ -117,12 +117,15 @@ class AgreedReplica(ReplicaProtocol):
         keep: Keep,
         now: float,
         transit: InFlight | None = None,
+        positions: Mapping[str, Mapping[StreamKey, int]] | None = None,
     ) -> None:
         super().__init__(own[0], f"the event log of {group!r}")
         self._waits = Waits(transit or InFlight())  # finds out whether overdue replies are still in flight
         self.group, self.own = group, own
         self.history = History(own, keep.records, keep.size)
         self.history.stream(own)
+        if positions is not None:
+            self.history.positions = positions
         self.latest = 0  # the highest time of a record, in microseconds since 1970
         self.old: dict[StreamKey, int] = {}
         """For each stream, the number of its last committed record when this member first learned the commit index.

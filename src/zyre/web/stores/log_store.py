@@ -186,7 +186,7 @@ def _kept_records(reading: Reading) -> list[LogRecord]:
     while True:
         with suppress(MessagesLost):
             for record in reading.at_hand():
-                records.append(record)  # noqa: PERF402 - the records before a gap must stay in the list
+                records.append(record)
             return records
 
 
