@@ -8,6 +8,7 @@ from functools import partial
 
 import zyre
 from tests.damage.frame import Format, touched
+from tests.support.log_entries import kept_records
 from tests.support.nodes import PATIENCE, meeting
 from zyre.errors import DecodeError
 from zyre.files.partial import PartialFile
@@ -81,7 +82,7 @@ def read_position(folder):
 
 
 def texts_in(reading):
-    return dict.fromkeys(record.text for record in reading.at_hand() if record)
+    return dict.fromkeys(record.text for record in kept_records(reading))
 
 
 def agreed_log(folder, added=("a later record",)):

@@ -8,6 +8,7 @@ messages that its receiver has not read are sent again.
 from collections import defaultdict
 from functools import partial
 
+from tests.support.log_entries import entries
 from zyre.eventlog.agreed.journal import Memory
 from zyre.eventlog.agreed.replica import AgreedReplica
 from zyre.eventlog.history import Keep
@@ -19,16 +20,6 @@ from zyre.services.testing import Network
 GROUP = "SCORES"
 DAY = 86400.0
 NAMES = ("ada", "bob", "cleo", "dora", "emil", "fay")
-
-
-def entries(reading):
-    """Yield the records that have arrived, and the exception of each gap."""
-    while True:
-        try:
-            yield from reading.at_hand()
-            return
-        except Missed as gap:
-            yield gap
 
 
 class Program(LogMachine):

@@ -4,6 +4,7 @@ import pytest
 
 from tests.eventlog import exhaustive, exhaustive_founding
 from tests.eventlog.network import AGREED_KINDS, DAY, GROUP, AgreedNetwork
+from tests.support.log_entries import entries
 from zyre.eventlog.agreed.consensus import Entry
 from zyre.eventlog.agreed.wire import PROPOSE
 from zyre.eventlog.wire import decode_records
@@ -168,8 +169,9 @@ def test_old_entries_are_removed_and_a_late_member_is_told_what_is_gone(is_compl
     network.heal()
     network.run_for(10)
     for program in (again, bob):
-        assert [entry.number for entry in program.read().at_hand()][-4:] == [257, 258, 259, 260]
-    assert next(bob.read().at_hand())[3:] == (1, 256)
+        assert [entry.number for entry in entries(program.read())][-4:] == [257, 258, 259, 260]
+    gap = next(entries(bob.read()))
+    assert (gap.first, gap.last) == (1, 256)
 
 
 @pytest.mark.parametrize("seed", range(5))

@@ -11,6 +11,7 @@ from contextlib import contextmanager
 import pytest
 
 import zyre
+from tests.support.log_entries import kept_records
 from tests.support.nodes import until
 from tests.support.patience import PATIENCE
 from tests.support.record_users import WORDS, Log, as_after_a_crash, data_file, opened
@@ -43,7 +44,7 @@ def texts(reading):
 
 
 def numbers(reading):
-    return [int(record.text) for record in reading.at_hand() if record]
+    return [int(record.text) for record in reading.at_hand()]
 
 
 def test_stored_records_survive_a_killed_process(scores, tmp_path):
@@ -339,7 +340,7 @@ def test_a_single_voter_with_a_damaged_file_keeps_the_other_records(scores, tmp_
     for count in range(2):
         with scores(order="agreed", size=1) as log:
             assert log.append("new").wait_agreed(PATIENCE)
-            left = [record.text for record in log.read().at_hand() if record]
+            left = [record.text for record in kept_records(log.read())]
             assert len(set(left)) >= 30
             assert left.count("new") == count + 1
     assert (str(path.parent) in caplog.text, place != 0 or any(tmp_path.rglob("*.damaged"))) == (True, True)

@@ -5,6 +5,7 @@ from collections import Counter
 import pytest
 
 from tests.eventlog.network import DAY, KINDS, LogNetwork
+from tests.support.log_entries import entries
 from tests.support.seeds import seeds
 from zyre.eventlog.wire import HEADS, RECORDS
 
@@ -106,9 +107,9 @@ def test_a_reader_slower_than_trimming_is_told_what_is_gone():
     for _ in range(50):
         writer.append()
     network.run_for(1)
-    missed, *records = reading.at_hand()
-    assert missed == (writer.member.peer, "ada", writer.own[1], 4, 43)
-    assert (bool(missed), missed.text, missed.json(), missed.number) == (False, "", None, 43)
+    missed, *records = entries(reading)
+    assert (missed.writer, missed.name, missed.life) == (writer.member.peer, "ada", writer.own[1])
+    assert (missed.first, missed.last, missed.count) == (4, 43, 40)
     assert [record.number for record in records] == list(range(44, 54))
 
 
@@ -140,4 +141,4 @@ def test_a_new_member_gets_the_ages_of_records():
     network.run_for(DAY)
     assert not any(log.history.records for log in logs)
     network.programs["ada"].append()
-    assert list(network.programs["ada"].read().at_hand())[-1].number == 8
+    assert list(entries(network.programs["ada"].read()))[-1].number == 8

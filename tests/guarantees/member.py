@@ -89,8 +89,7 @@ def logs(node):
 
     def read(log):
         for record in log.read(since="beginning"):
-            if record:
-                note("record", group=log.group, id=[record.writer, record.life, record.number], text=record.text)
+            note("record", group=log.group, id=[record.writer, record.life, record.number], text=record.text)
 
     in_thread(lambda: read(free))
     in_thread(lambda: read(agreed))

@@ -340,6 +340,7 @@ class EventLog(SharedData):
         the records of the other members. If there is no other member, that wait ends two seconds after the log was
         opened.
         """
+        self._flush_now()
         return self._attach(Reading(self._bell.host, self._replica, since, order, self._runner))
 
     def reader(self, name: str, since: Since = "beginning", order: str = "causal") -> Reading:
@@ -354,6 +355,7 @@ class EventLog(SharedData):
         of those that have ended count as finished.
         """
         place = self.disk.places.load(name)
+        self._flush_now()
         begin = since if place is None else place
         try:
             reading = Reading(self._bell.host, self._replica, begin, order, self._runner)
@@ -380,9 +382,8 @@ class EventLog(SharedData):
         self._handouts.pop(name, None)
 
     def _attach(self, reading: Reading) -> Reading:
-        """Register a reader, so that new records wake it. This node's unsent records are flushed first, because the
-        reader sees only flushed ones."""
-        self._flush_now()
+        """Register a reader, so that new records wake it. The caller flushes this node's unsent records before it
+        creates the reader, because they can push the oldest records out of the log."""
         reading.before_read = self._initial_sync.before_read
         with self._mutex:
             living = (known for known in self._readings if known() is not None)

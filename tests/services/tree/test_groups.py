@@ -367,7 +367,7 @@ def test_a_newcomer_gets_the_kept_records_of_a_long_log(lan, order):
         lan.run_for(0.02)
     late = open_log(group.start(uses=False))
     assert late.wait_complete(10)
-    assert [record.number for record in late.read().at_hand() if record] == list(range(271, 311))
+    assert [record.number for record in late.read().at_hand()] == list(range(271, 311))
 
 
 @pytest.mark.full
