@@ -21,6 +21,8 @@ MAY_LIST = {
     "engine.transport.descriptor_budget": "/dev/fd",
     "engine.transport.tcp_options": "/proc",
     "eventlog.log_files": "its own numbered files, of which an unreadable one must not be skipped",
+    "eventlog.reader_positions": "its own files with the positions of readers",
+    "eventlog.service": "its own numbered files, of which only the names count",
     "files.partial": "its own partial files, which the reader hides",
     "files.trash.batches": "its own hidden files",
     "process.limits": "/dev/fd",
