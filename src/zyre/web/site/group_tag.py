@@ -26,9 +26,9 @@ from pathlib import Path
 from typing import Final
 from urllib.parse import unquote
 
-from zyre.eventlog.reader_positions import file_name
 from zyre.node.node import Node
 from zyre.services.runtime import runtime_of
+from zyre.services.storage.file_names import file_name
 from zyre.support.disk.checked_entries import Damage, read_entries
 from zyre.support.disk.checked_text import read_or_give_up, write_checked
 from zyre.support.system.identifiers import lasting_host_id

@@ -8,8 +8,8 @@ from pathlib import Path
 from typing import Any, Final
 
 from zyre.errors import UsageError
-from zyre.eventlog.reader_positions import file_name
 from zyre.node.base import BaseNode
+from zyre.services.storage.file_names import file_name
 from zyre.valid_names import check_group
 from zyre.web.access.invitation import Invitation
 from zyre.web.access.link_validity import Access, Grant, NotAdmitted
