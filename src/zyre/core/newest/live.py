@@ -59,7 +59,7 @@ class LiveGroups(Component):
         """React to the membership changes in ``Groups.changes``: end the flows to members that have left, and send the
         last shout to new members."""
         for change in tuple(self._groups.changes):
-            group, peer = change
+            group, peer = change.group, change.peer
             if peer is None or group not in self._groups.live:
                 continue
             if isinstance(change, Departure):
