@@ -35,7 +35,7 @@ from zyre.services.rights import Rights
 from zyre.services.runner import Runner
 from zyre.services.runtime import ServiceNode, runtime_of
 from zyre.services.storage.content_file import ContentFile
-from zyre.services.storage.file_names import file_beside_store
+from zyre.services.storage.file_names import file_name
 from zyre.services.storage.file_pair import FilePair
 from zyre.support.disk.file_threads import join_at_exit
 from zyre.support.signals import ShieldedLock
@@ -248,7 +248,7 @@ class Documents:
                 document = new_document(name, partial(self._remove, name))
             if store is not None:
                 self._keep(name, document, store)
-            elif is_new and (path := file_beside_store(self._host, ".documents", name)):
+            elif is_new and (path := self._automatic_path(name)):
                 self._keep(name, document, path)
             if is_new:
                 initial = initial if document.is_empty else ""
@@ -271,6 +271,11 @@ class Documents:
                 self._replicas[name] = replica
         return document
 
+    def _automatic_path(self, name: str) -> str | None:
+        """The file of a document beside the node's store. None if the node has no store."""
+        folder = self._host.beside_store(".documents")
+        return None if folder is None else os.path.join(folder, file_name(name))
+
     def _keep(self, name: str, document: SharedDoc, path: str | os.PathLike[str]) -> None:
         """Store a document in the file ``path`` from now on. If the file exists, its content is added to the
         document."""
@@ -278,7 +283,7 @@ class Documents:
         earlier = self._files.get(name)
         if earlier is not None and earlier.path == file.path:
             return
-        automatic = file_beside_store(self._host, ".documents", name)
+        automatic = self._automatic_path(name)
         if earlier is None:
             kept: ContentFile | FilePair = file
         elif isinstance(earlier, ContentFile) and automatic and earlier.path == os.path.realpath(automatic):

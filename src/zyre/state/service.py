@@ -16,7 +16,6 @@ from zyre.identity import PeerId
 from zyre.services.meeting.handover import handover_of
 from zyre.services.runner import Runner
 from zyre.services.runtime import ServiceNode, runtime_of
-from zyre.services.storage.file_names import file_beside_store
 from zyre.state.content import Content
 from zyre.state.machine import StateMachine
 from zyre.support.signals import ShieldedLock
@@ -85,9 +84,11 @@ class States:
                     )
                     self._contents[group] = content
                     self._runner.other_versions.watch(group, f"the state of {group!r}")
-            if is_new and store is None and (path := file_beside_store(self._host, ".states", group)):
+            if is_new and store is None and (folder := self._host.beside_store(".states")):
+                from zyre.services.storage.file_names import file_name  # most nodes have no store
+
                 try:
-                    content.keep(path, is_automatic=True)
+                    content.keep(os.path.join(folder, file_name(group)), is_automatic=True)
                 except BaseException:
                     self._forget(content)  # or the next call would return a state that is not stored
                     raise
