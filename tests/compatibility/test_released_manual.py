@@ -63,6 +63,8 @@ BREAKS = [
     Break("names", "(returned).Standing is gone", "The ties of sites are gone"),
     Break("names", "mode was 'best_effort' if not given", "A sender waits for a slow reader"),
     Break("names", "--ask-again", "`--ask-again` is gone"),
+    Break("names", "order was 'writer' if not given", "The default order is causal"),
+    Break("names", "zyre.Missed", "`zyre.Missed` is that exception"),
     Break("names", "was 1000 if not given, and is None", "pass `limit=1000`"),
     Break("javascript names", "Room partners is gone", "The ties of sites are gone"),
     Break("fields of site", "(welcome).partners", "The ties of sites are gone"),

@@ -11,6 +11,7 @@ TESTS = {
     "| a node restarts, with or without a store": (_HERE, "test_edits"),
     "- A writer that restarts": (_HERE, "test_records"),
     "- An agreed record": (_HERE, "test_records"),
+    "- An update of a key that the node": ("state/test_updates.py", "test_updates_of_a_missing_key"),
     "| two leaders": (_HERE, "test_leaders"),
     "| terms that one node sees": (_HERE, "test_leaders"),
     "- **A backup of the issuer's store": (_HERE, "test_no_job"),

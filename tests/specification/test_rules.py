@@ -193,6 +193,7 @@ def test_shared_state_is_read_and_written(meet):
             "STATE-CHANGES", head=head, digest=1, flags=0, writers=writers, sections=[{"name": "", "items": items}]
         )
 
+    raw.send("STATE-CHECK", head=head, flags=0, digest=0)  # the first read waits until each member has answered
     write(0, item.time + 1, 1, b"4")
     until(lambda: state["scene"] == 4)
     write(item.time + 1, item.time + 2, 0xFFFFFFFF, b"")

@@ -51,6 +51,8 @@ from zyre.errors import (
 #: One example of each error, with a part of its message that contains the remedy or a detail.
 EXAMPLES = [
     (zyre.MessagesLost("t", "sensor", "0" * 32, 1200), "1,200 of the messages"),
+    (zyre.Conflict("the state of 'HALL'", "visitors"), "an update of 'visitors' in the state of 'HALL' is lost"),
+    (zyre.LockLost("LAB", "printer"), "the lock 'printer' of the group 'LAB' was lost"),
     (zyre.Unfinished("script", ("2 jobs",)), "without finishing 2 jobs"),
     (InvalidName("group", "g" * 300, "takes 300 bytes in UTF-8; the limit is 255"), "limit is 255"),
     (InvalidPeer("bob"), "its name, a uuid.UUID"),
@@ -143,7 +145,8 @@ def test_usage_network_and_peer_errors_are_separate():
 def test_five_bases_catch_every_error_that_programs_can_handle():
     public = [value for name in zyre.__all__ if inspect.isclass(value := getattr(zyre, name))]
     outside = {error for error in public if issubclass(error, ZyreError) and not issubclass(error, BASES)}
-    assert outside == {ZyreError, InternalError, zyre.SocketError, zyre.MessagesLost, zyre.Unfinished}
+    losses = {zyre.MessagesLost, zyre.Conflict, zyre.LockLost, zyre.Unfinished}
+    assert outside == {ZyreError, InternalError, zyre.SocketError, *losses}
 
 
 def test_a_call_that_never_waits_raises_no_error_of_the_system():
