@@ -439,7 +439,7 @@ class Replica(ReplicaProtocol):
         last = self.history.streams[self.own].last
         return any(
             last - member.next.get(self.own, last) > self.history.keep // 4 and now - member.acked_at < stall_timeout
-            for member in self._members.values()
+            for member in self._members.copy().values()  # the caller holds no lock
         )
 
     # -- appending -------------------------------------------------------------------------------------------------
