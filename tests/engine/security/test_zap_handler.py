@@ -1,8 +1,10 @@
 import time
+from contextlib import ExitStack
 
 import pytest
 import zmq
 
+from tests.support.nodes import until
 from tests.support.patience import PATIENCE
 from zyre.engine.background_thread import shared_engine
 from zyre.engine.context import shared_context
@@ -90,3 +92,22 @@ def test_the_handler_closes_with_its_last_domain(handler, libzmq):
         while handler._socket is not None and time.monotonic() < deadline:
             shared_engine().call(lambda: None)
         assert handler._socket is None
+
+
+def test_requests_that_wait_together_are_answered_in_the_order_of_their_arrival(handler):
+    """A peer's closed connection was answered after its new one, and took that one's identity."""
+    judged = []
+    handler.register("one", lambda request: judged.append(request.key[0]))
+    with ExitStack() as stack:
+        sockets = [stack.enter_context(shared_context().socket(zmq.DEALER)) for _ in range(8)]
+
+        def ask_all():
+            for socket in sockets:
+                socket.linger = 0
+                socket.connect("inproc://zeromq.zap.01")
+            for number in range(1, len(sockets)):  # libzmq changes its order when it meets the silent first socket
+                sockets[number].send_multipart([*ASKED[:3], b"one", *ASKED[4:-1], bytes([number]) * 32])
+
+        shared_engine().call(ask_all)
+        until(lambda: len(judged) == 7)
+    assert judged == sorted(judged)

@@ -15,6 +15,7 @@ from __future__ import annotations
 import logging
 import threading
 from collections.abc import Callable
+from contextlib import suppress
 from typing import TypeAlias
 
 import zmq
@@ -106,15 +107,17 @@ class ZapHandler:
     def _on_requests(self) -> bool:
         socket = self._socket
         assert socket is not None
-        try:
+        requests = []
+        with suppress(zmq.Again):
             for _ in range(_MAX_REQUESTS_PER_CALL):
-                envelope, empty, *frames = socket.recv_multipart(zmq.NOBLOCK)
-                reply = self._answer(frames)
-                if reply:
-                    socket.send_multipart([envelope, empty, *reply], zmq.NOBLOCK)
-        except zmq.Again:
-            return False
-        return True
+                requests.append(socket.recv_multipart(zmq.NOBLOCK))
+        # If a peer has replaced its connection, the one that is answered last gets the peer's identity, and libzmq
+        # silently drops all messages of the other. So answer in the order of arrival, which the socket doesn't keep.
+        # The envelopes are numbered in that order.
+        for envelope, empty, *frames in sorted(requests):
+            if reply := self._answer(frames):
+                socket.send_multipart([envelope, empty, *reply], zmq.NOBLOCK)
+        return bool(requests)  # a reply may have consumed the signal of a further request
 
     def _answer(self, frames: list[bytes]) -> list[bytes]:
         try:
