@@ -68,6 +68,20 @@ def test_losses_in_more_topics_than_the_notices_can_name(lan, sensor):
     assert [losses_of(one) for one in subscribers] == [[("sensor", None)]] * 40
 
 
+def test_each_of_many_paused_subscribers_is_told(lan, sensor):
+    displays = [Subscriber(lan, f"display {number}") for number in range(20)]
+    lan.run_for(3)
+    for display in displays[1:]:
+        lan.stall(display.node, PAUSE + 3)
+    end_during_pause(lan, sensor, displays[0].node, "t")
+    assert [losses_of(one) for one in displays] == [[("sensor", None)]] * 20
+
+
+def test_a_publisher_is_not_told_that_its_absent_subscriber_never_subscribed(lan, sensor, caplog):
+    end_during_pause(lan, sensor, Subscriber(lan, "display").node, "t")
+    assert "no other node had subscribed" not in caplog.text
+
+
 def test_values_that_have_waited_in_the_socket_raise_nothing(lan, sensor):
     display = Subscriber(lan, "display")
     end_during_pause(lan, sensor, display.node, "ttt", seconds_before=0)

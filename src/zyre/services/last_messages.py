@@ -159,7 +159,10 @@ class LastMessages:
 
     def _warn(self) -> None:
         """Warn if the program has found no peers or receivers, probably because it looked right after the start."""
-        if (group := self._group_without_receivers or self._too_early) and group in self.topics:
+        group = self._group_without_receivers or self._too_early or ""
+        if group and self._host.ask(lambda machine: machine.lossless.absent.have_subscribed(group)):
+            return  # the group has subscribers, although they are absent
+        if group in self.topics:
             _log.warning(
                 "%r has published to %r, but no other node had subscribed to it. A value reaches only the subscribers "
                 "that are running. For later ones, publish with retain=True, and keep this program running",

@@ -73,6 +73,9 @@ class AbsentSubscribers:
             self._buffer.hold(self, entry)
             self._buffer.trim()
 
+    def have_subscribed(self, group: str) -> bool:
+        return any(absentee.wants(group) for absentee in self.peers.values())
+
     def has_missed(self, peer: PeerId) -> bool:
         """Whether any shout for a peer was sent in its absence."""
         return any(self.missed_groups(peer))

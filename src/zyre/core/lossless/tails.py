@@ -12,7 +12,6 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Collection, Iterator
-from itertools import islice
 from typing import Final, NamedTuple
 
 from zyre.core.guests.entries import read_label
@@ -30,8 +29,9 @@ from zyre.wire.lossless import ANY_GROUP
 
 __all__ = ["Tails"]
 
-#: Maximum number of notices at the end of a node. Each is a broadcast, which takes the airtime of the whole room.
-_MAX_SENT_NOTICES: Final = 16
+#: A node that ends sends at most this many notices, or one for each subscriber that needs one. Each is a broadcast,
+#: which takes the airtime of the whole room.
+_NOTICE_BUDGET: Final = 16
 #: Maximum number of notices, and of removed peers, that a node remembers. A socket holds about as many beacons.
 _MAX_REMEMBERED: Final = 256
 
@@ -60,11 +60,11 @@ class Tails(Part):
         """The notices for the peers that may lack shouts. Those that have vanished last come first."""
         sender = self._sender
         present = (peer for peer in sender.waiting() if peer not in sender.absent.peers)
-        lacking = ((peer, tail) for peer in (*present, *reversed(sender.absent.peers)) if (tail := self._tail_of(peer)))
-        chosen = list(islice(lacking, _MAX_SENT_NOTICES))
+        chosen = [(peer, tail) for peer in (*present, *reversed(sender.absent.peers)) if (tail := self._tail_of(peer))]
+        budget = max(_NOTICE_BUDGET, len(chosen))
         notices: list[TailNotice] = []
         for index, (peer, tail) in enumerate(chosen):
-            notices += self._notices_for(peer, tail, (_MAX_SENT_NOTICES - len(notices)) // (len(chosen) - index))
+            notices += self._notices_for(peer, tail, (budget - len(notices)) // (len(chosen) - index))
         return notices
 
     def _tail_of(self, peer: PeerId) -> list[tuple[str, int]]:
