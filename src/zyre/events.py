@@ -303,7 +303,8 @@ class Gap(FromPeer):
     """If the sender has reported the loss: each group with its number of lost shouts. The group ``""`` stands for
     whispers, and ``"*"`` for groups that the sender could not list. If the sender has ended while this node was
     paused, each item is a group or a pattern of this node with the number 0, which means unknown, and ``missed`` is 1.
-    Such a Gap can follow the sender's Exit."""
+    Such a Gap can follow the sender's Exit. For a guest that has just moved to another gateway, both the number and
+    ``missed`` can be 0."""
 
 
 @dataclass(frozen=True, slots=True)

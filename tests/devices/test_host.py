@@ -4,6 +4,7 @@ import json
 import random
 import socket
 import threading
+from itertools import pairwise
 
 import pytest
 
@@ -306,3 +307,48 @@ def test_a_reply_that_a_device_cannot_read_becomes_an_error(host, laptop, connec
     laptop.wait_for("bulb", timeout=PATIENCE)
     device.send("request", n=1, id=1, peer="laptop", service="read", timeout=PATIENCE)
     assert "nan at ['t']" in device.next()["error"]
+
+
+@pytest.mark.parametrize("subscription", [{"groups": ["NEWS"]}, {"patterns": ["NEW*"]}], ids=["group", "pattern"])
+def test_a_shout_arrives_while_the_new_host_waits_for_the_session(
+    running, host, attic, laptop, connect, port, handovers, subscription
+):
+    connect(host, **subscription)
+    attic._node.wait_for("bulb", timeout=PATIENCE)
+    device = running(RawDevice(attic))
+    device.send("hello", name="bulb", life="1", port=port, **subscription)
+    until(lambda: laptop.peers["bulb"].via == attic._node.uuid)
+    laptop.shout("NEWS", "meanwhile")
+    laptop.whisper("bulb", "end")
+    wait_for_the_mailbox(laptop)
+    handovers.set()
+    assert device.read()["type"] == "welcome"
+    assert device.next()["content"] == [b"meanwhile"]
+
+
+def test_shouts_during_many_moves_arrive_once_or_leave_a_gap(host, attic, laptop, connect):
+    def shout():
+        for number in range(2000):
+            laptop.shout("HOME", str(number))
+            if done.wait(0.001):
+                return
+
+    done, device = threading.Event(), connect(host)
+    (thread := threading.Thread(target=shout)).start()
+    heads = []
+    try:
+        for next_host in (attic, host) * 4:
+            heads += (device.next() for _ in range(60))
+            device = connect(next_host)
+    finally:
+        done.set()
+        thread.join()
+    laptop.shout("HOME", "end")
+    while heads[-1]["content"] != [b"end"]:
+        heads.append(device.next())
+    # A delivery repeats with its number if its acknowledgement has not reached the former host.
+    heads = [head for head, following in pairwise(heads) if head != following]
+    numbers = [int(head["content"][0]) for head in heads if head["type"] == "shout"]
+    gaps = [head["missed"] for head in heads if head["type"] == "gap"]
+    assert numbers == sorted(set(numbers))
+    assert 0 in gaps or len(numbers) + sum(gaps) > numbers[-1]

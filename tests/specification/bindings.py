@@ -391,6 +391,7 @@ BINDINGS = {
     "GUEST": frame(of(guests.GuestState), guests.GUEST.encode, guests.GUEST.decode),
     "GUEST-GONE": guest(guests.Gone),
     "GUESTS-NOTED": guest(guests.Noted),
+    "GUEST-REROUTED": guest(guests.Rerouted),
     "GUEST-WHISPER": with_content(guest(guests.RelayedWhisper), 2),
     "GUEST-SHOUT": with_content(guest(guests.RelayedShout), 2),
     "RETAINED-ASK": retained(lambda f: topics.Ask(f.pattern)),

@@ -41,6 +41,8 @@ class ForGuests(NamedTuple):
     the event for this node's program."""
     is_for_near: bool = False
     """Whether this copy of a shout is for all guests except those of bridges, which have already received it."""
+    is_withheld: bool = False
+    """Whether ``guest`` must not get the shout ``event``, which follows for its group; see ``guests.moves``."""
 
 
 class Dispatch(Part):

@@ -340,6 +340,7 @@ class NodeMachine:
             self.bundles,
             self.lossless.waits,
             self.guests.messages.losses,
+            self.guests.messages.moves,
             self._membership.await_entries,
         )
         self._tails = Tails(shared, self.lossless, receiver, self.guests.table)

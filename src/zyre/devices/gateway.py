@@ -19,6 +19,7 @@ from zyre.devices.keys import Keyring
 from zyre.devices.problems import Problems
 from zyre.devices.session import Session
 from zyre.devices.states import HOST_HEADER, DeviceStates
+from zyre.devices.subscriptions import first_subscriptions
 from zyre.errors import DecodeError, NodeStopped, UsageError, ZyreError
 from zyre.events import Collision, Event, Exit, Gap, Shout, Whisper
 from zyre.functions.directory import providers_in
@@ -101,10 +102,10 @@ class Gateway:
         return device.via if device and device.via and peers.get(device.via) else None
 
     def _enter(self, hello: Hello, rights: Rights) -> Session:
-        groups = hello.groups if rights.groups is None else hello.groups & rights.groups
+        groups, headers = first_subscriptions(hello, rights, self._node.guests.limits.header_value)
         hear = partial(self._hear, rights.uuid)
         guest = self._node.guests._add(
-            hello.name, rights.uuid, hello.headers, groups, hear, is_device=True, is_vouched=rights.is_vouched
+            hello.name, rights.uuid, headers, groups, hear, is_device=True, is_vouched=rights.is_vouched
         )
         warn = partial(self._problems.report, hello.name)
         providers = partial(providers_in, host=runtime_of(self._node).host)

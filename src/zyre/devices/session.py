@@ -82,7 +82,7 @@ class Session:
         """Sequence number of the last record from the device that we have processed."""
         self.ends_at = 0.0
         self.is_asleep = False
-        self._subscriptions = Subscriptions(guest, rights)
+        self._subscriptions = Subscriptions(guest, rights, hello.groups)
         self.values = DeviceValues(retained, self._subscriptions, self.mailbox)
         self._providers, self._turn = providers, 0
         self._epoch = hello.life

@@ -8,28 +8,56 @@ groups that do not exist yet, so it is announced to the senders, which do the ma
 from __future__ import annotations
 
 from collections.abc import Callable, Collection
+from contextlib import suppress
 from typing import Final
 
 from zyre.devices.admission import Rights
-from zyre.devices.hello import MAX_GROUPS
+from zyre.devices.hello import MAX_GROUPS, Hello
 from zyre.errors import UsageError
 from zyre.guests import Guest
 from zyre.node.protocol import PATTERNS_HEADER, fits_a_guest, format_patterns
 from zyre.support.patterns import group_selector
 from zyre.valid_names import check_group, check_header
 
-__all__ = ["Subscriptions"]
+__all__ = ["Subscriptions", "first_subscriptions"]
 
 _MAX_PATTERNS: Final = 16
+
+
+def first_subscriptions(hello: Hello, rights: Rights, longest: int) -> tuple[frozenset[str], dict[str, str]]:
+    """Return the groups and headers for a device's new guest. They include its patterns, because senders would leave a
+    device out if it came from another host without them. ``longest`` limits a header's value. What is invalid is left
+    out here, and refused when the session begins."""
+    groups, headers, selectors = hello.groups, dict(hello.headers), {}
+    for pattern in hello.patterns if len(hello.patterns) <= _MAX_PATTERNS else ():
+        with suppress(UsageError):
+            selectors[pattern] = _new_selector(pattern, rights)
+    if rights.groups is not None:
+        groups &= rights.groups
+        wanted = groups.union(*(filter(selects, rights.groups) for selects in selectors.values()))
+        return wanted if len(wanted) <= MAX_GROUPS else groups, headers
+    if selectors and fits_a_guest(text := format_patterns(selectors)):
+        with suppress(UsageError):
+            headers.update([check_header(PATTERNS_HEADER, text, longest)])
+    return groups, headers
+
+
+def _new_selector(pattern: str, rights: Rights) -> Callable[[str], bool]:
+    if not fits_a_guest(format_patterns([check_group(pattern)])):
+        raise UsageError(f"the pattern {pattern!r} is too complex: use fewer wildcards, and only Latin-1 in [ ]")
+    selects = group_selector([pattern])
+    if rights.groups is not None and not any(map(selects, rights.groups)):
+        raise UsageError(f"this device may use no group that matches {pattern!r}")
+    return selects
 
 
 class Subscriptions:
     """Keeps a device's ``guest`` in the groups that the device has joined, and in those that its patterns need."""
 
-    def __init__(self, guest: Guest, rights: Rights) -> None:
+    def __init__(self, guest: Guest, rights: Rights, joined: frozenset[str]) -> None:
         self._guest, self._rights = guest, rights
-        self.joined = guest.groups
-        self._matched: frozenset[str] = frozenset()
+        self.joined = guest.groups & joined
+        self._matched = guest.groups - joined
         self._selectors: dict[str, Callable[[str], bool]] = {}
 
     def join(self, group: str) -> None:
@@ -52,7 +80,7 @@ class Subscriptions:
         selectors = {}
         for pattern in patterns:
             try:
-                selectors[pattern] = self._selectors.get(pattern) or self._new_selector(pattern)
+                selectors[pattern] = self._selectors.get(pattern) or _new_selector(pattern, self._rights)
             except UsageError as error:
                 refuse(str(error))
         if selectors.keys() == self._selectors.keys():
@@ -78,14 +106,6 @@ class Subscriptions:
     def matching(self, group: str) -> list[str]:
         """Return the patterns that match a group."""
         return [pattern for pattern, selects in self._selectors.items() if selects(group)]
-
-    def _new_selector(self, pattern: str) -> Callable[[str], bool]:
-        if not fits_a_guest(format_patterns([check_group(pattern)])):
-            raise UsageError(f"the pattern {pattern!r} is too complex: use fewer wildcards, and only Latin-1 in [ ]")
-        selects = group_selector([pattern])
-        if self._rights.groups is not None and not any(map(selects, self._rights.groups)):
-            raise UsageError(f"this device may use no group that matches {pattern!r}")
-        return selects
 
     def _announce(self, text: str) -> None:
         guests = self._guest._guests

@@ -80,6 +80,8 @@ class Guests:
         page's events would go to every other page."""
         self._listeners: dict[tuple[str, bool], tuple[Guest, ...]] = {}
         """Cache for ``_members``, cleared after each change."""
+        self._withheld: set[PeerId] = set()
+        """The guests that must not get the next shout, because another gateway answers for it."""
         self._host.subscribe(self, lambda machine: None)
 
     def add(
@@ -298,6 +300,9 @@ class Guests:
                 self._end(guest.uuid)
 
     def _pass_on(self, event: Any) -> None:
+        if isinstance(event, ForGuests) and event.is_withheld and event.guest is not None:
+            self._withheld.add(event.guest)
+            return
         if isinstance(event, ForGuests) and event.guest is not None:
             self._pass_to_one(event.guest, event.event)
             return
@@ -311,6 +316,9 @@ class Guests:
             self._feed.put(event, self._members("", isinstance(event.peer, GuestId)), event.peer)
         elif isinstance(event, _FOR_MEMBERS):
             members = self._members(event.group, isinstance(event.peer, GuestId))
+            if self._withheld:
+                members = tuple(guest for guest in members if guest.uuid not in self._withheld)
+                self._withheld.clear()
             self._feed.put(event, self._admitted(members, event) if isinstance(event, Shout) else members, event.peer)
 
     def _pass_gap(self, gap: Gap) -> None:

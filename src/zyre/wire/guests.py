@@ -20,7 +20,7 @@ __all__ = [
     "ALONE", "BROKER", "CHANGE", "CODEC", "DEVICE", "FIRST", "GUEST", "JSON_HEADER", "LAST", "LOST", "MESSAGE_MARK",
     "MOVED", "NO_NODE_HEADER", "OTHER_PROTOCOL_HEADER", "PRIVATE_GROUPS_HEADER", "ROUTE_HEADER", "SENDER",
     "STRANGER_HEADER", "WANTS_ALL", "Gone", "GuestState", "Guests", "Message", "Noted", "RelayedShout",
-    "RelayedWhisper", "SiteNews", "decode", "decode_guest", "encode", "frames_before_content", "is_far",
+    "RelayedWhisper", "Rerouted", "SiteNews", "decode", "decode_guest", "encode", "frames_before_content", "is_far",
     "other_protocol",
 ]  # fmt: skip
 
@@ -70,7 +70,7 @@ LOST: Final = 2
 WANTS_ALL: Final = 1
 
 _VERSION: Final = 1
-_WHISPER, _SHOUT, _SITE = 4, 5, 6
+_WHISPER, _SHOUT, _REROUTED = 4, 5, 7
 _WITH_CONTENT: Final = (bytes((_WHISPER,)), bytes((_SHOUT,)))
 _UUID: Final = 16
 _Uuid: TypeAlias = Annotated[bytes, raw(_UUID)]
@@ -152,11 +152,19 @@ class SiteNews(NamedTuple):
     name: ShortStr
 
 
-_Rare: TypeAlias = Guests | Gone | Noted | SiteNews
+class Rerouted(NamedTuple):
+    """Tells a guest's former gateway that the sender's further shouts for the guest go to the gateway with the
+    ``claim``."""
+
+    uuid: _Uuid
+    claim: Number8
+
+
+_Rare: TypeAlias = Guests | Gone | Noted | SiteNews | Rerouted
 Message: TypeAlias = _Rare | RelayedWhisper | RelayedShout
 #: The codec for all messages except whispers and shouts. Those two are frequent, so they have faster, hand-written
 #: functions.
-CODEC: Final[Codec[_Rare]] = Codec(Guests, Gone, Noted, None, None, SiteNews, begin=bytes((_VERSION,)))
+CODEC: Final[Codec[_Rare]] = Codec(Guests, Gone, Noted, None, None, SiteNews, Rerouted, begin=bytes((_VERSION,)))
 #: The description of a guest. The caller must have checked the lengths of its name and groups.
 GUEST: Final = Layout(GuestState)
 
@@ -194,7 +202,7 @@ def decode(frames: Sequence[bytes]) -> Message | None:
         return _decode_shout(data)
     if data.startswith(_WHISPER_START):
         return _decode_whisper(data)
-    if len(data) > 1 and (data[0] != _VERSION or not 0 < data[1] <= _SITE):
+    if len(data) > 1 and (data[0] != _VERSION or not 0 < data[1] <= _REROUTED):
         return None
     return CODEC.decode(data)
 

@@ -146,6 +146,17 @@ class Announcements(Component):
         reader.sent, reader.is_informed = self.edition, True
         self._lossless.post(record, GuestEntry(content), FORCED)
 
+    def told(self) -> list[PeerId]:
+        """The peers that were sent the latest change."""
+        return [peer for peer, reader in self._readers.items() if reader.sent == self.edition]
+
+    def reply(self, record: PeerRecord, reply: Noted) -> None:
+        """Answer a peer's announcement. An acknowledgement must not overtake earlier shouts; see ``moves``."""
+        if not reply.flags and len(self._lossless.streams.get(record.peer, ())):
+            self._lossless.post(record, GuestEntry(encode(reply)), FORCED)
+        else:
+            self._delivery.offer(record, zre.WHISPER, b"", encode(reply))
+
     def __bool__(self) -> bool:
         """Whether this node has ever had a guest."""
         return self.edition > self._first

@@ -19,14 +19,15 @@ from zyre.wire.bundle import Content
 from zyre.wire.guests import SENDER, RelayedShout, RelayedWhisper, encode
 from zyre.wire.zre import HEADER_SIZE
 
-__all__ = ["GuestEntry", "Label", "label_of", "read_label", "shouts_in"]
+__all__ = ["GuestEntry", "Label", "label_for", "label_of", "read_label", "shouts_in"]
 
 _MARK: Final = "\0"
 _UUID_CHARS: Final = 32
 
 
 class Label(NamedTuple):
-    """Says which messages were lost. ``sender`` is None for the sending node, and ``receiver`` is None for shouts."""
+    """Says which messages were lost. ``sender`` is None for the sending node, and ``receiver`` is None for shouts,
+    unless only one guest has lost them."""
 
     sender: PeerId | None
     group: str
@@ -42,6 +43,12 @@ def label_of(message: RelayedWhisper | RelayedShout) -> str:
     return _MARK + message.sender.hex() + (message.group if fits else lossless.ANY_GROUP)
 
 
+def label_for(receiver: PeerId, sender: PeerId, group: str) -> str:
+    """The label for the whispers to a guest, or for the shouts to a group that only this guest has lost."""
+    label = label_of(RelayedWhisper(sender.octets, receiver.octets))
+    return label + (group if len((label + group).encode()) <= STRING_MAX else lossless.ANY_GROUP)
+
+
 def read_label(text: str) -> Label:
     """Read a label, or the name of a group. Raises DecodeError."""
     if not text.startswith(_MARK):
@@ -49,7 +56,9 @@ def read_label(text: str) -> Label:
     uuid, target = text[1 : 1 + _UUID_CHARS], text[1 + _UUID_CHARS :]
     try:
         sender = None if uuid == SENDER.hex() else PeerId.parse(uuid)
-        return Label(sender, "", PeerId.parse(target[1:])) if target.startswith(_MARK) else Label(sender, target, None)
+        if target.startswith(_MARK):
+            return Label(sender, target[1 + _UUID_CHARS :], PeerId.parse(target[1 : 1 + _UUID_CHARS]))
+        return Label(sender, target, None)
     except InvalidPeer:
         raise DecodeError("a notice of losses names an invalid guest") from None
 

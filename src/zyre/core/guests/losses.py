@@ -8,7 +8,7 @@ from typing import Final
 
 from zyre.core.dispatch import ForGuests
 from zyre.core.guests import loss_notice
-from zyre.core.guests.entries import label_of, read_label
+from zyre.core.guests.entries import label_for, read_label
 from zyre.core.guests.table import GuestRecord, GuestTable, stream_to
 from zyre.core.lossless.sender import LosslessSender
 from zyre.core.part import Component, Shared
@@ -27,7 +27,7 @@ _AGE_TOLERANCE_SECONDS: Final = 3
 
 
 class GuestLosses(Component):
-    """In all methods, ``receiver`` is the guest to which whispers were sent, or None for this node and for shouts."""
+    """In all methods, ``receiver`` is the guest that has lost the messages, or None for this node and all members."""
 
     def __init__(self, shared: Shared, reach: Reach, table: GuestTable, lossless: LosslessSender) -> None:
         super().__init__(shared)
@@ -47,25 +47,27 @@ class GuestLosses(Component):
             if guest is None and receiver is None and not self._is_only_for_guests(group):
                 others.append((group, count))
             elif guest is None and peer is not None and receiver is not None and self._directory.trust.admits(record):
-                self._report_for_former_gateway(record, peer, receiver, count)
+                self._report_for_former_gateway(record, peer, group, receiver, count)
             else:
                 self._report(guest or record, group, receiver, count)
         return tuple(others)
 
-    def _report_for_former_gateway(self, gateway: PeerRecord, sender: PeerId, receiver: PeerId, count: int) -> None:
-        """Report the whispers of a third peer, which a guest's former gateway could not deliver."""
+    def _report_for_former_gateway(
+        self, gateway: PeerRecord, sender: PeerId, group: str, receiver: PeerId, count: int
+    ) -> None:
+        """Report the messages of a third peer, which a guest's former gateway could not deliver."""
         if sender == self._identity:
-            self._table.give(ForGuests(receiver, Gap(sender, self._name, count, (("", count),))))
+            self._table.give(ForGuests(receiver, Gap(sender, self._name, count, ((group, count),))))
         else:
             known = self._table.by_id.get(sender) or self._directory.by_id.get(sender)
-            self._report(known or gateway, "", receiver, count)
+            self._report(known or gateway, group, receiver, count)
 
-    def tell_new_gateway(self, sender: PeerId, receiver: PeerId, count: int) -> None:
-        """Report lost whispers to a guest that has moved to another gateway. They are not forwarded, because the
-        sender's later whispers may have arrived there already."""
+    def tell_new_gateway(self, sender: PeerId, receiver: PeerId, count: int, group: str = "") -> None:
+        """Report lost messages to a guest that has moved to another gateway. They are not forwarded, because the
+        sender's later messages may have arrived there already."""
         guest = self._table.by_id.get(receiver)
         if guest is not None and not guest.is_far:
-            label = label_of(RelayedWhisper(sender.octets, receiver.octets))
+            label = label_for(receiver, sender, group)
             self._lossless.post_losses(guest.peer.via, self._reach.receiver(guest.peer.via), {label: count})
 
     def on_unknown_sender(self, gateway: PeerRecord, message: RelayedWhisper | RelayedShout) -> None:
@@ -86,9 +88,10 @@ class GuestLosses(Component):
         gap = Gap(sender.peer, sender.name, count, ((group, count),))
         guest = None if receiver is None else self._table.of(self._identity).get(receiver)
         if receiver is not None and guest is None:
-            self.tell_new_gateway(sender.peer, receiver, count)
-            return
-        if isinstance(sender, GuestRecord) and (guest is None or not guest.is_far):
+            self.tell_new_gateway(sender.peer, receiver, count, group)
+        elif guest is not None and group:
+            self._table.give(ForGuests(receiver, gap))
+        elif isinstance(sender, GuestRecord) and (guest is None or not guest.is_far):
             # The reorder buffer must know, or it would report the messages again when the next number arrives.
             self._table.order.give_up((sender.peer, group) if group else stream_to(sender.peer, receiver), 0, count)
             if group:

@@ -22,6 +22,7 @@ from zyre.core.guests import initial_loss, loss_notice
 from zyre.core.guests.absences import for_near_guests
 from zyre.core.guests.entries import GuestEntry
 from zyre.core.guests.losses import GuestLosses
+from zyre.core.guests.moves import Moves
 from zyre.core.guests.numbers import KnownNumbers, Stream
 from zyre.core.guests.retained import may_pass
 from zyre.core.guests.retransmission import RetransmissionBuffer, SentMessage, ShoutNumbers
@@ -78,6 +79,7 @@ class GuestMessages(Component):
         self._shout_numbers = ShoutNumbers(self._number_shout)
         self._known_numbers = KnownNumbers()
         self.losses = GuestLosses(shared, reach, table, lossless)
+        self.moves = Moves(shared, reach, table, lossless, self.losses)
         self.next_number = 0
         """Number for the next message that a guest of this node sends; 0 for none. When a bridge forwards a message
         from another network, it sets this to the message's original number, so that receivers recognise duplicates."""
@@ -181,6 +183,7 @@ class GuestMessages(Component):
         The former gateway may have died unnoticed, and lost these messages. They are retransmitted at once, so that no
         later message overtakes them.
         """
+        self.moves.mark(taken)
         for gateway, sent in self._recent.missed_by(taken):
             if gateway == self._identity:
                 self._give_again(sent)
@@ -204,6 +207,7 @@ class GuestMessages(Component):
         """Advance the timers for retransmission and reordering by one second. Called every second while guests are
         known."""
         self.losses.now = now
+        self.moves.sweep(now)
         self._recent.age()
         self._shout_numbers.age()
         self._table.join_snapshots.age()
@@ -463,7 +467,8 @@ class GuestMessages(Component):
             if is_wanted or (sender.is_far and self._table.has_near(group)):
                 self._arrive(sender, (sender.peer, group), number, content)
                 is_for_guests = False
-        if self._identity in self._table.receivers(group, (tuple(content),)):
+        # If a guest has just moved away, ``moves`` must see the shout, although it has no receiver here.
+        if self._identity in self._table.receivers(group, (tuple(content),)) or (self.moves.watches and is_for_guests):
             self._table.give(ForGuests(None, shout_of(sender, group, content), number, edition, not is_for_guests))
         return is_new
 

@@ -24,7 +24,6 @@ from zyre.core.peers.reach import Reach
 from zyre.core.states import Violation
 from zyre.events import Away, Back, Collision, Enter, Event
 from zyre.identity import PeerId
-from zyre.wire import zre
 from zyre.wire.guests import (
     LOST,
     MOVED,
@@ -37,9 +36,9 @@ from zyre.wire.guests import (
     Noted,
     RelayedShout,
     RelayedWhisper,
+    Rerouted,
     SiteNews,
     decode,
-    encode,
 )
 from zyre.wire.services import RELAY, stays_in_network
 
@@ -128,6 +127,8 @@ class GuestRelay(Part):
         refusals = [self._put(state, now, changed, taken) for state in states]
         if changed:
             self._announcements.changed(changed, now)
+            for guest, _ in taken:
+                self.messages.moves.begin(guest, self.edition, self._announcements.told())
             self.messages.retransmit(taken)
             self.messages.tell_returned(now)
         return refusals
@@ -187,6 +188,10 @@ class GuestRelay(Part):
             self._retransmit()
         elif isinstance(message, Noted):
             self._announcements.on_noted(record, message, now)
+            if not message.flags & WANTS_ALL and message.edition <= self.edition:
+                self.messages.moves.on_noted(record.peer, message.edition, now)
+        elif isinstance(message, Rerouted):
+            self.messages.moves.on_rerouted(record.peer, message, now)
         elif isinstance(message, (RelayedWhisper, RelayedShout)):
             self._on_relayed(record, message, content)
         elif isinstance(message, SiteNews):
@@ -226,7 +231,7 @@ class GuestRelay(Part):
 
     def _reply(self, record: PeerRecord, reply: Noted | None) -> None:
         if reply is not None:
-            self._delivery.offer(record, zre.WHISPER, b"", encode(reply))
+            self._announcements.reply(record, reply)
 
     def _give_up_guests(self, record: PeerRecord, now: float) -> None:
         """Notify the guests that the node ``record`` has just taken over from this node, and announce to all other
@@ -237,6 +242,7 @@ class GuestRelay(Part):
             there, name = record.address, known.name
             self.messages.give(guest, Collision(known.peer, name, there, name, self._own_endpoint(), lost=True))
             self._announcements.gone(guest, now, MOVED)
+            self.messages.moves.begin(known, self.edition, self._announcements.told())
 
     # -- nodes that connect or leave ---------------------------------------------------------------------------------
 

@@ -19,6 +19,7 @@ from zyre.core.admission.access import AccessControl
 from zyre.core.dispatch import Dispatch
 from zyre.core.effects import Pressure, SubscriptionsFull
 from zyre.core.guests.losses import GuestLosses
+from zyre.core.guests.moves import Moves
 from zyre.core.lossless.waits import Waits
 from zyre.core.messaging.bundles import Bundles
 from zyre.core.part import Handler, Part, ReportHandler, Shared
@@ -74,12 +75,13 @@ class LosslessReceiver(Part):
         bundles: Bundles,
         waits: Waits,
         guest_losses: GuestLosses,
+        moves: Moves,
         await_entries: Callable[[Part], None],
     ) -> None:
         super().__init__(shared)
         self._access_control, self._dispatch, self._bundles = access_control, dispatch, bundles
         self._waits, self._await_entries = waits, await_entries
-        self._guest_losses = guest_losses
+        self._guest_losses, self._moves = guest_losses, moves
         self._max_streams = shared.profile.config.limits.peers
         self._blocks = shared.profile.config.when_full == "block"
         self.streams: dict[PeerId, IncomingStream] = {}
@@ -114,7 +116,12 @@ class LosslessReceiver(Part):
                 return
             stream.expected, stream.missing_in, stream.is_refused = number + 1, -1, False
             (record.counters_if_any or record.counters).received_numbered += messages
-            self._deliver(record, stream, kind, frames, now)
+            if self._moves.watches and record.peer in self._moves.watches:
+                first = len(self._events)
+                self._deliver(record, stream, kind, frames, now)
+                self._moves.sift(record.peer, first)
+            else:
+                self._deliver(record, stream, kind, frames, now)
         if flags & PROMPT:
             self._acknowledge(record, stream, attempt)
 
