@@ -198,3 +198,17 @@ def test_a_notice_crosses_a_third_site_and_reaches_no_plain_peer(lan):
     lan.run_for(40)
     assert (far.position(), len(far.losses)) == (40, 1)
     assert sum(isinstance(event, Shout) for event in events_of(plain)) == len(far.got) - 1
+
+
+@pytest.mark.parametrize("pattern", ["t", "t*"])
+@pytest.mark.parametrize("outage", OUTAGES)
+def test_each_durable_shout_of_a_long_outage_arrives_or_is_counted(lan, outage, pattern):
+    sites = Sites(lan, pattern)
+    sites.sensor = till = lan.node("till", cluster="farm", store=True)
+    lan.run_for(5)
+    send(lan, till, lambda *frames: till.shout("t", *frames, mode="durable"), 70, pause=1)
+    lan.run_for(2.0001)
+    OUTAGES[outage](sites)
+    lan.run_for(100)
+    assert sites.display.position() == 70
+    assert not sites.other.losses

@@ -14,6 +14,7 @@ from typing import Final, NamedTuple
 
 from zyre.core.guests.entries import GuestEntry, shouts_in
 from zyre.core.guests.initial_loss import JoinSnapshots
+from zyre.core.guests.limits import MAX_GROUPS
 from zyre.core.guests.loss_notice import LossNotice
 from zyre.core.guests.numbers import Numbers, Outgoing, Snapshot, target_of
 from zyre.core.lossless.absent import Absentee, AbsentSubscribers
@@ -23,6 +24,7 @@ from zyre.core.peers.peer import PeerRecord
 from zyre.identity import GuestId, PeerId
 from zyre.wire.bundle import Content
 from zyre.wire.guests import SENDER, RelayedShout
+from zyre.wire.lossless import ANY_GROUP
 
 __all__ = ["AbsentGuests", "for_near_guests"]
 
@@ -41,6 +43,8 @@ class _FarGuest(NamedTuple):
     entered_at: float
     bridge: PeerId
     bridge_absence: Absentee | None
+    durable: Counter[str]
+    """The durable shouts since then, by group. The queue for absent subscribers does not count these."""
 
 
 class AbsentGuests:
@@ -100,7 +104,7 @@ class AbsentGuests:
         self._absent.stop_expecting(key)
         bridge = self._gateways.get(guest.via) if guest.via in self._absent.peers else None
         self._far[guest] = _FarGuest(
-            self._numbers.snapshot(self._absent.peers[key].wants), entered_at, guest.via, bridge
+            self._numbers.snapshot(self._absent.peers[key].wants), entered_at, guest.via, bridge, Counter()
         )
         self._far_groups.clear()
 
@@ -118,6 +122,12 @@ class AbsentGuests:
                 self._far_groups.clear()
             self._far_groups[group] = any(self._absent.peers[_key_of(guest)].wants(group) for guest in self._far)
         return self._far_groups[group]
+
+    def count_durable(self, group: str) -> None:
+        """Count a durable shout for the vanished peers of other sites that have subscribed to its group."""
+        for guest, far in self._far.items() if self.has_far(group) else ():
+            if self._absent.peers[_key_of(guest)].wants(group):
+                far.durable[group if group in far.durable or len(far.durable) < MAX_GROUPS else ANY_GROUP] += 1
 
     def on_far_return(
         self, guest: PeerId, bridge: PeerRecord | None, now: float
@@ -140,6 +150,7 @@ class AbsentGuests:
         ):
             streams = {key: latest for key, latest in streams.items() if isinstance(key, tuple) or not kept.wants(key)}
             unsent = Counter({group: count for group, count in unsent.items() if not kept.wants(group)})
+        unsent.update(far.durable)
         yield from self._notices(guest, streams, +unsent, int(now - far.entered_at))
 
     def _notices(

@@ -146,11 +146,16 @@ class GuestMessages(Component):
         return outcome
 
     def present_and_absent_gateways(self, group: str, content: Content) -> list[PeerId]:
-        """The nodes that may have guests in a group, including those that have vanished."""
-        return list(dict.fromkeys((*self._table.receivers(group, (content,)), *self._table.absences.gateways(group))))
+        """The nodes that may have guests in a group, including those that have vanished. This node stands for the
+        vanished peers of other sites, because it counts what they miss."""
+        absences = self._table.absences
+        own = (self._identity,) if absences.has_far(group) else ()
+        return list(dict.fromkeys((*self._table.receivers(group, (content,)), *absences.gateways(group), *own)))
 
     def shout_to_guests(self, gateway: PeerId, group: str, content: Content, care: Care) -> None:
         """Send a shout only to the guests of a node, even if the node is a member itself, or keep it for them."""
+        if gateway == self._identity:
+            self._table.absences.count_durable(group)
         is_absent = gateway in self._table.absences.gateways(group)
         if is_absent and self._lossless.admits_absent(gateway, group):
             self._lossless.post_to_absent(gateway, for_near_guests(group, content))
