@@ -107,3 +107,15 @@ def test_the_other_guests_of_the_new_gateway_lose_nothing(lan):
     move.go()
     lan.run_for(10)
     assert tom.got == [0, 1]
+
+
+@pytest.mark.parametrize("kind", ["plain", "old", "new"])
+def test_a_move_is_a_gap_if_shouts_can_travel_outside_of_the_streams(lan, kind):
+    """These are the shouts of a plain peer, and durable ones to the old or new gateway."""
+    lan.node("sensor", **({"extensions": ()} if kind == "plain" else {"store": True}))
+    old, new = (lan.node(name, store=name == kind) for name in ("old", "new"))
+    before = Listener(old)
+    lan.run_for(3)
+    after = Listener(new, uuid=before.guest.uuid)
+    lan.run_for(3)
+    assert (before.gaps, [gap.missed for gap in after.gaps]) == ([], [0])

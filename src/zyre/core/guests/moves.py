@@ -19,6 +19,7 @@ from zyre.core.guests.limits import GRACE_PERIOD
 from zyre.core.guests.losses import GuestLosses
 from zyre.core.guests.table import GuestRecord, GuestTable
 from zyre.core.lossless.sender import LosslessSender
+from zyre.core.messaging.durable_sender import EXTENSION as DURABLE
 from zyre.core.messaging.outcome import FORCED
 from zyre.core.newest.wire import is_skippable
 from zyre.core.part import Component, Shared
@@ -28,6 +29,7 @@ from zyre.events import Gap, Shout
 from zyre.identity import PeerId
 from zyre.large_content import frames_of
 from zyre.wire.guests import Rerouted, encode
+from zyre.wire.lossless import ANY_GROUP
 
 __all__ = ["Moves"]
 
@@ -50,10 +52,12 @@ class Moves(Component):
         self, shared: Shared, reach: Reach, table: GuestTable, lossless: LosslessSender, losses: GuestLosses
     ) -> None:
         super().__init__(shared)
-        self._identity = shared.profile.identity
+        self._identity, self._name = shared.profile.identity, shared.profile.name
         self._reach, self._table, self._lossless, self._losses = reach, table, lossless, losses
         self.watches: dict[PeerId, dict[PeerId, _Watch]] = {}
         """By sending node, and then by guest."""
+        self._doubted: dict[PeerId, None] = {}
+        """The guests that get a gap with the next sweep. While they are being added, they cannot get events."""
 
     def mark(self, moved: Sequence[tuple[GuestRecord, PeerId]]) -> None:
         """Tell the former gateways that this node's further shouts for these guests go to their new ones."""
@@ -73,6 +77,20 @@ class Moves(Component):
         for peer in () if guest.is_far else (*told, *self._lossless.absent.peers):
             if not (has_left and peer in earlier and earlier[peer].edition == NEVER):
                 self.watches.setdefault(peer, {})[guest.peer] = _Watch(edition)
+        if not guest.is_far and (guest.groups or guest.peer in self._table.followers.by_id):
+            self._report_unmarked(guest)
+
+    def _report_unmarked(self, guest: GuestRecord) -> None:
+        """Give a guest a gap without a count if some shouts to it travel outside of the lossless streams. No mark tells
+        whether one of those was on its way."""
+        peers = list(self._directory.ready())
+        # A gateway with a store gets durable shouts in a stream of their own, and passes them on to its guests.
+        is_durable = any(DURABLE in record.extensions for record in peers)
+        if guest.peer.via != self._identity:
+            if is_durable:
+                self._losses.tell_new_gateway(self._identity, guest.peer, 0, ANY_GROUP)
+        elif is_durable or self._directory.listed or not all(record.extensions for record in peers):
+            self._doubted[guest.peer] = None
 
     def on_rerouted(self, sender: PeerId, mark: Rerouted, now: float) -> None:
         if (guest := self._table.by_id.get(PeerId.parse(mark.uuid))) is None:
@@ -92,6 +110,9 @@ class Moves(Component):
                 watches[guest].ends_at = min(watches[guest].ends_at, now + GRACE_PERIOD)
 
     def sweep(self, now: float) -> None:
+        for peer in self._doubted:
+            self._table.give(ForGuests(peer, Gap(self._identity, self._name, 0, ((ANY_GROUP, 0),))))
+        self._doubted.clear()
         for sender, watches in list(self.watches.items()):
             for guest in [
                 one for one, watch in watches.items() if now >= watch.ends_at or one not in self._table.by_id
