@@ -34,6 +34,7 @@ from zyre.wire import (
     direct_stream,
     door,
     durable,
+    fences,
     gaps,
     guests,
     incarnations,
@@ -407,6 +408,11 @@ BINDINGS = {
     "STATE-LISTING": shared_state(lambda f: state.Listing(known(f), tuple(f.digests), f.flags)),
     "STATE-CLOSED": shared_state(lambda f: state.Closed()),
     "REACH": frame(make_reach, spread(reach.encode_reach), reach.decode_reach),
+    "FENCE": Binding(
+        lambda f: (f.service, fences.FenceMessage(f.kind, f.ticket, f.mark, f.name)),
+        spread(lambda service, one: [services.MARK + bytes([service]), services.FENCE, fences.LAYOUT.encode(one)]),
+        lambda frames: (frames[0][-1], fences.LAYOUT.decode(frames[2])),
+    ),
     # wire-tree.md
     "BRANCH": Binding(
         lambda f: (f.service, f.name, tree.Branch(f.flags, f.wave, f.members)),

@@ -28,7 +28,7 @@ from zyre.services.anti_entropy import AntiEntropy, Partner
 from zyre.services.group_limit import CLUSTER
 from zyre.services.machine import Frames
 from zyre.services.meeting.in_flight import InFlight
-from zyre.services.tree.machine import BRANCH, SharedMachine
+from zyre.services.tree.machine import SharedMachine
 from zyre.services.tree.routes import LARGE_REPLY_BYTES
 from zyre.wire.fields import Cursor, pack_string
 from zyre.wire.services import DOCUMENT
@@ -105,6 +105,9 @@ class Exchange(AntiEntropy[DocPartner]):
     def has_written(self) -> bool:
         """Whether the program has made edits."""
         return self._edits > 0
+
+    def mark(self) -> int:
+        return self._replica.digest()
 
     def edited(self, update: bytes, now: float) -> None:
         """Send an edit of the program to all peers that have the document open."""
@@ -261,8 +264,7 @@ class DocumentMachine(SharedMachine[Exchange]):
 
     def receive(self, peer: PeerId, frames: Frames, now: float) -> None:
         """Process a message of a peer about a document."""
-        if frames and frames[0] == BRANCH:
-            self.receive_branch(peer, frames, now)
+        if self.receive_common(peer, frames, now):
             return
         try:
             kind, number, name = _read_head(frames)

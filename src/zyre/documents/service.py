@@ -170,6 +170,7 @@ class Documents:
         """The documents that pages have opened. Their edits are useful even if no other node has them."""
         self._handover = handover_of(node)
         self._handover.sources.append(self._all_writes)
+        runtime_of(node).replicators.append(self._call_soon)
         self._mute: frozenset[PeerId] = frozenset()
         """Peers that did not reply when an earlier document was opened. Later documents do not wait for them again.
         That is safe, because a peer sends a message when it begins to use documents."""
@@ -178,6 +179,14 @@ class Documents:
     def is_own_thread(self) -> bool:
         """Whether the calling thread runs the protocol, and so applies the edits of peers."""
         return threading.get_ident() == self._thread and not self._is_over.is_set()
+
+    def _call_soon(self, function: Callable[[DocumentMachine], None]) -> bool:
+        """Pass the state machine to a function in the protocol's thread; see ``Runtime.replicators``."""
+        if holds_transaction() or self.is_own_thread() or self.has_ended():
+            return False
+        self._runner.catch_up()  # so that the thread knows all peers
+        self._jobs.put(partial(function, self._machine))
+        return True
 
     def has_ended(self) -> bool:
         return self._host.lifecycle.over or self._is_over.is_set()
@@ -429,6 +438,7 @@ class Documents:
             self._send()
 
     def _send(self) -> None:
+        self._machine.before_sending(self._host.unadjusted_time())
         if self._machine.outbox:
             with self._runner.use() as relay:
                 relay.outbox += self._machine.outbox

@@ -15,7 +15,7 @@ from zyre.eventlog.replica import Replica
 from zyre.eventlog.wire import Batch, StreamKey, decode_age, encode_closed, open_message
 from zyre.identity import PeerId
 from zyre.services.machine import Frames
-from zyre.services.tree.machine import BRANCH, SharedMachine
+from zyre.services.tree.machine import SharedMachine
 from zyre.wire.fields import Cursor
 from zyre.wire.services import EVENTLOG
 
@@ -87,6 +87,10 @@ class LogMachine(SharedMachine[Replica | AgreedReplica]):
             replica.leave(peer, now)
             replica.enter(peer, now)
 
+    def flush(self, name: str, now: float) -> None:
+        if (flush := self.flushes.pop(name, None)) is not None:
+            flush(now)
+
     def close(self, group: str, now: float = 0.0) -> None:
         """Stop replicating the log of a group, and notify the other members."""
         self.flushes.pop(group, None)
@@ -109,10 +113,9 @@ class LogMachine(SharedMachine[Replica | AgreedReplica]):
 
     def receive(self, peer: PeerId, frames: Frames, now: float) -> None:
         """Pass a message to the log of its group."""
-        message = bytes(frames[0])
-        if message == BRANCH:
-            self.receive_branch(peer, frames, now)
+        if self.receive_common(peer, frames, now):
             return
+        message = bytes(frames[0])
         try:
             kind, group, start = open_message(message)
             replica = self.groups.get(group)

@@ -269,6 +269,20 @@ class Replica(ReplicaProtocol):
             horizon = min(horizon, stream.time / 1e6)
         return horizon
 
+    # -- fences ----------------------------------------------------------------------------------------------------
+
+    def mark(self) -> int:
+        return self.history.digest()
+
+    def shares_with(self, peer: PeerId) -> bool:
+        return peer not in self.agreed_peers
+
+    def catch_up(self, peer: PeerId, mark: int, now: float) -> None:
+        self._on_digest(self._members[peer], mark)
+
+    def has_caught_up(self, peer: PeerId, mark: int) -> bool:
+        return self.has_partner(peer) and not any(peer in self._searches[key].sources for key in self._lacking)
+
     # -- large groups ----------------------------------------------------------------------------------------------
 
     def has_partner(self, peer: PeerId) -> bool:

@@ -62,6 +62,7 @@ class EventLogs:
         self._limit, self._circles, self._require_opening = machine.limit, machine.circles, machine.require_opening
         self._runner = Runner(host, machine, self._after)
         runtime_of(node).last_messages.add(self._runner.send_rest)
+        runtime_of(node).replicators.append(self._runner.call)
         self._handover = handover_of(node)
         self._handover.sources.append(lambda: [one for log in [*self._logs.values()] for one in log._writes])
         self._circles.listeners.append(self._on_circle)

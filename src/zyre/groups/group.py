@@ -112,7 +112,7 @@ class BaseGroup:
 
     @property
     def _lock_table(self) -> LockTable:
-        return service_of(self._node, "locks", lambda node: LockTable(runtime_of(node).host))
+        return service_of(self._node, "locks", lambda node: LockTable(runtime_of(node)))
 
     @property
     def members(self) -> Roster:

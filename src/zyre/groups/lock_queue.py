@@ -11,13 +11,16 @@ That mutex is always taken before the node's lock.
 from __future__ import annotations
 
 from contextlib import suppress
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from zyre.core.elections.lease_voting import LockFreed, LockTaken
 from zyre.core.host import Closed, Host
 from zyre.errors import NodeStopped
 from zyre.groups.waiting import Attention
 from zyre.support.system.callers import Caller, current_task
+
+if TYPE_CHECKING:
+    from zyre.services.fence import Marks
 
 __all__ = ["LockQueue", "Turn"]
 
@@ -43,6 +46,10 @@ class Turn(Attention):
         """The token with which the caller was first admitted."""
         self.was_lost = False
         """Whether the lease had already been lost when the caller released the lock inside its ``with`` block."""
+        self.pulled: Marks = {}
+        """The content of the shared data when the caller was admitted."""
+        self.knows_loss = False
+        """Whether the program has seen that the lease is lost."""
         self.is_reported = False
         """Whether a warning was already logged that other callers are waiting for this holder."""
         self.is_notified = False
@@ -100,7 +107,7 @@ class LockQueue:
     @property
     def holder(self) -> Turn | None:
         """The turn that is admitted, if there is one."""
-        return self.turns[0] if self.turns and self.turns[0].is_admitted else None
+        return next((turn for turn in self.turns[:1] if turn.is_admitted), None)
 
     def turn_of(self, caller: Caller) -> Turn:
         """Return the caller's turn. A new caller gets one at the end of the queue."""

@@ -24,11 +24,12 @@ from typing import Final, TypeAlias
 from weakref import WeakKeyDictionary
 
 from zyre.core.elections.lease_voting import longest_handover
-from zyre.core.host import Host, why_ended
-from zyre.errors import LockTimeout, UsageError
+from zyre.core.host import why_ended
+from zyre.errors import LockLost, LockTimeout, UsageError
 from zyre.groups.lock_queue import LockQueue, Turn
+from zyre.services.runtime import Runtime
 from zyre.support.signals import ShieldedLock
-from zyre.support.system.callers import Caller, current_task, describe, has_ended
+from zyre.support.system.callers import Caller, current_caller, current_task, describe, has_ended, work_of_thread
 
 __all__ = ["Key", "LockTable"]
 
@@ -52,8 +53,9 @@ _log = logging.getLogger("zyre")
 class LockTable:
     """The locks that one node holds or waits for. All ``Lock`` objects with one group and name share a queue."""
 
-    def __init__(self, host: Host) -> None:
-        self._host = host
+    def __init__(self, runtime: Runtime) -> None:
+        self._host = runtime.host
+        runtime.before_write = self.require_held
         self._mutex = ShieldedLock()
         self.queues: dict[Key, LockQueue] = {}
         self._spare_releases: WeakKeyDictionary[Caller, Counter[Key]] = WeakKeyDictionary()
@@ -69,7 +71,26 @@ class LockTable:
     def token(self, key: Key) -> int | None:
         """The fencing token of a lock that the node holds."""
         queue = self.queues.get(key)
-        return None if queue is None else queue.token
+        token = None if queue is None else queue.token
+        if token is None and (holder := self._holder(key)) is not None:
+            holder.knows_loss = True
+        return token
+
+    def require_held(self) -> None:
+        """Raise LockLost if the calling thread or task has lost a lock, and has not seen that. Its write could replace
+        those of a later holder."""
+        for queue in list(self.queues.values()):
+            holder = queue.holder
+            if holder is not None and not holder.knows_loss and _is_calling(holder) and queue.token is None:
+                raise LockLost(*queue.key)
+
+    def turn_to_release(self, key: Key, caller: Caller) -> Turn | None:
+        """The holder, if a call of ``release`` would concern it."""
+        with self._mutex:
+            holder, is_spare = self._holder(key), key in self._spare_releases.get(caller, ())
+            if holder is None or (is_spare and not has_ended(holder.caller)):
+                return None
+            return holder if holder.caller is caller or not holder.blocks else None
 
     # -- getting a lock ------------------------------------------------------------------------------------------
 
@@ -127,7 +148,19 @@ class LockTable:
             else:
                 turn.acquires += 1
             turn.waits -= 1
+            turn.knows_loss = False
             return token
+
+    def undo_admission(self, turn: Turn, *, is_block: bool, has_failed: bool) -> None:
+        """Take the lock from a caller that has not got it in time to use it."""
+        with self._mutex:
+            if is_block:
+                turn.blocks = max(0, turn.blocks - 1)
+            else:
+                turn.acquires = max(0, turn.acquires - 1)
+                self._expect_releases(turn, int(has_failed))
+            if not turn.is_admitted and turn in turn.queue.turns:
+                self._end(turn)
 
     def give_up(self, turn: Turn, *, is_block: bool) -> None:
         """End a wait that has failed or was cancelled."""
@@ -188,7 +221,8 @@ class LockTable:
             self._end(holder)
 
     def _holder(self, key: Key) -> Turn | None:
-        return self.queues[key].holder if key in self.queues else None
+        queue = self.queues.get(key)
+        return None if queue is None else queue.holder
 
     def _is_lost(self, turn: Turn, token: int | None) -> bool:
         """Whether the lease with ``token`` has ended. A program that stops its node releases its locks on purpose."""
@@ -238,3 +272,7 @@ class LockTable:
         if released - began < _MAX_STREAK_SECONDS or not self._host.roster.in_group(turn.queue.key[0]):
             return float("-inf")
         return released + longest_handover(lease) + _ROUND_TRIP
+
+
+def _is_calling(turn: Turn) -> bool:
+    return turn.caller in (work_of_thread(), current_caller()) and turn.task in (None, current_task())

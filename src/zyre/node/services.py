@@ -65,7 +65,7 @@ class Services:
     def _prepare_on_demand(self) -> None:
         """Prepare the services that start when a peer first sends them a message, even if this node's program never
         uses them."""
-        from zyre.services.on_demand import OnDemand
+        from zyre.services.on_demand import OnDemand, decline_fences
         from zyre.wire.services import DIAGNOSIS, FILES, RECORDING, VITALS
 
         node = cast("BaseNode", self)
@@ -73,6 +73,7 @@ class Services:
         OnDemand(node, RECORDING, _recording)
         OnDemand(node, FILES, _files, checks_peers=True)
         if node._host.machine.extensions:
+            decline_fences(node._host)
             diagnosis = OnDemand(node, DIAGNOSIS, _doctor, checks_peers=True)
             node._host.answer_doctor(diagnosis.start_soon)
 

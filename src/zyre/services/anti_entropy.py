@@ -239,6 +239,16 @@ class AntiEntropy[P: Partner](ReplicaProtocol):
             partner.has_more()
             self.ask_next(now)
 
+    def catch_up(self, peer: PeerId, mark: int, now: float) -> None:
+        # The reply to an outstanding request may be older than the mark, so it must not end the catching up.
+        partner = self.partners[peer]
+        partner.may_ask, partner.has_stale_request = True, peer == self._asked
+        partner.has_more()
+        self.ask_next(now)
+
+    def has_caught_up(self, peer: PeerId, mark: int) -> bool:
+        return self.has_partner(peer) and not self.partners[peer].is_different
+
     def before_answer(self, peer: PeerId, partner: P) -> None:
         """Called before we reply to a partner's sync request. If we have rejected writes of that partner because they
         arrived out of order, request them now, even if a request to another partner is outstanding.

@@ -9,14 +9,17 @@ from __future__ import annotations
 import logging
 import weakref
 from collections.abc import Callable, Sequence
+from functools import partial
 from typing import Final, Protocol
 
+from zyre.core.host import Host
 from zyre.errors import NodeStopped
 from zyre.identity import PeerId
 from zyre.process.late_imports import delaying_forks
 from zyre.services.runtime import ServiceNode, runtime_of
+from zyre.wire.services import DOCUMENT, EVENTLOG, FENCE, STATE
 
-__all__ = ["OnDemand", "Responder"]
+__all__ = ["OnDemand", "Responder", "decline_fences"]
 
 
 #: Largest number of messages that wait while the code of a service is loaded. Further ones are dropped.
@@ -99,3 +102,22 @@ class OnDemand[N: ServiceNode]:
                 self._waiting.clear()
         except NodeStopped:
             return
+
+
+def decline_fences(host: Host) -> None:
+    """Until a service of shared data starts, tell the holders of locks that they need not wait for this node."""
+
+    def decline(service: int, peer: PeerId, frame: bytes) -> None:
+        with delaying_forks():
+            from zyre.services.fence import decline_fence
+
+        decline_fence(host, service, peer, frame)
+
+    def receive(service: int, peer: PeerId, frames: Sequence[bytes]) -> None:
+        if len(frames) == 2 and frames[0] == FENCE:
+            host.call_soon(partial(decline, service, peer, bytes(frames[1])))
+
+    if not host.lifecycle.over:
+        with host.calling("start") as driver:
+            for service in {STATE, EVENTLOG, DOCUMENT} - driver.machine.dispatch.service_receivers.keys():
+                driver.pass_service(service, partial(receive, service))

@@ -184,6 +184,12 @@ class Runner[M: ServiceMachine]:
         processed before the ``with`` block, and the messages of the machine are sent after it."""
         return self
 
+    def call(self, function: Callable[[M], None]) -> bool:
+        """Call a function with the locked state machine; see ``Runtime.replicators``."""
+        with self as machine:
+            function(machine)
+        return True
+
     def send_rest(self, timeout: float, has_undelivered: Callable[[float], bool] | None = None) -> None:
         """Flush the machine's batched changes, because the program is stopping the node. A new peer gets changes only
         after its first reply, so wait up to ``timeout`` seconds for that.

@@ -50,6 +50,11 @@ class Runtime:
         self.last_messages = LastMessages(host)
         self.watchdog = Watchdog(host)
         self.services: dict[object, Any] = {}
+        self.replicators: list[Callable[[Callable[[Any], None]], bool]] = []
+        """For each service of shared data: a function that passes its state machine to a lock's fence, at once or soon
+        in another thread. It returns False if the calling thread must not wait for that machine."""
+        self.before_write: Callable[[], None] | None = None
+        """Raises if the calling thread or task must not write to a state, because it has lost its lock."""
         self.made_calls: Calls | None = None
         """The value of ``calls``, or None before its first use."""
         self.runner: Runner | None = None

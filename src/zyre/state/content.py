@@ -419,6 +419,8 @@ class Content:
         """Make writes together. ``bases`` has the value that was read, for each key that is written after a read."""
         if self._runner.over:
             raise why_not(self._host.lifecycle, "state")
+        if self._runtime.before_write is not None:
+            self._runtime.before_write()
         with self._runner.use():
             sync = self._sync
             replica = sync.replica

@@ -150,6 +150,9 @@ class GroupSync(AntiEntropy[StatePartner]):
         """Whether this node has written something in its present run."""
         return self.replica.writer_id in self.replica.version_vector
 
+    def mark(self) -> int:
+        return self.replica.digest
+
     # -- the node's side ---------------------------------------------------------------------------------------------
 
     @property

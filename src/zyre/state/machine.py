@@ -10,7 +10,7 @@ from hashlib import blake2b
 from zyre.errors import DecodeError
 from zyre.identity import PeerId
 from zyre.services.machine import Frames
-from zyre.services.tree.machine import BRANCH, SharedMachine
+from zyre.services.tree.machine import SharedMachine
 from zyre.state.group_sync import GroupSync
 from zyre.state.replica import Replica, timestamp
 from zyre.state.wire import Changes, decode
@@ -60,6 +60,9 @@ class StateMachine(SharedMachine[GroupSync]):
         self.remove(group, now)
         self._writer_id = _next_writer_id(self._writer_id, "closed")
 
+    def flush(self, name: str, now: float) -> None:
+        self.groups[name].flush(now)
+
     def _time(self) -> int:
         """Return the cluster's time in microseconds."""
         return timestamp(round(self._clock() * SECOND))
@@ -83,8 +86,7 @@ class StateMachine(SharedMachine[GroupSync]):
 
     def receive(self, peer: PeerId, frames: Frames, now: float) -> None:
         """Process a message of another member."""
-        if frames and frames[0] == BRANCH:
-            self.receive_branch(peer, frames, now)
+        if self.receive_common(peer, frames, now):
             return
         try:
             head, body = decode(frames)

@@ -53,6 +53,7 @@ class States:
         warning."""
         self._runner = Runner(host, machine, self._dispatch_updates)
         runtime_of(node).last_messages.add(self._runner.send_rest)
+        runtime_of(node).replicators.append(self._runner.call)
         self._handover = handover_of(node)
         self._handover.sources.append(lambda: [one for content in [*self._contents.values()] for one in content.writes])
         machine.circles.listeners.append(self._on_circle)

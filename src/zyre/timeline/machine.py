@@ -18,7 +18,7 @@ from zyre.identity import PeerId
 from zyre.services.group_limit import CLUSTER
 from zyre.services.machine import Frames
 from zyre.services.meeting.answers import SyncProgress
-from zyre.services.tree.machine import BRANCH, SharedMachine
+from zyre.services.tree.machine import SharedMachine
 from zyre.services.tree.routes import ReplicaProtocol
 from zyre.timeline.outsiders import Outsiders
 from zyre.timeline.plan import Cue, Plan, Rank
@@ -382,7 +382,5 @@ class TimelineMachine(SharedMachine[Plans]):
         if peer in self.copy.outsiders.answered:
             self.copy.receive_from_outsider(peer, frames, now)
             self._note_member(CLUSTER)
-        elif frames[0] == BRANCH:
-            self.receive_branch(peer, frames, now)
-        elif self.accepts(CLUSTER, peer, now):
+        elif not self.receive_common(peer, frames, now) and self.accepts(CLUSTER, peer, now):
             self.copy.receive(peer, frames, now)

@@ -18,6 +18,7 @@ __all__ = [
     "DOCUMENT",
     "DIAGNOSIS",
     "EVENTLOG",
+    "FENCE",
     "FILES",
     "FIRSTS",
     "FOR_STRANGERS",
@@ -62,6 +63,8 @@ FIRSTS: Final = 17
 RETAINED: Final = 18
 PAIRINGS: Final = 19
 HIDDEN: Final = 20  # only tells a stranger that it must pair
+#: The frame after the marker in a message of ``wire.fences``. The other messages of shared data begin with 0 or 1.
+FENCE: Final = b"\x02"
 #: The services that only carry published messages, or a refusal. Strangers may use them, although nothing is open.
 FOR_STRANGERS: Final = frozenset({RELAY, RETAINED, HIDDEN})
 

@@ -115,6 +115,8 @@ class Claim:
     held: bool = False
     is_backing_off: bool = False
     """Whether the last request failed. Until the next request, this node may vote for other claimants."""
+    hurried: int = -1
+    """The attempt after which a release has brought the next request forward."""
     over: bool = False
 
     def ask(self, term: int, now: float) -> None:

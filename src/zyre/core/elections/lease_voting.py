@@ -500,7 +500,8 @@ class Leases(Part):
         voter_state = self.voter_state(release.group, release.name)
         if voter_state.release(record.peer, release.term):
             claim = self._claims.get((release.group, release.name))
-            if claim is not None and claim.is_backing_off:
+            if claim is not None and claim.is_backing_off and claim.hurried != claim.attempt:
+                claim.hurried = claim.attempt  # after a pause, many releases arrive at once
                 self.ask_at(claim, now + _RETRY_FRACTION_AFTER_RELEASE * self._retry_delay(claim))
         if release.name == LEADER:
             self.clear_leader(release.group, record.peer)

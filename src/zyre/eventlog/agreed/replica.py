@@ -317,6 +317,16 @@ class AgreedReplica(ReplicaProtocol):
         """Called if a peer may have missed records that we sent to it. An agreed log has nothing to undo then, because
         it counts a record as delivered only when the record is committed."""
 
+    def mark(self) -> int:
+        return self._applied
+
+    @property
+    def has_unmarked_writes(self) -> bool:
+        return bool(self._pending)
+
+    def has_caught_up(self, peer: PeerId, mark: int) -> bool:
+        return self._applied >= mark  # the leader sends all entries unasked
+
     def follow(self, routes: Routes, now: float) -> None:
         super().follow(routes, now)
         self._finish(now)

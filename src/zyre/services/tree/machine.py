@@ -6,6 +6,7 @@ from collections.abc import Collection, Iterator
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
+from zyre.errors import DecodeError
 from zyre.identity import PeerId
 from zyre.services.circles import circles_of
 from zyre.services.group_limit import GroupLimit
@@ -15,8 +16,10 @@ from zyre.services.meeting.pairing_hint import PairingHint
 from zyre.services.runtime import ServiceNode
 from zyre.services.tree.routes import ReplicaProtocol
 from zyre.services.tree.uses import Uses, key_of, uses_of
+from zyre.wire.services import FENCE
 
 if TYPE_CHECKING:
+    from zyre.services.tree.fences import Fences
     from zyre.services.tree.tree import Tree
 
 __all__ = ["BRANCH", "SharedMachine"]
@@ -30,8 +33,7 @@ class SharedMachine[C: ReplicaProtocol](GroupMachine[C]):
     """Routes events to the replicas of shared objects. Once the cluster has been large, each replica gets a ``Tree``,
     which receives the membership events instead, and chooses the replica's replication peers.
 
-    A subclass must pass messages that begin with ``BRANCH`` to ``receive_branch``, and check all others with
-    ``accepts``.
+    A subclass must offer each message to ``receive_common``, and check all others with ``accepts``.
     """
 
     has_items = True
@@ -41,6 +43,7 @@ class SharedMachine[C: ReplicaProtocol](GroupMachine[C]):
         self._uses: Uses | None = None
         self._hint: PairingHint | None = None
         self._trees: dict[str, Tree] = {}
+        self._fences: Fences | None = None
         self._homes: dict[str, str] = {}
         """The group of each open object."""
 
@@ -60,7 +63,7 @@ class SharedMachine[C: ReplicaProtocol](GroupMachine[C]):
     # -- objects -----------------------------------------------------------------------------------------------------
 
     def add(self, group: str, protocol: C, now: float, name: str = "") -> None:
-        self._homes[name or group] = group
+        self._homes[name or group], protocol.opened_at = group, now
         if self._hint is not None:
             self._hint.on_open(name or group, protocol.subject, now)
         if self._trees or (self._uses is not None and self._uses.is_known):
@@ -161,7 +164,20 @@ class SharedMachine[C: ReplicaProtocol](GroupMachine[C]):
         if self._hint is not None:
             self._hint.lonely.pop(name, None)
 
-    def receive_branch(self, peer: PeerId, frames: Frames, now: float) -> None:
+    def receive_common(self, peer: PeerId, frames: Frames, now: float) -> bool:
+        """Process a message if it is about a tree or a fence, and return whether it was."""
+        if frames and frames[0] == BRANCH:
+            self._receive_branch(peer, frames, now)
+        elif frames and frames[0] == FENCE:
+            try:
+                self.fences.receive(peer, frames)
+            except DecodeError as error:
+                self.refuse(peer, error)
+        else:
+            return False
+        return True
+
+    def _receive_branch(self, peer: PeerId, frames: Frames, now: float) -> None:
         from zyre.services.tree.wire import Branch, decode_branch, encode_branch
 
         if self._uses is None or (found := decode_branch(frames[1:])) is None:
@@ -175,6 +191,31 @@ class SharedMachine[C: ReplicaProtocol](GroupMachine[C]):
             self._trees[name].receive(peer, branch, now)
         elif branch.flags:
             self.send(peer, BRANCH, encode_branch(name, Branch()))
+
+    # -- fences ------------------------------------------------------------------------------------------------------
+
+    @property
+    def fences(self) -> Fences:
+        if self._fences is None:
+            from zyre.services.tree.fences import Fences  # most programs use no lock
+
+            self._fences = Fences(self)
+        return self._fences
+
+    def may_share(self, name: str, peer: PeerId) -> bool:
+        """Whether a peer is, or may become, a partner for an open object."""
+        if self._trees and peer not in self._trees[name].users:
+            return False
+        return self._homes[name] in self.peers.get(peer, ()) and self.exchanges_with(name, peer)
+
+    def flush(self, name: str, now: float) -> None:
+        """Send the writes to an object that are held back for batching."""
+
+    def before_sending(self, now: float) -> None:
+        if self._fences is not None:
+            self._fences.advance(now)
+
+    # -- time --------------------------------------------------------------------------------------------------------
 
     @property
     def next_timeout(self) -> float:

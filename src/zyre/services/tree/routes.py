@@ -87,6 +87,7 @@ class ReplicaProtocol(ABC):
     def __init__(self, own: PeerId, subject: str) -> None:
         self.subject = subject
         """Names the object in warnings."""
+        self.opened_at = 0.0
         self.routes = Routes()
         self.forwarder = DigestForwarder(own)
 
@@ -137,6 +138,31 @@ class ReplicaProtocol(ABC):
         """Begin to replicate again with a former partner. Unlike in ``enter``, the peer still regards us as its
         partner, because it was never told that we had dropped it."""
         self.enter(peer, now)
+
+    # -- for fences --------------------------------------------------------------------------------------------------
+
+    def mark(self) -> int:
+        """Return 64 bits that stand for the replica's content. Replicas with equal marks have the same writes. If locks
+        don't protect this kind of object, the mark never changes."""
+        return 0
+
+    @property
+    def has_unmarked_writes(self) -> bool:
+        """Whether the program has made writes that ``mark`` doesn't cover yet."""
+        return False
+
+    def shares_with(self, peer: PeerId) -> bool:
+        """False for a peer that has an object of this name, but cannot become a partner."""
+        return True
+
+    def catch_up(self, peer: PeerId, mark: int, now: float) -> None:  # noqa: B027
+        """Begin to fetch the writes of a partner that has another mark."""
+
+    def has_caught_up(self, peer: PeerId, mark: int) -> bool:
+        """Whether this replica has all writes that a partner had before the call of ``catch_up``."""
+        return True
+
+    # -- for the state machine ---------------------------------------------------------------------------------------
 
     @abstractmethod
     def handle_timeout(self, now: float) -> None: ...
