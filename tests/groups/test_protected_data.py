@@ -186,6 +186,16 @@ def test_a_member_without_the_data_delays_no_holder(lan, kind, witness):
     assert (sales, lan.now < began + 1) == (list(range(6)), True)
 
 
+def test_a_member_that_has_just_opened_the_data_soon_makes_up_for_a_hung_one(lan):
+    nodes, sales = tills(lan, config=zyre.NodeConfig(timing=zyre.Timing.within(60))), []
+    data = [State(node) for node in nodes]
+    assert data[0].count() == 0
+    lan.stall(nodes[2], 50)
+    began = lan.now
+    sell(nodes[0], data[0], sales, size=3)
+    assert lan.now < began + 8
+
+
 def test_a_holder_that_was_paused_cannot_overwrite_the_next_one(lan):
     nodes, sales = tills(lan), []
     data = [State(node) for node in nodes]

@@ -147,7 +147,7 @@ class Fences:
     def _has_asked(self, fence: Fence, passage: _Passage, now: float) -> bool:
         """Ask the members of the lock that may share the object. Returns whether enough of them have finished."""
         is_push, replica = fence.pulled is not None, passage.replica
-        awaited = [peer for peer in sorted(fence.members - passage.finished) if self._shares(passage.name, peer)]
+        awaited = [peer for peer in sorted(fence.members - passage.sure) if self._shares(passage.name, peer)]
         for peer in awaited:
             if (heard := passage.heard.get(peer)) is None:
                 if now >= passage.asked_at.get(peer, -NEVER) + _RETRY_INTERVAL:
@@ -158,6 +158,8 @@ class Fences:
                 passage.finished.add(peer)
                 if heard.message.kind == SURE:
                     passage.sure.add(peer)
+                elif heard.message.kind == UNSURE:  # ask again, in case that another member doesn't answer
+                    del passage.heard[peer]
         return passage.finished.issuperset(awaited) or fence.is_majority(passage.sure)
 
     def _shares(self, name: str, peer: PeerId) -> bool:
