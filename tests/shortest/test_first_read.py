@@ -232,11 +232,11 @@ def test_a_task_meets_the_peer_that_it_names(port, send, monkeypatch):
 
 
 @pytest.mark.parametrize("seconds", [0, 5])
-def test_a_first_read_after_the_stop_is_right_or_told(lan, kind, seconds, caplog):  # noqa: F811
+def test_a_first_read_after_the_stop_is_right_or_raises(lan, kind, seconds):  # noqa: F811
     kind.write(kind.open(lan.node("keeper")))
     lan.run_for(10)
     with lan.node("newcomer") as node:
         shared = kind.open(node)
         lan.run_for(seconds)
     with suppress(zyre.Closed):
-        assert (kind.read(shared) == 23) != ("after its node had stopped" in caplog.text)
+        assert kind.read(shared) == 23

@@ -3,8 +3,8 @@ for empty."""
 
 from __future__ import annotations
 
-import logging
 from collections.abc import Callable
+from contextlib import suppress
 from typing import Final, Self
 
 from zyre.core.host import DISCOVERY_PERIOD, Host
@@ -16,12 +16,23 @@ from zyre.services.meeting.search import MIN_DISCOVERY_TIME, STALL_TIMEOUT, Sear
 from zyre.support.haste import handling, is_in_haste
 from zyre.waiting.waits import new_async_parker
 
-__all__ = ["InitialSync", "SharedData"]
+__all__ = ["InitialSync", "ReadTooLate", "SharedData"]
 
 #: The first read waits this many seconds, and then raises. The largest possible state takes that long on slow Wi-Fi.
 _FETCH_TIMEOUT: Final = 30.0
 
-_log = logging.getLogger("zyre")
+
+class ReadTooLate(NodeStopped):
+    """Shared data was first read after its node had stopped, and its content is not known."""
+
+    def __init__(self, subject: str) -> None:
+        super().__init__("read")
+        self.args = (subject,)
+
+    def __str__(self) -> str:
+        return (
+            f"{self.args[0]} is not known, because its node stopped before it was fetched. Read it while the node runs"
+        )
 
 
 class InitialSync:
@@ -40,26 +51,23 @@ class InitialSync:
         self._opened_at = host.unadjusted_time()
         self._search = Search(host)
         self._deadline: float | None = None
+        self._is_awaited = False
+        """Whether more content was expected when a caller last asked."""
 
     def before_read(self) -> bool:
         """Wait before a read, even in an event loop or a handler: a short delay there is better than a wrong result.
 
-        Raises Timeout, and UsageError where no wait is possible."""
-        if self.is_known:
-            return True
-        if self._was_cut_short():
-            _log.warning(
-                "%s was first read after its node had stopped, so it may seem empty. Read it while the node runs",
-                self._subject,
-            )
-        if handling.can_block:
+        Raises Timeout, NodeStopped, and UsageError where no wait is possible."""
+        if not self.is_known and handling.can_block:
             self._block()
-        else:
-            self.require_known()
+        self.require_known()
         return self.is_known
 
     def require_known(self) -> None:
-        """Raise UsageError if the content of the present members may be missing. For callers that cannot wait."""
+        """Raise UsageError or NodeStopped if the content of the present members may be missing. For callers that
+        cannot wait."""
+        if self.was_cut_short:
+            raise ReadTooLate(self._subject)
         if not (self._is_over() or self._has_content()):
             raise UsageError(
                 f"{self._subject} is not known yet, and this call cannot wait for the other members. Open it earlier "
@@ -90,27 +98,36 @@ class InitialSync:
             self._require_time()
             await new_async_parker().park(poll_interval(self._host, self._opened_at))
 
-    def _was_cut_short(self) -> bool:
+    @property
+    def was_cut_short(self) -> bool:
+        """Whether the node has stopped before the content of the other members could arrive."""
         host = self._host
-        is_early = host.lifecycle.over and host.stopped_at < self._opened_at + DISCOVERY_PERIOD
-        return is_early and not host.is_hidden and not self._has_content()
+        if self.is_known or not host.lifecycle.over:
+            return False
+        answers = self._last_answers()
+        is_early = host.stopped_at < self._opened_at + DISCOVERY_PERIOD and not host.is_hidden
+        return answers.is_fetching or (not answers.has_content and (is_early or self._is_awaited))
 
     def _has_content(self) -> bool:
-        try:
-            answers = self._answers()
-        except NodeStopped:
-            # This includes ObjectClosed.
-            return False
+        answers = self._last_answers()
         return answers.has_content and not answers.is_fetching
 
+    def _last_answers(self) -> SyncProgress:
+        try:
+            return self._answers()
+        except NodeStopped:  # this includes ObjectClosed
+            return SyncProgress()
+
     def _is_over(self) -> bool:
-        if not self.is_known:
-            try:
-                self.is_known = self._host.lifecycle.over or not self._expects_more(self._host.unadjusted_time())
-            except NodeStopped:
-                # This includes ObjectClosed.
-                self.is_known = True
-        return self.is_known
+        if self.is_known:
+            return True
+        with suppress(NodeStopped):  # this includes ObjectClosed
+            if not self._host.lifecycle.over:
+                self._is_awaited = self._expects_more(self._host.unadjusted_time())
+                if self._is_awaited:
+                    return False
+        self.is_known = not self.was_cut_short
+        return True
 
     def _expects_more(self, now: float) -> bool:
         answers = self._answers()
