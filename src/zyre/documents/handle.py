@@ -8,19 +8,11 @@ from typing import Any
 
 import pycrdt
 
-from zyre.documents.plain_values import writing_through
+from zyre.documents.plain_values import copy_for, writing_through
 from zyre.documents.shared_doc import SharedDoc
 from zyre.services.handles import Handle
 
 __all__ = ["DocumentHandle"]
-
-
-def _copy_for(document: SharedDoc, shared: Any) -> Any:
-    """Return a shallow copy of a pycrdt text, array or map that refers to ``document`` as its owner. Both objects share
-    one list of subscriptions, so an observer of either is called as long as one of them exists."""
-    copy = object.__new__(type(shared))
-    copy.__dict__ = {**shared.__dict__, "_doc": document}
-    return copy
 
 
 class DocumentHandle(Handle, SharedDoc):
@@ -38,7 +30,7 @@ class DocumentHandle(Handle, SharedDoc):
             return None
         held = None if (known := self._handed_out.get(key)) is None else known()
         if held is None or held._subscriptions is not shared._subscriptions:
-            held = writing_through(_copy_for(self, shared), self._name)
+            held = writing_through(copy_for(self, shared), self._original)
             self._handed_out[key] = weakref.ref(held)
         return held
 
@@ -46,16 +38,27 @@ class DocumentHandle(Handle, SharedDoc):
         return self._hand_out(key, self._original[key])
 
     def get(self, key: str, *, type: type[Any]) -> Any:
+        self._await_content()
         return self._hand_out(key, self._original.get(key, type=type))
 
     def __setitem__(self, key: str, value: Any) -> None:
         super().__setitem__(key, value)
-        self._shared[key] = _copy_for(self._original, value)
-        self._handed_out[key] = weakref.ref(writing_through(value, self._name))
+        self._shared[key] = copy_for(self._original, value)
+        self._handed_out[key] = weakref.ref(writing_through(value, self._original))
 
     def observe(self, callback: Callable[[pycrdt.TransactionEvent], Any]) -> pycrdt.Subscription:
         subscription: pycrdt.Subscription = self._original.observe(callback)
         return subscription
+
+    # Each read and edit of the program begins with one of the next two calls.
+
+    def transaction(self, origin: Any = None) -> pycrdt.Transaction:
+        self.save_bypassed()
+        return super().transaction(origin)
+
+    def new_transaction(self, origin: Any = None, timeout: float | None = None) -> pycrdt.NewTransaction:
+        self.save_bypassed()
+        return super().new_transaction(origin, timeout)
 
     def close(self) -> None:
         self._original.close()

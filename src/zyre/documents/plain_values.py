@@ -12,17 +12,26 @@ from typing import Any
 
 import pycrdt
 
+from zyre.documents.shared_doc import SharedDoc
 from zyre.errors import Conflict
-from zyre.support.live_values import CONTAINERS, Source, live, plain
+from zyre.support.live_values import CONTAINERS, Source, plain
 
-__all__ = ["writing_through"]
+__all__ = ["copy_for", "writing_through"]
 
 
-def writing_through[T](shared: T, name: str) -> T:
+def copy_for(document: SharedDoc, shared: Any) -> Any:
+    """Return a shallow copy of a pycrdt text, array or map that refers to ``document`` as its owner. Both objects share
+    one list of subscriptions, so an observer of either is called as long as one of them exists."""
+    copy = object.__new__(type(shared))
+    copy.__dict__ = {**shared.__dict__, "_doc": document}
+    return copy
+
+
+def writing_through[T](shared: T, document: SharedDoc) -> T:
     """Return the same object. If it is a map or an array of pycrdt, the plain lists and dicts that are read from it
-    write through. ``name`` is the name of the document."""
+    write through. ``document`` is the underlying document, not its handle."""
     if isinstance(shared, (pycrdt.Map, pycrdt.Array)) and "_set" not in vars(shared):
-        _Interceptor(shared, name)
+        _Interceptor(shared, document)
     return shared
 
 
@@ -34,8 +43,8 @@ class _Interceptor:
     reference cycle, which would keep the node alive.
     """
 
-    def __init__(self, shared: Any, name: str) -> None:
-        self._name = name
+    def __init__(self, shared: Any, document: SharedDoc) -> None:
+        self._document = document
         self._place: str | int = ""
         """The key or index that is being read. pycrdt checks it in the same transaction, right before the read."""
         self._twin = twin = object.__new__(type(shared))
@@ -56,21 +65,27 @@ class _Interceptor:
 
     def _read(self, stored: object) -> object:
         if type(stored) in CONTAINERS:
-            return live(stored, _Entry(self._twin, self._place, stored, self._name))
-        return writing_through(self._twin._maybe_as_type_or_doc(stored), self._name)
+            # The document keeps the entry, so the entry must not refer to the handle, which keeps the node alive.
+            shared = copy_for(self._document, self._twin)
+            return self._document._lent.lend(stored, _Entry(shared, self._place, stored))
+        return writing_through(self._twin._maybe_as_type_or_doc(stored), self._document)
 
     def _write(self, key: str | int, value: object) -> None:
         self._twin._set(key, value)
-        writing_through(value, self._name)
+        writing_through(value, self._document)
 
 
 class _Entry(Source):
     """A key of a map, or an index of an array, from which the program has read a plain list or dict."""
 
-    __slots__ = ("_name", "_place", "_shared")
+    __slots__ = ("_place", "_shared")
 
-    def __init__(self, shared: Any, place: str | int, value: object, name: str) -> None:
-        self._shared, self._place, self.saved, self._name = shared, place, value, name
+    def __init__(self, shared: Any, place: str | int, value: object) -> None:
+        super().__init__(value)
+        self._shared, self._place = shared, place
+
+    def before_change(self) -> None:
+        self._shared.doc.save_bypassed()
 
     def changing(self) -> AbstractContextManager[object]:
         transaction: AbstractContextManager[object] = self._shared.doc.transaction()
@@ -80,7 +95,7 @@ class _Entry(Source):
         shared, place = self._shared, self._place
         exists = place in shared if isinstance(place, str) else place < len(shared)
         if not (exists and _are_same(shared[place], self.saved)):
-            raise Conflict(f"the document {self._name!r}", str(place))
+            raise Conflict(f"the document {shared.doc._name!r}", str(place))
         if isinstance(place, str):
             shared[place] = plain(value)
         else:

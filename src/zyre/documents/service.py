@@ -164,6 +164,8 @@ class Documents:
         self._process = os.getpid()
         self._is_over = threading.Event()
         host.spawn(self._work)
+        self._failures = runtime_of(node).last_messages.failures
+        runtime_of(node).last_messages.add(self._save_bypassed)
         runtime_of(node).last_messages.add(self._send_last_edits)
         runtime_of(node).last_messages.after_stop.append(self._complete_files)
         self.for_guests: set[str] = set()
@@ -334,6 +336,11 @@ class Documents:
             file = self._files.pop(name, None)
         if file is not None:
             file.close()
+
+    def _save_bypassed(self, timeout: float) -> None:
+        for document in list(self._documents.values()):
+            for error in document._lent.save_all():
+                self._failures.report(error)
 
     def _send_last_edits(self, timeout: float, only: str | None = None) -> None:
         """Wait up to ``timeout`` seconds until the protocol's thread has sent all edits that the program has made so

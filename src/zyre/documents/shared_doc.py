@@ -18,9 +18,11 @@ from typing import Any, Final, cast
 import pycrdt
 
 from zyre.errors import NodeStopped, ObjectClosed, StoreError, UsageError
-from zyre.services.meeting.initial_sync import SharedData
+from zyre.services.closing import raise_first
+from zyre.services.meeting.initial_sync import ReadTooLate, SharedData
 from zyre.services.storage.content_file import ContentFile
 from zyre.services.storage.file_pair import FilePair
+from zyre.support.lent_values import LentValues
 from zyre.support.signals import ends_program
 from zyre.support.system.stuck_functions import place_of_thread
 from zyre.waiting.waits import SILENCE
@@ -162,6 +164,9 @@ class SharedDoc(pycrdt.Doc[Any], SharedData):
         self._name = name
         self._remove = remove
         self._is_closed = False
+        self._is_unknown = False
+        """Whether the node has stopped before the edits of its peers could arrive."""
+        self._lent = LentValues()
         self._edit_check: Callable[[], None] | None = None
         """Called when the transaction has ended, because pycrdt wraps the exceptions of observers."""
         self._was_shared = False
@@ -171,12 +176,23 @@ class SharedDoc(pycrdt.Doc[Any], SharedData):
         open."""
         super().__init__(client_id=client_id)
 
-    def __getitem__(self, key: str) -> Any:
+    def _await_content(self) -> None:
+        if self._is_unknown:
+            raise ReadTooLate(f"the document {self._name!r}")
         if (initial_sync := self._initial_sync) is not None and not initial_sync.is_known:
             if holds_transaction():  # the members' edits cannot arrive during a transaction
                 initial_sync.require_known()
             else:
                 initial_sync.before_read()
+
+    def save_bypassed(self) -> None:
+        """Save the calling thread's changes that have bypassed the methods of a plain list or dict."""
+        # An observer cannot edit the document.
+        if self._lent.has_any and not (holds_transaction() and isinstance(self._txn, pycrdt.ReadTransaction)):
+            self._lent.save_own()
+
+    def __getitem__(self, key: str) -> Any:
+        self._await_content()
         shared = self._shared.get(key)
         return super().__getitem__(key) if shared is None else shared  # None if only peers have declared the key's type
 
@@ -243,6 +259,7 @@ class SharedDoc(pycrdt.Doc[Any], SharedData):
         """Remove the node's functions that observe the document, because the node has stopped or the program closes the
         document. Python's garbage collector cannot see pycrdt's references to them, so they would keep the node in
         memory."""
+        self._is_unknown |= self._initial_sync is not None and self._initial_sync.was_cut_short
         self._remove = self._initial_sync = None
         while self._followers:
             self.unobserve(self._followers.pop())
@@ -308,10 +325,13 @@ class SharedDoc(pycrdt.Doc[Any], SharedData):
             raise UsageError("a document cannot be closed within a transaction, or by a function that observes one")
         with self._turn:  # another thread may have a transaction
             remove = self._remove
+        errors = []
         if remove is not None:
+            errors = self._lent.save_all()
             remove(self)
         if self._file is not None:
             self._file.wait()
+        raise_first(errors)
 
     def end(self, take_edits: Callable[[], object]) -> None:
         """Wait until no other thread has a transaction, call ``take_edits`` to process the last edits, and refuse all

@@ -2,13 +2,25 @@
 
 from __future__ import annotations
 
+import sys
+from collections.abc import Sequence
 from types import TracebackType
-from typing import Self
+from typing import Final, Self
 
 from zyre.support.closing import Closing
 from zyre.waiting.waits import call_in_thread
 
-__all__ = ["Closable"]
+__all__ = ["Closable", "raise_first"]
+
+_MAX_NAMED_ERRORS: Final = 5
+
+
+def raise_first(errors: Sequence[Exception]) -> None:
+    """Raise the first of the errors that ``close`` has found, with the next ones as notes. Ctrl-C takes precedence."""
+    if errors and not isinstance(sys.exception(), KeyboardInterrupt):
+        for other in errors[1:_MAX_NAMED_ERRORS]:
+            errors[0].add_note(str(other))
+        raise errors[0]
 
 
 class Closable(Closing):

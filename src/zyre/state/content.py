@@ -10,11 +10,13 @@ from contextlib import contextmanager, suppress
 from functools import partial
 from itertools import islice
 from operator import length_hint
+from types import FrameType
 from typing import TYPE_CHECKING, Any, Final, Protocol
 from weakref import WeakSet
 
 from zyre.core.host import Host, why_not
-from zyre.errors import Conflict, DecodeError, InvalidConfig, NodeStopped, ObjectClosed, StoreError
+from zyre.errors import Conflict, DecodeError, InvalidConfig, NodeStopped, ObjectClosed, StoreError, ZyreError
+from zyre.services.closing import raise_first
 from zyre.services.feed import Feed
 from zyre.services.machine import REPLY_TIMEOUT
 from zyre.services.meeting.answers import SyncProgress
@@ -26,12 +28,14 @@ from zyre.state.batch import batch_of, new_batch
 from zyre.state.file_format import KIND, VERSION, content_of, encode_change, encode_content, encode_write, read_damaged
 from zyre.state.group_sync import GroupSync
 from zyre.state.guest_notes import count_values
-from zyre.state.lost_updates import MAX_READ_AGE, MAX_READS, Reads, is_same_assignment
+from zyre.state.lost_updates import is_same_assignment
 from zyre.state.machine import StateMachine
+from zyre.state.reads import Readers
 from zyre.state.replica import COUNTER, Replica, Slot, Update, timestamp
 from zyre.state.values import MAX_VALUE_BYTES, StateError
 from zyre.state.wire import Flag, encode_body
 from zyre.state.wrong_clocks import SECOND
+from zyre.support.lent_values import LentValues
 from zyre.support.signals import ShieldedLock
 
 if TYPE_CHECKING:
@@ -146,10 +150,11 @@ class Content:
         self.initial_sync = InitialSync(host, self._subject, f"node.state({self.group!r})", lambda: self._sync.answers)
         self.changing = threading.RLock()
         """Held while a list or dict that was read from this state is changed in place."""
-        self._reads = Reads()
+        self.lent = LentValues()
+        self._readers = Readers()
         self._own_updates = sync.replica.own_updates
         self._read_clock = host.now
-        """The clock for the timestamps in ``_reads``. Every read calls it, and ``Host.now`` is four times as fast
+        """The clock for the times of reads. Every read calls it, and ``Host.now`` is four times as fast
         as ``Host.unadjusted_time``."""
         self._handover = handover
         self._has_written = False
@@ -216,6 +221,13 @@ class Content:
 
     # -- reading -----------------------------------------------------------------------------------------------------
 
+    def begin_use(self) -> None:
+        """Finish the calling thread's earlier changes before it reads or writes. Raises Conflict if one is lost."""
+        if self._own_updates.lost:
+            self.raise_lost_update()
+        if self.lent.has_any:
+            self.lent.save_own(of_ended_threads=not self.is_for_guests)
+
     def raise_lost_update(self) -> None:
         """Raise Conflict if an update of the calling thread has lost against another node's write. Each loss is raised
         once."""
@@ -226,23 +238,23 @@ class Content:
             if slot is not None:
                 raise Conflict(self._subject, slot[1])
 
-    def get(self, slot: Slot) -> bytes | None:
+    def get(self, slot: Slot, caller: FrameType) -> bytes | None:
         """Return the value of a key, or None if the key does not exist. If the calling thread writes the key next, that
-        write counts as an update of this value. Raises Conflict."""
-        if self._own_updates.lost:
-            self.raise_lost_update()
+        write may count as an update of this value. ``caller`` is the program's frame. Raises Conflict."""
+        if self._own_updates.lost or self.lent.has_any:
+            self.begin_use()
         value = self.peek(slot)
-        found = self._reads.found
-        if len(found) >= MAX_READS:
-            found = self._reads.found = dict(islice(found.items(), MAX_READS // 2, None))
-        found.pop(slot, None)  # the oldest reads are forgotten first
-        found[slot] = value, self._read_clock()
+        self._readers.own().note(slot, value, self._read_clock(), caller)
         return value
 
-    def has(self, slot: Slot) -> bool:
+    def has(self, slot: Slot, caller: FrameType) -> bool:
         """Whether a key exists. The caller learns no value, so this counts as a read only if the key is missing."""
-        self.raise_lost_update()
-        return self.peek(slot) is not None or self.get(slot) is not None
+        self.begin_use()
+        return self.peek(slot) is not None or self.get(slot, caller) is not None
+
+    def note_shown(self, slot: Slot, value: bytes | None) -> None:
+        """Note that the calling thread gets a key's new value as a change, so that its earlier read is not stale."""
+        self._readers.own().refresh(slot, value)
 
     def peek(self, slot: Slot) -> bytes | None:
         """Like ``get``, but without an effect on later writes."""
@@ -280,7 +292,7 @@ class Content:
 
     def note_empty(self, section: str) -> None:
         """Note that the calling thread has found a section empty. Its next writes there rest on missing keys."""
-        self._reads.empty = section, self._read_clock()
+        self._readers.own().note_empty(section)
 
     def names(self, prefix: str) -> list[str]:
         """Return the names of all counters, or all maps, that have content."""
@@ -301,44 +313,26 @@ class Content:
     def write(self, values: dict[Slot, bytes | None]) -> None:
         """Write several keys at once; the value None deletes a key. Within a batch, the writes are collected until its
         end. Raises Conflict."""
-        if self._own_updates.lost:
-            self.raise_lost_update()
-        reads = self._reads
-        reads.changed = None
-        self._write_or_collect(values, self._take_bases(values) if reads.found or reads.empty else None)
+        if self._own_updates.lost or self.lent.has_any:
+            self.begin_use()
+        self._write_or_collect(values, self._readers.own().take_bases(values, self._sync.replica, self._read_clock()))
 
-    def _take_bases(self, values: dict[Slot, bytes | None]) -> dict[Slot, bytes | None]:
-        """Return the values on which the calling thread's writes rest. A deletion rests on none."""
-        found, empty = self._reads.found, self._reads.empty
-        bases: dict[Slot, bytes | None] = {}
-        if empty is not None and self._read_clock() >= empty[1] + MAX_READ_AGE:
-            empty = self._reads.empty = None
-        for slot, value in values.items():
-            if (read := found.pop(slot, None)) is not None and value is not None:
-                base, read_at = read
-                # However long ago the thread has found a key missing, it knows no better while the key still is.
-                is_missing = base is None and self._sync.replica.get(slot) is None
-                if is_missing or self._read_clock() < read_at + MAX_READ_AGE:
-                    bases[slot] = base
-            elif empty and slot[0] == empty[0] and value is not None and self._sync.replica.get(slot) is None:
-                bases[slot] = None
-        return bases
+    def assign_back(self, slot: Slot, value: bytes, source: object) -> None:
+        """Like ``write``, for a list or dict that writes through to ``source``."""
+        self.begin_use()
+        if self._readers.own().repeats_change(slot, value, self._read_clock(), source):
+            self._readers.own().forget(slot)
+        else:
+            self.write({slot: value})
 
     def replace(self, slot: Slot, base: bytes, value: bytes, source: object) -> None:
         """Write a value that ``source`` has changed in place. Raises Conflict unless the key still has the value
         ``base``."""
-        self.raise_lost_update()
         if (batch_of(self) is not None or value == base) and self.peek(slot) != base:
             raise Conflict(self._subject, slot[1])
-        self._reads.found.pop(slot, None)
         if value != base:
             self._write_or_collect({slot: value}, {slot: base})
-        self._reads.changed = source, self._read_clock()
-
-    def was_just_changed_by(self, source: object) -> bool:
-        """Whether the calling thread's last write was a ``replace`` by ``source``, a moment ago."""
-        changed = self._reads.changed
-        return changed is not None and changed[0] is source and self._read_clock() < changed[1] + MAX_READ_AGE
+        self._readers.own().note_change(slot, value, self._read_clock(), source)
 
     def take(self, slot: Slot, *, is_blind: bool) -> bytes | None:
         """Delete a key, and return its value, or None if there is none. Of several threads, only one gets the value.
@@ -346,8 +340,7 @@ class Content:
         # The first read may block until other members have sent their content, so do it before taking the lock.
         if self.peek(slot) is None:
             return None
-        self._reads.found.pop(slot, None)
-        self._reads.changed = None
+        self._readers.own().forget(slot)
         with self._taking:
             for _ in range(_MAX_TAKE_TRIES):
                 if (value := self.peek(slot)) is None:
@@ -397,8 +390,16 @@ class Content:
     @contextmanager
     def batch(self) -> Iterator[None]:
         """Make the writes of a ``with`` block together at its end, or none of them if the block raises an exception."""
+        # Changes that bypass a list's methods are found late, but must end up on the right side of the block's bounds.
+        self.begin_use()
         with new_batch(self) as batch:
-            yield
+            try:
+                yield
+            except BaseException:
+                with suppress(ZyreError):
+                    self.lent.save_own(of_ended_threads=False)
+                raise
+            self.lent.save_own(of_ended_threads=False)
         defaults = {slot: batch.values.pop(slot) or b"" for slot in sorted(batch.defaults)}
         if batch_of(self) is not None:  # the enclosing batch makes the writes
             self._write_or_collect(batch.values, batch.bases)
@@ -599,6 +600,7 @@ class Content:
     def agreement(self) -> Feed[int]:
         """Return a queue that gets one item as soon as this node and all other members have the same writes. The item
         is the number of the other members."""
+        self.lent.save_own(of_ended_threads=not self.is_for_guests, is_thorough=True)
         if (batch := batch_of(self)) is not None and (batch.visible or batch.amounts):
             _log.warning(
                 "sync() does not wait for the writes of an open batch to %s: call it after the block", self._subject
@@ -690,17 +692,27 @@ class Content:
         is_kept = (file is not None and not has_failed) or self.is_for_guests
         return [Writes(self._subject, self._last_answers, is_kept, has_failed)] if self._has_written else []
 
+    def take_conflicts(self) -> list[Conflict]:
+        """Return an error for each lost update of which no thread has been told."""
+        with self._runner.use():
+            slots = self._own_updates.take_losses()
+        return [Conflict(self._subject, slot[1]) for slot in slots]
+
     def close(self) -> None:
         """Close the state on this node; see ``State.close``."""
+        errors: list[Exception] = []
         # Read the attribute only once, because another thread may be closing the state too.
         sync = self._open_sync
         if sync is not None and not self._host.lifecycle.over:
+            errors += self.lent.save_all()
             if not self._runner.is_alone(self.group):
                 self._runner.send_rest(REPLY_TIMEOUT, sync.has_undelivered)
             self._handover.wait(self.writes)
             self._remove(self)
+            errors += self.take_conflicts()
         if (file := self._file) is not None:
             file.wait()
+        raise_first(errors)
 
     def removed(self) -> None:
         """Called when the replication of this state has ended. The caller must hold the lock of the state machine."""

@@ -254,14 +254,13 @@ class GroupSync(AntiEntropy[StatePartner]):
         """Like ``write``, but the values of the keys ``updated`` rest on a read.
 
         If such a key was missing, another member may have a value for it that this node has never seen. So the key gets
-        a default value, which loses against that one. The same holds for further updates of this default.
+        a default value, which loses against that one. The same holds for all nodes' updates of this default.
         """
         replica, ordinary = self.replica, dict(values)
         for slot in updated:
-            if (value := values[slot]) is not None and replica.is_unwritten(slot):
-                self._unsent_defaults.add(replica.write_default(slot, value, self._time()))
+            if replica.is_unwritten(slot):
+                self._unsent_defaults.add(replica.write_default(slot, ordinary.pop(slot), self._time()))
                 self._unsent[slot] = None
-                del ordinary[slot]
         self.write(ordinary, now)
         for slot in updated:
             if (item := replica.last_write(slot)) is not None:

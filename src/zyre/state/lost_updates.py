@@ -1,7 +1,8 @@
 """Detects lost updates. An *update* is a write that rests on a read of the same key, as in ``state["count"] += 1``.
 
 If the key has changed between the read and the write, the write is refused. If a concurrent write of another node
-arrives later and wins, the thread that has made the update is told at its next use of the state.
+arrives later and wins, the thread that has made the update is told at its next use of the state, or else at
+the state's end.
 """
 
 from __future__ import annotations
@@ -12,26 +13,10 @@ from typing import Final
 
 from zyre.state.wire import Item, Slot
 
-__all__ = ["MAX_READS", "MAX_READ_AGE", "OwnUpdates", "Reads", "is_same_assignment"]
+__all__ = ["OwnUpdates", "is_choice", "is_same_assignment"]
 
-#: We assume that a write was computed from a value that the thread has read if it follows within this many seconds.
-MAX_READ_AGE: Final = 0.5
-#: A thread's reads of this many keys are remembered. That is enough for one expression or a short block.
-MAX_READS: Final = 256
 #: A replica remembers its latest update of this many keys, and this many losses. Each takes about 200 bytes.
 _MAX_UPDATES: Final = 10_000
-
-
-class Reads(threading.local):
-    """What the calling thread has recently read from one state."""
-
-    def __init__(self) -> None:
-        self.found: dict[Slot, tuple[bytes | None, float]] = {}
-        """For each key that the thread has read and not written since, the value and the time of the read."""
-        self.empty: tuple[str, float] | None = None
-        """The section that the thread has last found empty, as with ``if not state``, and the time."""
-        self.changed: tuple[object, float] | None = None
-        """If the thread's last write was a change in place: the source of the changed value, and the time."""
 
 
 class OwnUpdates:
@@ -52,13 +37,16 @@ class OwnUpdates:
         if len(self._made) > _MAX_UPDATES:
             self._made.popitem(last=False)
 
+    def has(self, slot: Slot, item: Item) -> bool:
+        """Whether an item is this node's latest update of its key."""
+        return (made := self._made.get(slot)) is not None and made[0] == item
+
     def note_loss(self, slot: Slot, loser: Item, winner: bytes | None) -> None:
         """Note that a write has lost against a concurrent one with the value ``winner``. It may be any node's write."""
-        made = self._made.get(slot)
-        if made is not None and made[0] == loser:
-            del self._made[slot]
+        if self.has(slot, loser):
+            _, thread = self._made.pop(slot)
             if not is_same_assignment(loser.value, winner) and len(self.lost) < _MAX_UPDATES:
-                self.lost[slot, made[1]] = None
+                self.lost[slot, thread] = None
 
     def take_loss(self, *, of_ended_threads: bool) -> Slot | None:
         """Return the key of a lost update of the calling thread, or of a thread that has ended. Each is returned
@@ -70,8 +58,19 @@ class OwnUpdates:
                 return slot
         return None
 
+    def take_losses(self) -> list[Slot]:
+        """Return the keys of all threads' lost updates, and forget them."""
+        slots = list(dict.fromkeys(slot for slot, _ in self.lost))
+        self.lost.clear()
+        return slots
+
+
+def is_choice(value: bytes) -> bool:
+    """Whether an encoded value is a text, a flag or None."""
+    return value.startswith(b'"') or value in (b"true", b"false", b"null")
+
 
 def is_same_assignment(one: bytes | None, other: bytes | None) -> bool:
     """Whether two encoded values are the same text, flag or None. Equal numbers or lists don't count: two increments of
     one number give equal results, too."""
-    return one is not None and one == other and (one.startswith(b'"') or one in (b"true", b"false", b"null"))
+    return one is not None and one == other and is_choice(one)

@@ -53,6 +53,11 @@ _MAX_IN_FLIGHT_MICROSECONDS: Final = 5_000_000
 #: Ordinary writes have at least this timestamp. Lower ones belong to default values for new keys; see
 #: ``write_default``.
 _MIN_WRITE_TIME: Final = 1_000_000
+#: The upper half of a default's writer id is its *origin*. It tells in which second the first default was written, of
+#: which this one may be an update. Earlier seconds have higher numbers.
+_ORIGIN_SHIFT: Final = 32
+#: Keys of ``Replica._defaults`` that are no origins.
+_FOR_NEW_KEYS, _FOR_DELETED_KEYS = -1, -2
 #: New items are hashed into the replica's digest only when the digest is needed, or when this many are waiting. The
 #: limit keeps the pause short: hashing this many items takes half a millisecond.
 _MAX_UNHASHED_ITEMS: Final = 1000
@@ -119,9 +124,9 @@ class Replica:
         self._forget_above = 0
         """We search for obsolete writers again only when the version vector has more entries than this, because the
         search reads all items."""
-        self._defaults: dict[bool, int] = {}
-        """The writer ids for this node's default values: under False the id for new keys, under True the id for deleted
-        keys."""
+        self._defaults: dict[int, int] = {}
+        """The writer ids for this node's default values: the one for new keys, the one for deleted keys, and one for
+        each origin of the defaults that this node has updated."""
 
     @property
     def digest(self) -> int:
@@ -171,28 +176,38 @@ class Replica:
                 self.unreported_losses.pop(slot, None)
 
     def is_unwritten(self, slot: Slot) -> bool:
-        """Whether this replica knows of no write to a key, apart from its own default values."""
+        """Whether this replica knows of no write to a key, apart from default values and their updates."""
         item = self.last_write(slot)
-        return item is None or item.writer_id == self._defaults.get(False)
+        return item is None or item.time + 1 < _MIN_WRITE_TIME
 
-    def write_default(self, slot: Slot, value: bytes, now: int) -> int:
+    def write_default(self, slot: Slot, value: bytes | None, now: int) -> int:
         """Give a key a default value, which loses against every ordinary write to the key, even one that arrives later.
         Returns the writer id of the new item. The key must be missing, or ``is_unwritten``.
 
         To lose, the item gets the earliest possible timestamp. But the timestamps of one writer must increase, so
-        defaults cannot use this node's usual writer id, and get separate ones.
+        defaults cannot use this node's usual writer id, and get separate ones. An update of a default keeps its origin,
+        so it beats that default, and still loses against an older one.
         """
-        if (deletion := self.tombstones.get(slot)) is not None:
-            self.contexts.note_replaced(slot, deletion)
-        writer_id = self._defaults.get(deletion is not None)
-        if writer_id is None or (deletion is not None and self.version_vector.get(writer_id, 0) > deletion.time):
-            writer_id = self._defaults[deletion is not None] = _default_writer_id(
-                self.writer_id, writer_id or bool(deletion), now
-            )
+        before, origin = self.last_write(slot), ~(now // 1_000_000) & 0xFFFFFFFF
+        # If the writer id has written beyond the time ``limit``, we need a new one.
+        if before is None:
+            purpose, limit = _FOR_NEW_KEYS, _MIN_WRITE_TIME - 2
+        elif self.is_unwritten(slot):
+            origin = before.writer_id >> _ORIGIN_SHIFT
+            purpose, limit = origin, _MIN_WRITE_TIME - 2
+            if before.writer_id == self._defaults.get(_FOR_NEW_KEYS):
+                purpose = _FOR_NEW_KEYS
+        else:
+            purpose, limit = _FOR_DELETED_KEYS, before.time
+        writer_id = self._defaults.get(purpose)
+        if writer_id is None or self.version_vector.get(writer_id, 0) > limit:
+            chance = blake2b(f"{self.writer_id} {purpose} {writer_id}".encode(), digest_size=4).digest()
+            writer_id = self._defaults[purpose] = origin << _ORIGIN_SHIFT | int.from_bytes(chance)
             self.names[writer_id] = self.names[self.writer_id]
-        time = self.version_vector[writer_id] = 1 + (
-            self.version_vector.get(writer_id, 0) if deletion is None else deletion.time
-        )
+        if before is not None and before.writer_id != writer_id:
+            self.contexts.note_replaced(slot, before)
+        time = 1 + max(self.version_vector.get(writer_id, 0), 0 if before is None else before.time)
+        self.version_vector[writer_id] = time
         self.updated_writers.add(writer_id)
         self._put(slot, Item(time, writer_id, value))
         self.latest = max(self.latest, time)
@@ -429,7 +444,8 @@ class Replica:
         wins = beats(slot, item, current)
         loser, winner = (current, item) if wins else (item, current)
         lost = None
-        if loser.writer_id != winner.writer_id and loser.value is not None:
+        # A deletion loses nothing, unless it is this node's ``pop``: another node may have taken the same value.
+        if loser.writer_id != winner.writer_id and (loser.value is not None or self.own_updates.has(slot, loser)):
             is_lost = self.contexts.is_lost(slot, loser, winner, contexts.of_keys.get(slot, b""))
             if is_lost is None:
                 is_lost = (
@@ -438,15 +454,10 @@ class Replica:
                     or self.conflicts.may_have_lost(slot, loser)
                 )
             if is_lost:
-                lost = self._lose(slot, loser)
+                lost = None if loser.value is None else self._lose(slot, loser)
                 self.own_updates.note_loss(slot, loser, winner.value)
-            else:
+            elif loser.value is not None:
                 self.superseded.append((slot, loser))
-        elif loser.writer_id == self.writer_id != winner.writer_id and self.contexts.is_lost(
-            slot, loser, winner, contexts.of_keys.get(slot, b"")
-        ):
-            # This node's deletion has lost. If it was a ``pop``, another node may have taken the same value.
-            self.own_updates.note_loss(slot, loser, winner.value)
         if loser.time <= self.contexts.untraced < winner.time:
             self.contexts.begin_at(slot, loser)
         if wins:
@@ -463,7 +474,7 @@ class Replica:
         discarded, and a node that has discarded this one gives its default a very old timestamp. So we accept such a
         default if enough keys were deleted for that to be possible.
         """
-        is_default = item.value is not None and item.time < _MIN_WRITE_TIME <= deletion.time
+        is_default = item.value is not None and item.time < _MIN_WRITE_TIME
         if not (is_default and (self._forgotten or len(self.tombstones) >= _MIN_TOMBSTONE_LIMIT)):
             return False
         self._forgotten, self._has_yielded = max(self._forgotten, deletion.time), True
@@ -473,7 +484,7 @@ class Replica:
         """Record that a write has lost a conflict. Return its value if this node had written it, in this run or an
         earlier one."""
         self.conflicts.note(Loser(slot, loser.time, loser.writer_id))
-        if loser.writer_id == self.writer_id:
+        if loser.writer_id == self.writer_id or self.own_updates.has(slot, loser):
             return loser.value
         if loser.writer_id in self.former_writer_ids and loser.value is not None:
             self.unreported_losses[slot] = loser.value
@@ -531,13 +542,6 @@ def timestamp(microseconds: int) -> int:
     return max(microseconds, _MIN_WRITE_TIME + max(0, microseconds) // 2)
 
 
-def _default_writer_id(writer_id: int, former: int, now: int) -> int:
-    """Return a new writer id for default values. Of competing defaults, the one with the higher writer id
-    wins. We want the first default to win, so these ids decrease over time."""
-    chance = blake2b(_TIMES.pack(writer_id, former), digest_size=4).digest()
-    return (~(now // 1_000_000) & 0xFFFFFFFF) << 32 | int.from_bytes(chance)
-
-
 def beats(slot: Slot, new: Item, old: Item) -> bool:
     """Whether the item ``new`` replaces the item ``old`` with the same key."""
     if slot[0].startswith(COUNTER) and new.value is not None and old.value is not None:
@@ -547,8 +551,8 @@ def beats(slot: Slot, new: Item, old: Item) -> bool:
         if counted != before:
             return counted > before
     if new.time < _MIN_WRITE_TIME and old.time < _MIN_WRITE_TIME:
-        # The timestamp of a default value only counts its writer's defaults. The writer id tells which came first.
-        return (new.writer_id, new.time) > (old.writer_id, old.time)
+        # The timestamp of a default value only counts updates. The origin tells which default came first.
+        return (new.writer_id >> _ORIGIN_SHIFT, *new[:2]) > (old.writer_id >> _ORIGIN_SHIFT, *old[:2])
     return new[:2] > old[:2]
 
 

@@ -13,6 +13,7 @@ from zyre.core.host import require_started
 from zyre.core.timers import NEVER
 from zyre.errors import NodeStopped
 from zyre.identity import PeerId
+from zyre.services.ending import End, Rest, Steps, Work
 from zyre.services.meeting.handover import handover_of
 from zyre.services.runner import Runner
 from zyre.services.runtime import ServiceNode, runtime_of
@@ -52,11 +53,26 @@ class States:
         """The time at which to warn that a member has a wrong clock. None while all clocks agree, and NEVER after the
         warning."""
         self._runner = Runner(host, machine, self._dispatch_updates)
+        runtime_of(node).last_messages.add(self._save_bypassed)
         runtime_of(node).last_messages.add(self._runner.send_rest)
         runtime_of(node).replicators.append(self._runner.call)
+        # Messages are the last kind of work, so the round trip that hands over the writes is done by then.
+        runtime_of(node).last_messages.add_work(Work.MESSAGES, self._lost_updates)
         self._handover = handover_of(node)
         self._handover.sources.append(lambda: [one for content in [*self._contents.values()] for one in content.writes])
         machine.circles.listeners.append(self._on_circle)
+
+    def _save_bypassed(self, timeout: float) -> None:
+        for content in [*self._contents.values()]:
+            for error in content.lent.save_all():
+                self._runtime.last_messages.failures.report(error)
+
+    def _lost_updates(self, end: End) -> Steps:
+        """Name the lost updates of which the program has not been told."""
+        lost = [error for content in [*self._contents.values()] for error in content.take_conflicts()]
+        more = f" ({len(lost) - 1:,} more keys have lost an update)" if len(lost) > 1 else ""
+        while lost:
+            yield Rest(f"its writes: {lost[0]}{more}", None, 0.0)
 
     def _on_circle(self, group: str, peer: PeerId) -> None:
         with self._runner.use() as machine:

@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, ItemsView, Iterable, Iterator, KeysView, Mapping, MutableMapping, ValuesView
 from contextlib import AbstractContextManager, suppress
 from functools import partial
+from sys import _getframe
+from types import FrameType
 from typing import Any, Final, cast
 
 from zyre.errors import ObjectClosed, RecvTimeout
@@ -25,7 +27,7 @@ from zyre.state.values import (
     encode_value,
     read_value,
 )
-from zyre.support.live_values import CONTAINERS, live, source_of
+from zyre.support.live_values import CONTAINERS, source_of
 
 __all__ = ["Counter", "State", "StateMap", "blind"]
 
@@ -49,48 +51,59 @@ class _Section(MutableMapping[str, Any]):
         """Whether this object was made by ``blind``."""
 
     def __getitem__(self, key: str) -> Any:
-        slot = self._section, key
-        encoded = self._content.peek(slot) if self._is_blind else self._content.get(slot)
-        if encoded is None:
+        if (value := self._read(key, _MISSING, _getframe(1))) is _MISSING:
             raise KeyError(key)
+        return value
+
+    def get(self, key: str, default: Any = None) -> Any:
+        """Return the value of a key, or ``default`` if there is none."""
+        return self._read(key, default, _getframe(1))
+
+    def _read(self, key: str, default: Any, caller: FrameType) -> Any:
+        slot = self._section, key
+        encoded = self._content.peek(slot) if self._is_blind else self._content.get(slot, caller)
+        if encoded is None:
+            return default
         value = read_value(encoded)
         if type(value) not in CONTAINERS:
             return value
-        if self._is_blind:
-            return decode_value(encoded)
-        return live(value, KeySource(self._content, slot, encoded, self._until))
+        return decode_value(encoded) if self._is_blind else _lend(self._content, self._until, slot, value, encoded)
 
     def __setitem__(self, key: str, value: Any) -> None:
         self._check_open(check_key(key))
         slot, encoded = (self._section, key), encode_value(key, value)
-        source = source_of(value)
-        if source is None or not (isinstance(source, KeySource) and source.has_written(self._content, slot, encoded)):
+        if (source := source_of(value)) is None:
             self._content.write({slot: encoded})
+        else:
+            self._content.assign_back(slot, encoded, source)
 
     def __delitem__(self, key: str) -> None:
-        if key not in self:
+        if not self._has(key, _getframe(1)):
             raise KeyError(key)
         self._check_open(key)
         self._content.write({(self._section, key): None})
 
     def __contains__(self, key: object) -> bool:
+        return self._has(key, _getframe(1))
+
+    def _has(self, key: object, caller: FrameType) -> bool:
         if not isinstance(key, str):
             return False
         slot = self._section, key
-        return self._content.peek(slot) is not None if self._is_blind else self._content.has(slot)
+        return self._content.peek(slot) is not None if self._is_blind else self._content.has(slot, caller)
 
     def __iter__(self) -> Iterator[str]:
         return iter(self._encoded())
 
     def __len__(self) -> int:
-        self._content.raise_lost_update()
+        self._content.begin_use()
         count = self._content.count(self._section)
         if not (count or self._is_blind):
             self._content.note_empty(self._section)
         return count
 
     def _encoded(self) -> dict[str, bytes]:
-        self._content.raise_lost_update()
+        self._content.begin_use()
         return self._content.section(self._section)
 
     def copy(self) -> dict[str, Any]:
@@ -117,7 +130,7 @@ class _Section(MutableMapping[str, Any]):
         values = decode_values(encoded)
         for key, value in () if self._is_blind else values.items():
             if type(value) in CONTAINERS:
-                values[key] = live(value, KeySource(self._content, (self._section, key), encoded[key], self._until))
+                values[key] = _lend(self._content, self._until, (self._section, key), value, encoded[key])
         return values
 
     def update(self, other: Mapping[str, Any] | Iterable[tuple[str, Any]] = (), /, **more: Any) -> None:  # type: ignore[override]
@@ -138,11 +151,10 @@ class _Section(MutableMapping[str, Any]):
         member has deleted the key and this node did not know of that yet, the deletion may remove the default, too.
         """
         slot = self._section, check_key(key)
-        if (value := self._content.get(slot)) is None:
+        if self._read(key, _MISSING, _getframe(1)) is _MISSING:
             self._check_open(key)
-            self._content.write_default(slot, value := encode_value(key, default))
-            value = self._content.get(slot) or value
-        return _handed_out(self._content, self._until, slot, read_value(value), value)
+            self._content.write_default(slot, encode_value(key, default))
+        return self._read(key, default, _getframe(1))
 
     def clear(self) -> None:
         """Delete all keys."""
@@ -154,7 +166,7 @@ class _Section(MutableMapping[str, Any]):
     def pop(self, key: str, default: Any = _MISSING) -> Any:
         """Delete a key, and return its value. If there is none, return ``default`` or raise KeyError. If several
         threads pop the same key at once, only one gets the value."""
-        if key in self:
+        if self._has(key, _getframe(1)):
             self._check_open(key)
             if (value := self._content.take((self._section, key), is_blind=self._is_blind)) is not None:
                 return decode_value(value)
@@ -230,7 +242,7 @@ class State(_Section, SharedData):
     def counters(self) -> dict[str, float]:
         """The values of all counters."""
         totals: dict[str, float] = {name: self._content.total(name) for name in self._content.names(COUNTER)}
-        return cast("dict[str, float]", live(totals, CounterTotals()))
+        return cast("dict[str, float]", CounterTotals().live(totals))
 
     @property
     def maps(self) -> dict[str, StateMap]:
@@ -289,6 +301,8 @@ class State(_Section, SharedData):
 
         The call first waits until another member has the writes of this node, as ``node.stop`` does. Loops over
         ``changes`` end. ``node.state`` opens the state again. The end of a ``with`` block closes it, too.
+
+        Raises Conflict if an update has lost and no thread has been told. The state is closed all the same.
         """
         self._content.close()
 
@@ -383,9 +397,9 @@ def blind[S](state: S) -> S:
     return cast("S", view)
 
 
-def _handed_out(content: Content, until: float | None, slot: Slot, value: Any, encoded: bytes) -> Any:
-    """Return a decoded value as the program gets it: a list or dict is replaced with one that writes through."""
-    return live(value, KeySource(content, slot, encoded, until)) if type(value) in CONTAINERS else value
+def _lend(content: Content, until: float | None, slot: Slot, value: Any, encoded: bytes) -> Any:
+    """Return a copy of a decoded list or dict that writes through."""
+    return content.lent.lend(value, KeySource(content, slot, encoded, until))
 
 
 def _change(content: Content, until: float | None, replica: Replica, update: Update) -> Change:
@@ -393,5 +407,9 @@ def _change(content: Content, until: float | None, replica: Replica, update: Upd
     _, writer_id, encoded = item
     author = author_of(replica, slot, item)
     name = replica.names.get(writer_id, "") if author is None else author.name
-    value = None if encoded is None else _handed_out(content, until, slot, decode_value(encoded), encoded)
+    value = decode_value(encoded)
+    if encoded is not None and type(value) in CONTAINERS:
+        content.lent.compare()  # frees earlier values, also if the program only watches the state
+        value = _lend(content, until, slot, value, encoded)
+    content.note_shown(slot, encoded)
     return Change(slot[1], value, name, lost and decode_value(lost), encoded is None)

@@ -23,17 +23,19 @@ def check_open(content: Content, slot: Slot, until: float | None) -> None:
 class KeySource(Source):
     """The key from which a value was read. ``saved`` is the encoded value that the key must still have for a change."""
 
-    __slots__ = ("_content", "_has_saved", "_slot", "_until")
+    __slots__ = ("_content", "_slot", "_until")
 
     def __init__(self, content: Content, slot: Slot, encoded: bytes, until: float | None) -> None:
+        super().__init__(encoded)
         self._content = content
         self._slot = slot
         self._until = until
-        self._has_saved = False
-        self.saved = encoded
 
     def changing(self) -> AbstractContextManager[object]:
         return self._content.changing
+
+    def before_change(self) -> None:
+        self._content.begin_use()
 
     def save(self, value: Any) -> None:
         check_open(self._content, self._slot, self._until)
@@ -41,15 +43,9 @@ class KeySource(Source):
         try:
             self._content.replace(self._slot, self.saved, encoded, self)
         except StoreError:  # the write has taken effect, although it is not stored yet
-            self.saved, self._has_saved = encoded, True
+            self.saved = encoded
             raise
-        self.saved, self._has_saved = encoded, True
-
-    def has_written(self, content: Content, slot: Slot, encoded: bytes) -> bool:
-        """Whether an assignment only repeats the last change in place, as at the end of ``state["cast"] += ["Ann"]``.
-        A second write could replace a value that has arrived in between."""
-        is_repeated = self._has_saved and content is self._content and slot == self._slot and encoded == self.saved
-        return is_repeated and (content.was_just_changed_by(self) or content.peek(slot) == encoded)
+        self.saved = encoded
 
 
 class CounterTotals(Source):
@@ -58,7 +54,7 @@ class CounterTotals(Source):
     __slots__ = ()
 
     def __init__(self) -> None:
-        self.saved = None
+        super().__init__(None)
 
     def changing(self) -> AbstractContextManager[object]:
         return nullcontext()

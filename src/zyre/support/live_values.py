@@ -7,19 +7,101 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from collections.abc import Callable
-from contextlib import AbstractContextManager
+from contextlib import AbstractContextManager, suppress
+from sys import getrefcount
+from threading import current_thread
 from typing import Any, Final, SupportsIndex
 
-__all__ = ["CONTAINERS", "LiveDict", "LiveList", "Source", "live", "plain", "source_of"]
+__all__ = ["CONTAINERS", "LiveDict", "LiveList", "Source", "plain", "source_of"]
 
 
 class Source(ABC):
-    """The place from which a value was read."""
+    """The place from which a value was read. ``saved`` is the value as it was read or last saved, in a form that the
+    subclass chooses."""
 
-    __slots__ = ("saved",)
+    __slots__ = ("_links", "_parts", "_snapshot", "reader", "saved")
 
-    #: The value as it was read or last saved, in a form that the subclass chooses.
-    saved: Any
+    def __init__(self, saved: Any) -> None:
+        self.saved = saved
+        self.reader = current_thread()
+        self._parts: list[Any] = []
+        """The whole value, followed by its nested lists and dicts."""
+        self._links = 0
+        """The number of references from one part to another."""
+        self._snapshot: Any = None
+        """A plain copy of the value after its last known change. None during a change."""
+
+    def live(self, value: Any) -> Any:
+        """Return a deep copy of a list or dict that saves its changes here. The caller must not change ``value``."""
+        whole = LiveDict(value) if isinstance(value, dict) else LiveList(value)
+        whole._source = self
+        self._find_parts(whole, adopts=True)
+        self._snapshot = value
+        return whole
+
+    @property
+    def is_held(self) -> bool:
+        """Whether the program still refers to any part of the value."""
+        # Weak references cannot tell us, because we need the value after the program has dropped it. ``_parts`` and the
+        # argument of ``getrefcount`` account for two references to each part.
+        return sum(map(getrefcount, self._parts)) > 2 * len(self._parts) + self._links
+
+    @property
+    def was_bypassed(self) -> bool:
+        """Whether the value was changed without its methods."""
+        snapshot = self._snapshot
+        try:
+            return snapshot is not None and self._parts[0] != snapshot
+        except RecursionError:  # a peer's value may be nested more deeply than the stack allows
+            return False
+
+    def save_bypassed(self) -> None:
+        """Save a change that has bypassed the value's methods. If this raises, the change is not tried again."""
+        with self.changing():
+            if self.was_bypassed:
+                whole, self._snapshot = self._parts[0], None
+                try:
+                    self.save(whole)
+                finally:
+                    # Leave new parts as they are: ``heapq`` could not compare its next tuple with a list.
+                    self._note_change(whole, adopts=False)
+
+    def release(self) -> None:
+        """Free a value that the program has dropped. Its parts and this object refer to each other."""
+        self._snapshot, self._parts = None, []
+
+    def _note_change(self, whole: Any, *, adopts: bool) -> None:
+        self._find_parts(whole, adopts=adopts)
+        with suppress(RecursionError):
+            self._snapshot = plain(whole)
+
+    def _find_parts(self, whole: Any, *, adopts: bool) -> None:
+        """List the parts of the value. With ``adopts``, replace nested lists, tuples and dicts that do not save their
+        changes here with copies that do."""
+        parts, links, seen = [whole], 0, {id(whole)}
+        # This is a loop and not a recursion, because a peer's value may be nested more deeply than the stack allows.
+        for outer in parts:
+            is_dict = type(outer) is LiveDict
+            if _SCALARS.issuperset(map(type, outer.values() if is_dict else outer)):
+                continue
+            put: Any = dict.__setitem__ if is_dict else list.__setitem__
+            for place, part in outer.items() if is_dict else enumerate(outer):
+                if type(part) in _LIVE and getattr(part, "_source", None) is self:
+                    inner = part
+                elif adopts and isinstance(part, (dict, list, tuple)):
+                    inner = LiveDict(part) if isinstance(part, dict) else LiveList(part)
+                    inner._source = self
+                    put(outer, place, inner)
+                else:
+                    continue
+                links += 1
+                if id(inner) not in seen:
+                    seen.add(id(inner))
+                    parts.append(inner)
+        self._parts, self._links = parts, links
+
+    def before_change(self) -> None:  # noqa: B027
+        """Called before a method changes the value. If this raises, the change is not made."""
 
     @abstractmethod
     def changing(self) -> AbstractContextManager[object]:
@@ -35,22 +117,27 @@ def _saving(change: Callable[..., Any], *, removes: bool = False) -> Any:
     removed, and the caller gets a plain copy of that part."""
 
     def method(self: LiveList | LiveDict, /, *args: Any, **kwargs: Any) -> Any:
-        owner = getattr(self, "_owner", None)
-        if owner is None:  # a library such as dataclasses has made this object with ``type(value)(...)``
+        source: Source | None = getattr(self, "_source", None)
+        # A library such as dataclasses may have made this object with ``type(value)(...)``. Or the program has removed
+        # it from a value, and has dropped that value.
+        if source is None or not (parts := source._parts):
             return change(self, *args, **kwargs)
-        whole = self if isinstance(owner, Source) else owner
-        source = whole._owner
+        whole = parts[0]
+        source.before_change()
         with source.changing():
-            before, saved = self.copy(), source.saved
+            before, saved, snapshot = self.copy(), source.saved, source._snapshot
+            source._snapshot = None
             try:
                 result = change(self, *args, **kwargs)
                 source.save(whole)
             except BaseException:
                 if source.saved is saved:
                     self._restore(before)
+                    source._snapshot = snapshot
+                else:
+                    source._note_change(whole, adopts=True)
                 raise
-            finally:
-                _adopt_parts(self, whole)
+            source._note_change(whole, adopts=True)
         return plain(result) if removes else result
 
     method.__name__, method.__doc__ = change.__name__, change.__doc__
@@ -60,10 +147,9 @@ def _saving(change: Callable[..., Any], *, removes: bool = False) -> Any:
 class LiveList(list[Any]):
     """A list that saves each change. Its copies and pickles are plain lists."""
 
-    __slots__ = ("_owner",)
+    __slots__ = ("_source",)
 
-    #: The source if this is the whole value, and otherwise the whole value.
-    _owner: Any
+    _source: Source
 
     append = _saving(list.append)
     clear = _saving(list.clear)
@@ -93,10 +179,9 @@ class LiveList(list[Any]):
 class LiveDict(dict[Any, Any]):
     """A dict that saves each change. Its copies and pickles are plain dicts."""
 
-    __slots__ = ("_owner",)
+    __slots__ = ("_source",)
 
-    #: The source if this is the whole value, and otherwise the whole value.
-    _owner: Any
+    _source: Source
 
     clear = _saving(dict.clear)
     pop = _saving(dict.pop, removes=True)
@@ -130,38 +215,9 @@ _LIVE: Final[frozenset[type]] = frozenset((LiveList, LiveDict))
 _SCALARS: Final[frozenset[type]] = frozenset((str, int, float, bool, type(None)))
 
 
-def live(value: Any, source: Source) -> Any:
-    """Return a deep copy of a list or dict that saves its changes at ``source``."""
-    whole = LiveDict(value) if isinstance(value, dict) else LiveList(value)
-    whole._owner = source
-    _adopt_parts(whole, whole)
-    return whole
-
-
-def _adopt_parts(container: LiveList | LiveDict, whole: LiveList | LiveDict) -> None:
-    """Replace the nested lists and dicts that do not belong to ``whole`` yet with copies that do."""
-    # This is a loop and not a recursion, because a peer's value may be nested more deeply than Python's stack allows.
-    waiting: list[Any] = [container]
-    for outer in waiting:
-        is_dict = type(outer) is LiveDict
-        if _SCALARS.issuperset(map(type, outer.values() if is_dict else outer)):
-            continue
-        put: Any = dict.__setitem__ if is_dict else list.__setitem__
-        for place, part in outer.items() if is_dict else enumerate(outer):
-            kind = type(part)
-            if kind in _SCALARS or (kind in _LIVE and getattr(part, "_owner", None) is whole):
-                continue
-            if isinstance(part, (dict, list, tuple)):
-                inner = LiveDict(part) if isinstance(part, dict) else LiveList(part)
-                inner._owner = whole
-                put(outer, place, inner)
-                waiting.append(inner)
-
-
 def source_of(value: object) -> Source | None:
-    """Return the source of a value that ``live`` has returned, and None for any other value."""
-    owner = getattr(value, "_owner", None) if type(value) in _LIVE else None
-    return owner if isinstance(owner, Source) else None
+    """Return the source of a list or dict that writes through, and None for any other value."""
+    return getattr(value, "_source", None) if type(value) in _LIVE else None
 
 
 def plain(value: Any) -> Any:
@@ -170,5 +226,5 @@ def plain(value: Any) -> Any:
     if kind is dict or kind is LiveDict:
         return {key: plain(part) for key, part in value.items()}
     if kind is list or kind is LiveList:
-        return [plain(part) for part in value]
+        return [part if type(part) in _SCALARS else plain(part) for part in value]
     return tuple(map(plain, value)) if kind is tuple else value
