@@ -494,7 +494,7 @@ class Replica:
     def _forget_writers(self) -> None:
         """Shrink the version vector by dropping writers that have no item left, beginning with those that wrote longest
         ago."""
-        alive = {item.writer_id for _, item in self.items()} | {self.writer_id}
+        alive = {item.writer_id for _, item in self.items()} | {self.writer_id, *self._defaults.values()}
         obsolete = sorted(
             (time, writer_id) for writer_id, time in self.version_vector.items() if writer_id not in alive
         )
