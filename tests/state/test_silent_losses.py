@@ -312,6 +312,7 @@ async def test_a_first_read_after_the_end_raises(kind):
     for _ in range(2):
         with pytest.raises(zyre.NodeStopped, match="not known"):
             READS[kind](shared)
+    assert repr(shared)
 
 
 def test_a_read_after_the_end_works_if_the_content_had_arrived(lan, nodes, pair):

@@ -9,7 +9,7 @@ from sys import _getframe
 from types import FrameType
 from typing import Any, Final, cast
 
-from zyre.errors import ObjectClosed, RecvTimeout
+from zyre.errors import NodeStopped, RecvTimeout
 from zyre.services.feed import Feed
 from zyre.services.meeting.initial_sync import SharedData
 from zyre.state import counters
@@ -214,7 +214,7 @@ class _Section(MutableMapping[str, Any]):
         show this text."""
         try:
             count = self._content.count(self._section)
-        except ObjectClosed:
+        except NodeStopped:
             return "closed"
         if count > _MAX_KEYS_IN_REPR:
             return f"with {count:,} keys"
@@ -382,7 +382,7 @@ class Counter:
     def __repr__(self) -> str:
         try:
             return f"<Counter {self.name} {self.value}>"
-        except ObjectClosed:
+        except NodeStopped:
             return f"<Counter {self.name} closed>"
 
 

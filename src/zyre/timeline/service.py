@@ -207,4 +207,6 @@ class Timeline:
         return plan.cue_at(moment).position_at(moment) - player_position
 
     def __repr__(self) -> str:
+        if self._timelines.initial_sync.was_cut_short:
+            return f"<Timeline {self.name} closed>"
         return f"<Timeline {self.name} at {self.position:.3f} s, speed {self.speed:g}>"
