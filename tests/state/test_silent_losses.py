@@ -126,6 +126,25 @@ def read_other_keys(state, work):
     state["number"] = number + 1
 
 
+def keep_it_through_a_call(state, work):
+    numbers = []
+    numbers.append(state["number"])
+    work()
+    state["number"] = numbers[0] + 1
+
+
+def read_all_items(state, work):
+    values = dict(state.items())
+    work()
+    state["number"] = values["number"] + 1
+
+
+def read_a_copy(state, work):
+    values = state.copy()
+    work()
+    state["number"] = values["number"] + 1
+
+
 def extend_a_text(state, work):
     text = state["text"]
     work()
@@ -147,6 +166,9 @@ def assign_a_changed_list(state, work):
         work_within_the_statement,
         pass_the_value_on,
         read_other_keys,
+        keep_it_through_a_call,
+        read_all_items,
+        read_a_copy,
         extend_a_text,
         assign_a_changed_list,
     ],
@@ -164,18 +186,26 @@ def test_a_slow_update_raises(lan, pair, update):
     assert left.copy() == {"number": 7, "text": "new", "items": [7]}
 
 
-def test_assignments_long_after_a_display_stay_blind(lan, pair):
+def test_choices_and_keys_that_were_not_read_stay_blind(lan, pair):
     left, right = pair
-    left.setdefault("level", 0)
-    print(f"number {left['number']}", left.get("new"))
-    left["items"].append(1)
     shown = left["text"]
     lan.run_for(1)
-    right.update(dict.fromkeys(("level", "number", "new", "items", "text"), 7))
+    right.update(dict.fromkeys(("number", "items", "text"), 7))
     lan.run_for(1)
-    chosen = {"level": 1, "number": 2, "new": 3, "items": [], "text": "typed"}
+    assert left == right
+    chosen = {"number": 2, "items": [], "text": "typed"}
     left.update(chosen)
     assert (shown, left.copy()) == ("old", chosen)
+
+
+def test_a_number_that_was_only_displayed_can_be_set_at_the_second_try(lan, pair):
+    left, right = pair
+    print(left["number"])
+    right["number"] = 7
+    lan.run_for(1)
+    with pytest.raises(zyre.Conflict):
+        left["number"] = 2
+    left["number"] = 2
 
 
 def test_a_change_that_was_seen_is_no_conflict(lan, pair):

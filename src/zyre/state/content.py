@@ -10,7 +10,6 @@ from contextlib import contextmanager, suppress
 from functools import partial
 from itertools import islice
 from operator import length_hint
-from types import FrameType
 from typing import TYPE_CHECKING, Any, Final, Protocol
 from weakref import WeakSet
 
@@ -238,19 +237,19 @@ class Content:
             if slot is not None:
                 raise Conflict(self._subject, slot[1])
 
-    def get(self, slot: Slot, caller: FrameType) -> bytes | None:
+    def get(self, slot: Slot) -> bytes | None:
         """Return the value of a key, or None if the key does not exist. If the calling thread writes the key next, that
-        write may count as an update of this value. ``caller`` is the program's frame. Raises Conflict."""
+        write may count as an update of this value. Raises Conflict."""
         if self._own_updates.lost or self.lent.has_any:
             self.begin_use()
         value = self.peek(slot)
-        self._readers.own().note(slot, value, self._read_clock(), caller)
+        self._readers.own().note(slot, value, self._read_clock())
         return value
 
-    def has(self, slot: Slot, caller: FrameType) -> bool:
+    def has(self, slot: Slot) -> bool:
         """Whether a key exists. The caller learns no value, so this counts as a read only if the key is missing."""
         self.begin_use()
-        return self.peek(slot) is not None or self.get(slot, caller) is not None
+        return self.peek(slot) is not None or self.get(slot) is not None
 
     def note_shown(self, slot: Slot, value: bytes | None) -> None:
         """Note that the calling thread gets a key's new value as a change, so that its earlier read is not stale."""
@@ -289,6 +288,14 @@ class Content:
         if batch_of(self) is not None:
             return len(self.section(section))
         return len(self._sync.replica.sections.get(section, ()))
+
+    def note_read(self, section: str, values: dict[str, bytes]) -> None:
+        """Note that the calling thread has read all values of a section."""
+        reads, now = self._readers.own(), self._read_clock()
+        for key, value in values.items():
+            reads.note((section, key), value, now)
+        if not values:
+            reads.note_empty(section)
 
     def note_empty(self, section: str) -> None:
         """Note that the calling thread has found a section empty. Its next writes there rest on missing keys."""

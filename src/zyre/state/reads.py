@@ -8,13 +8,11 @@ from __future__ import annotations
 
 import threading
 from itertools import islice
-from types import FrameType
 from typing import Any, Final
 from weakref import WeakKeyDictionary
 
 from zyre.state.lost_updates import is_choice
 from zyre.state.replica import Replica, Slot
-from zyre.support.statements import Statement, discarding_statement
 from zyre.support.system.callers import current_task
 
 __all__ = ["Readers", "Reads"]
@@ -24,8 +22,8 @@ _MOMENT: Final = 0.5
 #: If a thread has read this many keys without writing them, the older half is forgotten. Each takes about 200 bytes.
 _MAX_READS: Final = 100_000
 
-#: The value that was read, the time, and the statement that has read it if that one has not kept the value.
-type _Read = tuple[bytes | None, float, Statement | None]
+#: The value that was read, and the time.
+type _Read = tuple[bytes | None, float]
 
 
 class Reads:
@@ -38,14 +36,12 @@ class Reads:
         self._changed: tuple[object, Slot, bytes, float] | None = None
         """If the last write was a change in place: the source of the value, its key, the new value and the time."""
 
-    def note(self, slot: Slot, value: bytes | None, now: float, caller: FrameType) -> None:
-        """Remember a read by the code in the frame ``caller``."""
+    def note(self, slot: Slot, value: bytes | None, now: float) -> None:
         found = self._found
         earlier = found.pop(slot, None)  # the oldest reads are forgotten first
         if earlier is None and len(found) >= _MAX_READS:
             found = self._found = dict(islice(found.items(), _MAX_READS // 2, None))
-        is_kept = earlier is not None and earlier[2] is None
-        found[slot] = value, now, None if is_kept else discarding_statement(caller)
+        found[slot] = value, now
 
     def note_empty(self, section: str) -> None:
         """Remember that a section was empty. The next writes there rest on missing keys."""
@@ -59,7 +55,7 @@ class Reads:
     def refresh(self, slot: Slot, value: bytes | None) -> None:
         """If a key was read, let the next write rest on this newer value instead."""
         if (read := self._found.get(slot)) is not None:
-            self._found[slot] = value, read[1], read[2]
+            self._found[slot] = value, read[1]
 
     def repeats_change(self, slot: Slot, value: bytes, now: float, source: object) -> bool:
         """Whether an assignment only repeats the last change in place, as at the end of ``state["cast"] += ["Ann"]``.
@@ -100,11 +96,9 @@ class Reads:
 
 def _is_base(read: _Read, value: bytes, now: float) -> bool:
     """Whether a value may have been computed from a read."""
-    base, read_at, statement = read
+    base, read_at = read
     if now < read_at + _MOMENT:
         return True
-    if statement is not None and not statement.is_running:
-        return False
     # A text is usually chosen or typed. But if it contains the old one, it was built from it.
     return not is_choice(value) or (base is not None and base.startswith(b'"') and base[1:-1] in value)
 

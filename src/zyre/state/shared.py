@@ -5,8 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable, ItemsView, Iterable, Iterator, KeysView, Mapping, MutableMapping, ValuesView
 from contextlib import AbstractContextManager, suppress
 from functools import partial
-from sys import _getframe
-from types import FrameType
 from typing import Any, Final, cast
 
 from zyre.errors import NodeStopped, RecvTimeout
@@ -51,17 +49,14 @@ class _Section(MutableMapping[str, Any]):
         """Whether this object was made by ``blind``."""
 
     def __getitem__(self, key: str) -> Any:
-        if (value := self._read(key, _MISSING, _getframe(1))) is _MISSING:
+        if (value := self.get(key, _MISSING)) is _MISSING:
             raise KeyError(key)
         return value
 
     def get(self, key: str, default: Any = None) -> Any:
         """Return the value of a key, or ``default`` if there is none."""
-        return self._read(key, default, _getframe(1))
-
-    def _read(self, key: str, default: Any, caller: FrameType) -> Any:
         slot = self._section, key
-        encoded = self._content.peek(slot) if self._is_blind else self._content.get(slot, caller)
+        encoded = self._content.peek(slot) if self._is_blind else self._content.get(slot)
         if encoded is None:
             return default
         value = read_value(encoded)
@@ -78,19 +73,16 @@ class _Section(MutableMapping[str, Any]):
             self._content.assign_back(slot, encoded, source)
 
     def __delitem__(self, key: str) -> None:
-        if not self._has(key, _getframe(1)):
+        if key not in self:
             raise KeyError(key)
         self._check_open(key)
         self._content.write({(self._section, key): None})
 
     def __contains__(self, key: object) -> bool:
-        return self._has(key, _getframe(1))
-
-    def _has(self, key: object, caller: FrameType) -> bool:
         if not isinstance(key, str):
             return False
         slot = self._section, key
-        return self._content.peek(slot) is not None if self._is_blind else self._content.has(slot, caller)
+        return self._content.peek(slot) is not None if self._is_blind else self._content.has(slot)
 
     def __iter__(self) -> Iterator[str]:
         return iter(self._encoded())
@@ -106,9 +98,22 @@ class _Section(MutableMapping[str, Any]):
         self._content.begin_use()
         return self._content.section(self._section)
 
+    def _read_all(self) -> dict[str, bytes]:
+        """Like ``_encoded``, for values on which the program's later writes may rest."""
+        encoded = self._encoded()
+        if not self._is_blind:
+            self._content.note_read(self._section, encoded)
+        return encoded
+
+    def __eq__(self, other: object) -> bool:
+        """A comparison yields no value, so later writes don't rest on it."""
+        if isinstance(other, _Section):
+            other = decode_values(other._encoded())
+        return decode_values(self._encoded()) == dict(other.items()) if isinstance(other, Mapping) else NotImplemented
+
     def copy(self) -> dict[str, Any]:
         """Return a copy of the present content as a plain dict. Changing its values does not change the state."""
-        return decode_values(self._encoded())
+        return decode_values(self._read_all())
 
     # The next three methods return views of a copy, because another node can delete a key at any time.
 
@@ -126,7 +131,7 @@ class _Section(MutableMapping[str, Any]):
 
     def _live_copy(self) -> dict[str, Any]:
         """Like ``copy``, but the lists and dicts among the values write through."""
-        encoded = self._encoded()
+        encoded = self._read_all()
         values = decode_values(encoded)
         for key, value in () if self._is_blind else values.items():
             if type(value) in CONTAINERS:
@@ -151,10 +156,10 @@ class _Section(MutableMapping[str, Any]):
         member has deleted the key and this node did not know of that yet, the deletion may remove the default, too.
         """
         slot = self._section, check_key(key)
-        if self._read(key, _MISSING, _getframe(1)) is _MISSING:
+        if self.get(key, _MISSING) is _MISSING:
             self._check_open(key)
             self._content.write_default(slot, encode_value(key, default))
-        return self._read(key, default, _getframe(1))
+        return self.get(key, default)
 
     def clear(self) -> None:
         """Delete all keys."""
@@ -166,7 +171,7 @@ class _Section(MutableMapping[str, Any]):
     def pop(self, key: str, default: Any = _MISSING) -> Any:
         """Delete a key, and return its value. If there is none, return ``default`` or raise KeyError. If several
         threads pop the same key at once, only one gets the value."""
-        if self._has(key, _getframe(1)):
+        if key in self:
             self._check_open(key)
             if (value := self._content.take((self._section, key), is_blind=self._is_blind)) is not None:
                 return decode_value(value)
