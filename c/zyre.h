@@ -20,6 +20,7 @@
 #endif
 enum { ZYRE_MAX_HOSTS = 4, ZYRE_MAX_KEYS = 8, ZYRE_MAX_SUBSCRIPTIONS = 15, ZYRE_MAX_FUNCTIONS = 16 };
 enum { ZYRE__PORT = 5667, ZYRE__STEP_MS = 100, ZYRE__SEARCH_MS = 500, ZYRE__PING_MS = 2000, ZYRE__REPLY_MS = 4000 };
+enum { ZYRE__LOAD_MS = 10000, ZYRE__UPDATE_MS = 500 }; /* a write so soon after a read rests on that value */
 
 typedef struct zyre_device zyre_device;
 
@@ -44,7 +45,7 @@ typedef struct {
     void (*close)(zyre_device *); /* also called if no socket is open */
 } zyre_platform;
 
-/* Handlers run inside zyre_run, and zyre_set runs that of its key. Don't keep their arguments. */
+/* Handlers run inside zyre_run and the first zyre_get; zyre_set runs that of its key. Don't keep their arguments. */
 typedef void zyre_on_message(zyre_device *, const char *topic, const char *sender, const char *json);
 typedef void zyre_on_change(zyre_device *, const char *key, const char *json); /* json is NULL for a deleted key */
 /* Write JSON into `result`, which holds null at first, and return true. To fail, write a reason, and return false. */
@@ -72,6 +73,9 @@ typedef struct {
     zyre_on_change *handler;
     char json[ZYRE_LONGEST + 1]; /* empty without a value */
     int64_t last_write; /* the number of our last record that wrote the key */
+    int64_t version, read_version; /* of the host's last value, and of the one that zyre_get has returned */
+    uint32_t read_at;
+    bool was_read, is_untold; /* since the last write; the handler has not seen the value */
 } zyre__key;
 
 struct zyre_device {
@@ -86,7 +90,7 @@ struct zyre_device {
     char pin[33];
     uint32_t host_index; /* which of the given hosts, or of the answers to a search, we try next */
     uint32_t answer_count, failures, tried_at, backoff_ms, sent_at, awaited_since;
-    bool is_searching, is_open, had_host, awaits_reply, has_delivery;
+    bool is_searching, is_open, had_host, awaits_reply, has_delivery, is_loaded, is_handling;
     int64_t life; /* a random id of this run */
     int64_t last_posted, last_confirmed, last_handled; /* the numbers of two of our records, and of a delivery */
     zyre__record incoming, delivery, handled;
@@ -372,10 +376,11 @@ static inline bool zyre__connect(zyre_device *device, zyre_address host) {
     for (size_t i = 0; i < device->key_count; i++)
         zyre__print(&out, i ? ",$" : "$", device->keys[i].name);
     zyre__print(&out, "]}}");
-    if (!zyre__finish(device, &out, NULL)) return zyre__disconnect(device, "the topics and keys are too long");
     device->config.platform->close(device);
     const char *problem = device->config.platform->connect(device, host, device->pin, ZYRE__PING_MS);
     if (problem) return zyre__disconnect(device, problem);
+    zyre__print(&out, ",\"clock\":#", (int64_t)zyre__now(device));
+    if (!zyre__finish(device, &out, NULL)) return zyre__disconnect(device, "the topics and keys are too long");
     device->is_open = true;
     return zyre__transmit(device, out.data, out.size);
 }
@@ -523,10 +528,15 @@ static inline zyre__key *zyre__find_key(zyre_device *device, const char *name) {
     return NULL;
 }
 
-static inline void zyre__change(zyre_device *device, zyre__key *key, const char *json) {
-    if (!strcmp(key->json, json)) return;
+static inline void zyre__change(zyre__key *key, const char *json) {
+    key->is_untold |= strcmp(key->json, json) != 0;
     memmove(key->json, json, strlen(json) + 1);
-    if (key->handler)
+}
+
+static inline void zyre__tell(zyre_device *device, zyre__key *key) {
+    bool is_untold = key->is_untold;
+    key->is_untold = false;
+    if (is_untold && key->handler)
         key->handler(device, key->name, *key->json ? key->json : NULL);
 }
 
@@ -536,8 +546,10 @@ static inline void zyre__handle_value(zyre_device *device, const zyre__record *r
     zyre__key *key = zyre__find_key(device, name);
     if (zyre_json_bool(zyre_json_member(record->head, "bytes")))
         device->config.on_problem(device, "a value of the state is ignored, because it is bytes instead of JSON");
-    else if (key && key->last_write <= record->confirmed) /* otherwise our own write is newer */
-        zyre__change(device, key, record->data);
+    else if (key && key->last_write <= record->confirmed) { /* otherwise our own write is newer */
+        key->version = zyre__number_of(record->head, "version");
+        zyre__change(key, record->data);
+    }
 }
 
 static inline void zyre__handle_request(zyre_device *device, const zyre__record *record) {
@@ -577,6 +589,9 @@ static inline void zyre__handle(zyre_device *device, const zyre__record *record)
         zyre__handle_value(device, record);
     else if (zyre__equals(type, "gap") || zyre__equals(type, "refused"))
         device->config.on_problem(device, why);
+    device->is_loaded |= zyre__equals(type, "loaded");
+    for (size_t i = 0; device->is_loaded && i < device->key_count; i++) /* not earlier: a handler may read any key */
+        zyre__tell(device, &device->keys[i]);
 }
 
 /* ---- The functions for programs. If one of them returns false, device->error has the reason. ---- */
@@ -591,8 +606,10 @@ static inline void zyre_run(zyre_device *device, uint32_t duration_ms) {
         device->handled = device->delivery; /* a handler that waits in zyre_call can get a new host's delivery */
         device->has_delivery = false;
         int64_t number = zyre__number_of(device->handled.head, "n");
+        device->is_handling = true;
         if (number != device->last_handled) /* on a new connection, the host may repeat the last delivery */
             zyre__handle(device, &device->handled);
+        device->is_handling = false;
         device->last_handled = number;
         zyre__send_ack(device);
     }
@@ -669,14 +686,26 @@ static inline bool zyre_follow(zyre_device *device, const char *key, zyre_on_cha
     if (device->key_count == ZYRE_MAX_KEYS) return zyre__fail(device, "too many keys");
     device->keys[device->key_count].name = key;
     device->keys[device->key_count++].handler = handler;
+    device->is_loaded = false;
     if (device->is_open)
         zyre__disconnect(device, NULL);
     return true;
 }
 
+/* Return the value of a key, or NULL. The first call waits for a host; if it gives up, it calls on_problem. */
 static inline const char *zyre_get(zyre_device *device, const char *key) {
     zyre__key *found = zyre__find_key(device, key);
-    return found && *found->json ? found->json : NULL;
+    if (!found) return NULL;
+    for (uint32_t start = zyre__now(device); !device->is_loaded && !*found->json; zyre_run(device, 10)) {
+        if (!device->is_handling && zyre__time_left(device, start, ZYRE__LOAD_MS)) continue;
+        zyre__fail(device, "the state is not known yet");
+        device->config.on_problem(device, device->error);
+        break;
+    }
+    found->was_read = device->is_loaded || found->version || !*found->json; /* otherwise it is our own first write */
+    found->read_version = found->version;
+    found->read_at = zyre__now(device);
+    return *found->json ? found->json : NULL;
 }
 
 /* Write a key, or delete it if `json` is NULL. */
@@ -684,10 +713,14 @@ static inline bool zyre_set(zyre_device *device, const char *key, const char *js
     zyre__key *found = zyre__find_key(device, key);
     if (!found) return zyre__fail(device, "the key is not followed; call zyre_follow first");
     zyre__writer out = zyre__begin(device, "write");
-    zyre__print(&out, ",\"group\":$,\"key\":$", device->config.group, key);
+    zyre__print(&out, ",\"group\":$,\"key\":$,\"at\":#", device->config.group, key, (int64_t)zyre__now(device));
+    if (found->was_read && zyre__time_left(device, found->read_at, ZYRE__UPDATE_MS))
+        zyre__print(&out, ",\"base\":#", found->read_version);
     if (!zyre__post(device, &out, json)) return false;
     found->last_write = device->last_posted;
-    zyre__change(device, found, json ? json : "");
+    found->was_read = false;
+    zyre__change(found, json ? json : "");
+    zyre__tell(device, found);
     return true;
 }
 

@@ -32,6 +32,8 @@ public final class Zyre implements AutoCloseable {
     private static final int MAX_RUNNING_CALLS = 8;
     private static final int MAX_ERROR_CHARS = 300;
     private static final int TIMEOUT_SECONDS = 10;
+    /** A write that follows a read of its key within this time rests on the value that was read. */
+    private static final int UPDATE_MS = 500;
     private static final int SEARCH_MS = 500;
     private static final int CONNECT_MS = 2000;
     private static final int PING_MS = 2000;
@@ -246,22 +248,35 @@ public final class Zyre implements AutoCloseable {
         private final List<Handler<Packet>> followers = new ArrayList<>();
         /** The last write or delivery. Each reader decodes its own copy, because it may change the result. */
         private volatile Packet present = new Packet(object());
-        private long lastWrite;
+        private long lastWrite, version;
+        private boolean isLoaded;
+        /** The version that the thread has read since its last write, and the time of that read. */
+        private final ThreadLocal<long[]> lastRead = new ThreadLocal<>();
 
         private State(String group, String key) {
             this.group = group;
             this.key = key;
         }
 
-        /** Returns the value, or null if there is none. After the start, {@link Zyre#sync} waits for the value. */
+        /** Returns the value, or null if there is none. The first call waits 10 s for a host, or throws. */
         public Object get() {
-            return present.value();
+            synchronized (lock) {
+                boolean isKnown = isLoaded || lastWrite > 0 || await(() -> isLoaded, deadlineIn(TIMEOUT_SECONDS));
+                require(isKnown, "the state is not known yet, because no host has sent it");
+                lastRead.set(isLoaded ? new long[] {version, ticks()} : null);
+                return present.value();
+            }
         }
 
         /** Changes the value here at once, and in the cluster as soon as there is a host. Null deletes the key. */
         public void set(Object value) {
             byte[] frame = value == null ? new byte[0] : Json.encode(value);
-            Packet write = new Packet(object("type", "write", "group", group, "key", key), frame);
+            Packet write = new Packet(object("type", "write", "group", group, "key", key, "at", ticks()), frame);
+            long[] read = lastRead.get();
+            lastRead.remove();
+            if (read != null && ticks() - read[1] < UPDATE_MS) {
+                write.head.put("base", read[0]);
+            }
             synchronized (lock) {
                 lastWrite = postWhenRoom(write);
                 change(write);
@@ -368,6 +383,10 @@ public final class Zyre implements AutoCloseable {
         return !isClosed && condition.getAsBoolean();
     }
 
+    private static long ticks() {
+        return TimeUnit.NANOSECONDS.toMillis(System.nanoTime());
+    }
+
     /** Tries one host after the other, until we are closed. */
     private void stayConnected() {
         Set<String> avoided = new HashSet<>();
@@ -441,6 +460,7 @@ public final class Zyre implements AutoCloseable {
         plain.setSoTimeout(SILENCE_MS);
         Socket stream = hello.containsKey("pin") ? new Pin((String) hello.get("pin")).secure(plain) : plain;
         OutputStream output = stream.getOutputStream();
+        hello.put("clock", ticks());
         output.write(new Packet(hello).encode());
         DataInputStream input = new DataInputStream(new BufferedInputStream(stream.getInputStream()));
         while (true) {
@@ -541,8 +561,12 @@ public final class Zyre implements AutoCloseable {
             State state = states.getOrDefault(packet.head.get("group"), Collections.emptyMap())
                     .get(packet.head.get("key"));
             if (state != null && !outbox.containsKey(state.lastWrite)) {  // our unconfirmed write is newer
+                state.version = packet.field("version", Long.class);
                 state.change(packet);
             }
+        } else if (packet.is("loaded")) {
+            states.getOrDefault(packet.head.get("group"), Collections.emptyMap()).values()
+                    .forEach(state -> state.isLoaded = true);
         } else if (packet.is("whisper")) {
             report("a whisper of " + packet.head.get("name") + " is dropped; it should publish, or call a function");
         } else if (packet.is("gap") || packet.is("refused")) {

@@ -60,6 +60,7 @@ _SEARCH_MS = const(500)
 _BACKOFF_MS = const(100)  # added to the pause after each failed search, to spare radio and battery
 _LONGEST_PAUSE_MS = const(2000)
 _STEP_MS = const(10)
+_UPDATE_MS = const(500)  # a write that follows a read of its key so soon rests on that value
 
 #: Bytes of a heap in which a collection is quick, and garbage would push small objects into the last large gap.
 _SMALL_HEAP = const(100_000)
@@ -68,7 +69,7 @@ _tidy_heap = gc.collect if _HEAP < _SMALL_HEAP else lambda: None
 
 
 class Error(Exception):
-    """A request has failed."""
+    """A request has failed, or a state is not known yet."""
 
 
 class Message:
@@ -281,6 +282,7 @@ class _Session:
 
     def exchange(self, host: str) -> Generator:
         """Talk with a host, until an exception ends it."""
+        self.hello["clock"] = time.ticks_ms()
         record, written, told, patience = _encode(self.hello, []), 0, 0, None
         while True:
             if record:
@@ -365,29 +367,47 @@ class State:
     def __init__(self, device: "Device", group: str, keys: list, longest: int) -> None:
         self._device, self.group, self.longest = device, group, longest
         self._values = dict.fromkeys(keys)  # JSON as text, which is smaller than its objects; bytes; or None
+        self._versions, self._reads = {}, {}  # a read is the version that the program got, and the time
+        self._untold = []  # the keys that have arrived so far; None when all have
         self._function = None
 
     def on_change(self, function: Callable) -> Callable:
         """Call ``function(key, value)`` for the present values, and for each change. A deleted key has None."""
         self._function = function
-        for key in self:
-            self._device._call(function, (key, self.get(key)))
+        for key, value in self._values.items():
+            if value is not None and key not in (self._untold or ()):
+                self._tell(key)
         return function
 
     def get(self, key: str, default: object = None) -> object:
-        """Return the value of a key, or the default."""
+        """Return the value of a key, or the default. The first read waits for a host, or raises Error."""
+        if self._values.get(key) is None:
+            self._load()
+        if key in self._values and (self._untold is None or key in self._versions):
+            self._reads[key] = self._versions.get(key, 0), time.ticks_ms()
+        return self._decode(key, default)
+
+    def _decode(self, key: str, default: object) -> object:
         value = self._values.get(key)
         return default if value is None else json.loads(value) if isinstance(value, str) else value
 
+    def _load(self) -> None:
+        for _ in _steps(0 if self._device._running else _HANDSHAKE_MS):  # a handler holds up the deliveries
+            if self._untold is None:
+                return
+            self._device._step(_STEP_MS)
+        raise Error("state not known yet")
+
     def __iter__(self) -> Generator:
+        self._load()
         for key, value in self._values.items():
             if value is not None:
                 yield key
 
     def __getitem__(self, key: str) -> object:
-        if key not in self:
+        if (value := self.get(key, self)) is self:
             raise KeyError(key)
-        return self.get(key)
+        return value
 
     def __setitem__(self, key: str, value: object) -> None:
         self._send(key, (bytes(value) if isinstance(value, (bytes, bytearray)) else _to_json(value),))
@@ -400,6 +420,9 @@ class State:
         if key not in self._values or len(_to_frame(value)) > self.longest:
             raise ValueError("not in keys=, or too long for room=")
         head = {"type": "write", "group": self.group, "key": key, "bytes": isinstance(value, bytes)}
+        head["at"] = now = time.ticks_ms()
+        if (read := self._reads.pop(key, None)) and abs(time.ticks_diff(now, read[1])) < _UPDATE_MS:
+            head["base"] = read[0]
         self._device._session.post(head, frames, (self.group, key))
         self._change(key, value)
         self._device._flush(False)
@@ -407,7 +430,26 @@ class State:
     def _change(self, key: str, value: str | bytes | None) -> None:
         before, self._values[key] = self._values[key], value
         if value != before:
-            self._device._call(self._function, (key, self.get(key)))
+            self._tell(key)
+
+    def _tell(self, key: str) -> None:
+        self._device._call(self._function, (key, self._decode(key, None)))
+
+    def _receive(self, head: dict, content: list) -> None:
+        """Take a value. The program hears of the first ones together, because its function may read other keys."""
+        untold = self._untold
+        if (key := head.get("key")) is None:
+            self._untold = None
+            for key in untold or ():
+                self._tell(key)
+            return
+        value = (content[0] if head["bytes"] else content[0].decode()) if content else None
+        self._versions[key] = head["version"]
+        if untold is not None and value != self._values[key]:
+            self._values[key] = value
+            if key not in untold:
+                untold.append(key)
+        self._change(key, value)
 
 
 class Device:
@@ -669,12 +711,11 @@ class Device:
 
     def _deliver(self, head: dict) -> None:
         kind, content = head["type"], head["content"]
-        if kind == "value":
+        if kind in ("value", "loaded"):
             for item in self._session.queue:
-                if item[1] == (head["group"], head["key"]):
+                if item[1] == (head["group"], head.get("key")):
                     return  # the device's own write is newer
-            value = (content[0] if head["bytes"] else content[0].decode()) if content else None
-            self._states[head["group"]]._change(head["key"], value)
+            self._states[head["group"]]._receive(head, content)
         elif kind == "request":
             function, request = self._services.get(head["service"]), head["id"]
             self._call(function, (Message(head),), request)

@@ -170,9 +170,9 @@ class Gateway:
                 is_sent = runtime_of(self._node).host.sending.whisper_nowait(session.guest.uuid, frames) is Outcome.SENT
         self._end(session, "another host serves a device with this name or key", is_handed_over=is_sent)
 
-    def _on_change(self, slot: Slot) -> None:
+    def _on_change(self, slot: Slot, was_unseen: bool) -> None:
         for session in self._sessions.values():
-            session.on_change(slot)
+            session.on_change(slot, was_unseen)
 
     def look_after(self, now: float) -> None:
         """Remove silent and revoked devices, and end requests that have timed out."""

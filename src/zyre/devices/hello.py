@@ -52,6 +52,8 @@ class Hello(NamedTuple):
     """Whether the device believes that it still has a session: a host has welcomed it, and the device hasn't left
     since."""
     patterns: tuple[str, ...] = ()
+    clock: int | None = None
+    """The device's counter of milliseconds. A device that sends it also gets the versions of values, and ``loaded``."""
 
 
 def read_hello(head: Record) -> Hello:
@@ -81,6 +83,7 @@ def read_hello(head: Record) -> Hello:
         text_field(head, "ticket", ""),
         bool(head.get("again")),
         tuple(texts_field(head, "patterns")),
+        int(number_field(head, "clock")) if "clock" in head else None,
     )
 
 

@@ -161,7 +161,9 @@ class Mailbox:
         self.longest, self._must_send = longest, True
         self.answers.clear()
         self._cuts += 1
-        if self._sent is not None and "key" in self._sent.head:
+        if isinstance(self._after_gap, Slot):
+            self._after_gap = None
+        if self._sent is not None and self._sent.head["type"] in ("value", "loaded"):
             self._sent = None
         elif self._sent is not None and (has_crashed or self._cuts > _MAX_RETRANSMISSIONS):
             self.miss("the device failed before its confirmation", self._sent.head.get("missed", 1), self._sent.head)

@@ -11,6 +11,7 @@ from typing import Final
 
 from zyre.conversion.arrays.plain import plain_frames
 from zyre.devices.admission import KEY_ADVICE, Rights
+from zyre.devices.clock import DeviceClock
 from zyre.devices.handover import Handover
 from zyre.devices.hello import Hello, Slot, texts_field
 from zyre.devices.mailbox import Delivery, Mailbox, first_number, message_delivery
@@ -28,7 +29,7 @@ from zyre.identity import PeerId
 from zyre.node.protocol import ANY_GROUP
 from zyre.peer_versions import upgrade_advice
 from zyre.roster import Peer, Roster, preferred
-from zyre.state.guest_writes import GuestBatch
+from zyre.state.guest_writes import DELETED, GuestBatch, short_version
 from zyre.support.default_names import without_host
 from zyre.support.event_json import Record
 
@@ -51,6 +52,8 @@ _MAX_PENDING_REQUESTS: Final = 64
 #: Number of recent senders that we remember. A device may whisper back to them even if they are in none of its
 #: permitted groups.
 _MAX_RECENT_SENDERS: Final = 32
+#: In the mailbox, this key stands for the delivery ``loaded``. No real key has this text, because UTF-8 lacks it.
+_END_OF_VALUES: Final = "\ud800"
 
 
 class Session:
@@ -92,6 +95,9 @@ class Session:
         self._slots: dict[Slot, int] = {}
         self._written: dict[Slot, bytes] = {}
         """The keys that the device has written, each with its last JSON."""
+        self._updated: set[Slot] = set()
+        """The keys that the device has read and then written, while no other writer has replaced that value."""
+        self._clock: DeviceClock | None = None
         self._senders: deque[str] = deque(maxlen=_MAX_RECENT_SENDERS)
 
     def _on_loss(self, reason: str) -> None:
@@ -138,7 +144,9 @@ class Session:
             self._written.clear()
             self.values.restart(was_asleep=self.is_asleep)
         self.calls.forget(hello.life)
-        self.mailbox.reconnect(hello.longest, reversed(hello.slots), has_restarted and not self.is_asleep)
+        self._clock = None if hello.clock is None else DeviceClock(hello.clock, now)
+        ends = [] if hello.clock is None else [Slot(slot.group, _END_OF_VALUES) for slot in hello.slots]
+        self.mailbox.reconnect(hello.longest, reversed([*hello.slots, *ends]), has_restarted and not self.is_asleep)
         self.is_asleep, self.ends_at, self._slots = False, now + _SESSION_TIMEOUT, {}
         for group in self._subscriptions.joined - hello.groups:
             self._subscriptions.leave(group)
@@ -193,7 +201,7 @@ class Session:
             raise DecodeError(f"record {number} is repeated: the host has all up to {self.got}")
         with self._refusing(kind):
             if kind == "write":
-                await self._write(head, content, number)
+                await self._write(head, content, number, now)
             else:
                 self._process(kind, head, content, now)
         # If the guest has moved to another host, the record may have had no effect. Don't acknowledge it then, so that
@@ -283,7 +291,7 @@ class Session:
         """The name of a peer, as the device may know it."""
         return name if self.rights.is_vouched else without_host(name)
 
-    async def _write(self, head: Record, content: tuple[bytes, ...], number: int) -> None:
+    async def _write(self, head: Record, content: tuple[bytes, ...], number: int, now: float) -> None:
         slot = Slot(self.rights.check(text_field(head, "group")), text_field(head, "key"))
         if slot not in self._slots:
             if slot in self.hello.slots and self._advice:
@@ -291,9 +299,12 @@ class Session:
             raise UsageError(f"the hello has not named the key {slot.key!r}")
         author = GuestBatch(self.guest.uuid, self.guest.name, self.hello.life, number, ())
         is_bytes = head.get("bytes") is True
+        age = self._clock.age(int(number_field(head, "at")), now) if self._clock and "at" in head else None
+        base = int(number_field(head, "base", -1))
         self._written[slot] = b""
+        (self._updated.discard if base < 0 else self._updated.add)(slot)
         try:
-            await self._states.write(author, slot, decode_value(content, is_bytes))
+            await self._states.write(author, slot, decode_value(content, is_bytes), age, None if base < 0 else base)
             self._written[slot] = content[0] if content and not is_bytes else b""
         finally:
             # The device ignores updates of this key while its write is pending, so send the current value. If the write
@@ -302,8 +313,13 @@ class Session:
 
     # -- deliveries ------------------------------------------------------------------------------------------------
 
-    def on_change(self, slot: Slot) -> None:
-        """Note that a key of a shared state has changed."""
+    def on_change(self, slot: Slot, was_unseen: bool = False) -> None:
+        """Note that a key of a shared state has changed. If the new value ``was_unseen``, it has won against a
+        concurrent write of this host."""
+        if slot in self._updated and self._states.writer_of(slot) != self.guest.uuid:
+            self._updated.remove(slot)
+            if was_unseen:
+                self.mailbox.put(self._refusal(f"write lost: another writer has changed {slot.key!r} at the same time"))
         if slot in self._slots:
             self.mailbox.put_slot(slot)
             self.has_output.set()
@@ -339,6 +355,9 @@ class Session:
         return b"" if self.is_asleep else self.mailbox.next(self._prepare)
 
     def _prepare(self, item: Delivery | Slot) -> Delivery | None:
+        if isinstance(item, Slot) and item.key == _END_OF_VALUES:
+            is_permitted = any(slot.group == item.group for slot in self._slots)
+            return Delivery({"type": "loaded", "group": item.group}) if is_permitted else None
         if isinstance(item, Slot):
             return self._value(item) if item in self._slots else None
         if item.head["type"] == "request" and not self.calls.is_awaited(item.head["id"]):
@@ -349,11 +368,14 @@ class Session:
 
     def _value(self, slot: Slot) -> Delivery | None:
         try:
-            value, is_known = self._states.read(slot)
+            value, time = self._states.read(slot)
             # We have never seen this key, which doesn't mean that it was deleted. Send nothing, so that the device
             # keeps its value.
-            if not is_known and slot not in self._written:
+            if not time and slot not in self._written:
                 return None
-            return value_delivery(slot, value, self._slots[slot], self._written.get(slot, b""))
+            delivery = value_delivery(slot, value, self._slots[slot], self._written.get(slot, b""))
+            if self._clock is not None:
+                delivery.head["version"] = 0 if value is DELETED else short_version(time)
+            return delivery
         except UsageError as error:
             return self._refusal(f"the new value of {slot.key!r} is left out: {error}")

@@ -17,7 +17,8 @@ from zyre.node.base import BaseNode
 from zyre.services.machine import REPLY_TIMEOUT
 from zyre.services.runtime import runtime_of
 from zyre.state.guest_access import GuestAccess
-from zyre.state.guest_writes import GuestBatch, GuestWrite, Quota
+from zyre.state.guest_writes import LOST, GuestBatch, GuestWrite, Quota
+from zyre.state.wrong_clocks import SECOND
 from zyre.support.event_json import json_object
 
 __all__ = ["HOST_HEADER", "DeviceStates"]
@@ -29,24 +30,20 @@ HOST_HEADER: Final = "X-DEVICE-HOST"
 _MAX_STATES: Final = 200
 #: Devices may only add to a state until it has this size. The remaining capacity is reserved for programs.
 _GUEST_QUOTA: Final = Quota(keys=50_000, bytes=16 << 20)
-#: Timeout for fetching a state's values from other members, and the polling interval while we wait, both in seconds.
-_LOAD_TIMEOUT: Final = 5.0
+#: Seconds between two checks whether another member has a write.
 _POLL_INTERVAL: Final = 0.005
-#: Timestamp for the writes of devices, far in the future. A device has no clock, so its write counts as made on
-#: arrival, and replaces any existing value.
+#: Timestamp for a write that counts as made on arrival. It lies far in the future, so it replaces any existing value.
 _LATEST: Final = 1 << 62
 
 
 class DeviceStates:
-    """Opens states when devices need them, and calls ``on_change`` in the event loop for each changed key."""
+    """Opens states when devices need them, and calls ``on_change`` in the event loop for each changed key. Its second
+    argument says whether the new value has won against a concurrent write of this node."""
 
-    def __init__(self, node: BaseNode, on_change: Callable[[Slot], None]) -> None:
+    def __init__(self, node: BaseNode, on_change: Callable[[Slot, bool], None]) -> None:
         self._node, self._on_change = node, on_change
         self._loop = asyncio.get_running_loop()
         self._open: dict[str, GuestAccess] = {}
-        self._loading: dict[str, float] = {}
-        """The states that may not have received the values of other members yet, each with the time at which it was
-        opened."""
         self._woken: set[str] = set()
         self._announced: set[str] = set()
         self._trust = runtime_of(node).host.machine.trust
@@ -84,7 +81,6 @@ class DeviceStates:
             raise UsageError(f"this host keeps {_MAX_STATES} states, which is the limit")
         if group not in self._open or self._open[group].is_closed:
             self._open[group] = GuestAccess(self._node.state(group), _GUEST_QUOTA, partial(self._wake, group))
-            self._loading[group] = time.monotonic()
         return self._open[group]
 
     def _wake(self, group: str) -> None:
@@ -100,34 +96,38 @@ class DeviceStates:
         with suppress(NodeStopped):  # the state was closed, or the node has stopped
             for entry in self._open[group].take():
                 if not entry.section:
-                    self._on_change(Slot(group, entry.key))
+                    self._on_change(Slot(group, entry.key), entry.was_unseen)
 
     async def loaded(self, group: str) -> None:
         """Wait until a state has the values of the other members. Raises UsageError."""
-        access = self._access(group)
-        while (began := self._loading.get(group)) is not None and not access.is_complete:
-            if time.monotonic() - began > (_LOAD_TIMEOUT if access.is_fetching else REPLY_TIMEOUT):
-                break
-            await asyncio.sleep(_POLL_INTERVAL)
-        self._loading.pop(group, None)
+        await self._access(group).wait_until_known()
 
-    def read(self, slot: Slot) -> tuple[object, bool]:
-        """Return the value of a key or DELETED, and whether the key was ever written. Raises UsageError."""
+    def read(self, slot: Slot) -> tuple[object, int]:
+        """Return the value of a key or DELETED, and its timestamp, which is 0 if the key was never written. Raises
+        UsageError."""
         entry = self._access(slot.group).read(slot.key)
-        return entry.value, bool(entry.time)
+        return entry.value, entry.time
 
-    async def write(self, author: GuestBatch, slot: Slot, value: object) -> None:
+    def writer_of(self, slot: Slot) -> str:
+        """Return the uuid of the guest that has written the value of a key, or "" if there is no such guest."""
+        with suppress(NodeStopped):
+            return self._open[slot.group].read(slot.key).guest
+        return ""
+
+    async def write(self, author: GuestBatch, slot: Slot, value: object, age: float | None, base: int | None) -> None:
         """Write a value for a device, and wait briefly until another member has a replica of it. Raises UsageError.
 
         ``author`` is a batch without writes that identifies the device and its record. With it, the write is applied
-        only once, even if the device retransmits it to another host.
+        only once, even if the device retransmits it to another host. ``age`` is the time in seconds for which the write
+        has waited for a host, if it has. ``base`` is the version that the device has read before, if it has.
         """
+        at = _LATEST if age is None else round((self._node.clock.now() - age) * SECOND)
         await self.loaded(slot.group)
         access = self._access(slot.group)
-        write = GuestWrite("", {slot.key: value}, at=_LATEST)
-        (outcome,), written_at = access.write(author._replace(writes=[write]))
-        if outcome.message:
-            raise UsageError(outcome.message)
+        write = GuestWrite("", {slot.key: value}, at, bases={} if base is None else {slot.key: base})
+        (outcome,), written_at = access.write(author._replace(writes=[write], is_in_order=True))
+        if outcome.message or outcome == LOST:
+            raise UsageError(outcome.message or f"{slot.key!r} was changed later, while this write waited for a host")
         deadline = time.monotonic() + REPLY_TIMEOUT
         while access.replicated_upto < written_at and time.monotonic() < deadline:
             await asyncio.sleep(_POLL_INTERVAL)

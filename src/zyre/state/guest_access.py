@@ -4,9 +4,10 @@ devices)."""
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from typing import Any, Final, NamedTuple
 
-from zyre.errors import NodeStopped, StoreError, UsageError
+from zyre.errors import NodeStopped, StoreError, Timeout, UsageError
 from zyre.state import counters
 from zyre.state.group_sync import GroupSync
 from zyre.state.guest_notes import AUTHORS, RECEIPTS, author_of, is_note, outdated
@@ -95,17 +96,12 @@ class GuestAccess:
 
     # -- reading -----------------------------------------------------------------------------------------------------
 
-    @property
-    def is_complete(self) -> bool:
-        """Whether all members of the group have answered, and this node has their writes."""
-        with self._content.locked() as sync:
-            return sync.is_settled and len(sync.partners) == len(sync.members) and sync.routes.is_informed
-
-    @property
-    def is_fetching(self) -> bool:
-        """Whether this node is still fetching writes from another member."""
-        with self._content.locked() as sync:
-            return not (sync.is_settled and sync.routes.is_informed)
+    async def wait_until_known(self) -> None:
+        """Wait until the other members have sent their values, as the first read of a program does. Guests have
+        timeouts of their own, so this wait has none."""
+        while not self._content.initial_sync.is_known:
+            with suppress(Timeout):
+                await self._content.initial_sync.wait_async()
 
     @property
     def is_closed(self) -> bool:

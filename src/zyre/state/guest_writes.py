@@ -21,16 +21,30 @@ from zyre.state.guest_notes import (
     encode_note,
     receipt_of,
 )
+from zyre.state.lost_updates import is_same_assignment
 from zyre.state.replica import COUNTER, MAP, Replica, Slot
 from zyre.state.values import StateError, check_key, check_name, decode_value, encode_value
 
-__all__ = ["AGAIN", "DELETED", "DONE", "LOST", "GuestBatch", "GuestWrite", "Outcome", "Quota", "judge"]
+__all__ = [
+    "AGAIN",
+    "DELETED",
+    "DONE",
+    "LOST",
+    "GuestBatch",
+    "GuestWrite",
+    "Outcome",
+    "Quota",
+    "judge",
+    "short_version",
+]
 
 #: Stands for the value of a key that is deleted.
 DELETED: Final = object()
 #: The version of a section is the sum of its items' timestamps, modulo this number. The modulus is small enough that
 #: JavaScript can add a timestamp to a version without rounding.
 _VERSION_MODULUS: Final = 1 << 48
+#: Integers below this limit take no heap on a MicroPython board.
+_SHORT_VERSIONS: Final = 1 << 30
 #: A page's receipt has the results of its latest batch of writes, and also up to this many failures from earlier
 #: batches. A browser tab needs those if it retries writes that another tab has already sent on its behalf.
 _MAX_EARLIER_FAILURES: Final = 20
@@ -61,6 +75,9 @@ class GuestWrite(NamedTuple):
     number: int = 0
     """Sequence number of the write within its page. It lets us recognise a retried write even in a different batch. If
     it is 0, retries are recognised only by the number of the batch."""
+    bases: Mapping[str, int] = MappingProxyType({})
+    """For each key that the guest has read just before this write, the timestamp of the item that it has read or its
+    ``short_version``, or 0 if the key was missing. If another writer has changed the key since, nothing is written."""
 
 
 class GuestBatch(NamedTuple):
@@ -80,6 +97,9 @@ class GuestBatch(NamedTuple):
     batch that writes nothing leaves no receipt in the state."""
     rounds_integers: bool = False
     """Whether the guest rounds large integers. Browser pages do, because their numbers are floats; devices do not."""
+    is_in_order: bool = False
+    """Whether the guest's writes arrive in the order in which it made them, so that each replaces the guest's earlier
+    ones whatever their times. That holds for a device, but not for the tabs of a browser."""
 
     @property
     def writer(self) -> str:
@@ -111,7 +131,7 @@ class Outcome(NamedTuple):
 
 DONE: Final = Outcome("")
 LOST: Final = Outcome("lost")
-"""The write came too late for at least one key, which keeps its newer value."""
+"""The write came too late for at least one key, which keeps the value of another writer."""
 AGAIN: Final = Outcome("again")
 """The compare-and-set condition has failed, so nothing was written."""
 
@@ -132,6 +152,11 @@ def judge(
     if judgement.items:
         judgement.items[RECEIPTS, batch.writer] = encode_note(_next_receipt(receipt, batch, outcomes))
     return judgement.items, outcomes
+
+
+def short_version(time: int) -> int:
+    """Return the version by which a device knows the item with this timestamp."""
+    return time % _SHORT_VERSIONS
 
 
 def _label(batch: GuestBatch, index: int) -> str:
@@ -176,6 +201,9 @@ class _Judgement:
                 return AGAIN
             for slot in wanted if self._batch.only_own else ():
                 self._check_own(slot)
+            for slot, value in wanted.items() if write.bases else ():
+                if slot[1] in write.bases and self._is_stale(write.bases[slot[1]], slot, value):
+                    return LOST._replace(message=f"{slot[1]!r} was changed by another writer since it was read")
             kept = {slot: value for slot, value in wanted.items() if not self._is_late(write, slot)}
             self._charge_quota(kept)
         except StateError as error:
@@ -251,6 +279,16 @@ class _Judgement:
             sentence = f"{key!r} belongs to {author.name}: this link may change only its own values."
             raise _Refused("rights", sentence, key)
 
+    def _is_stale(self, base: int, slot: Slot, value: bytes | None) -> bool:
+        """Whether another writer has changed a key since the guest has read the version ``base``."""
+        item = self._replica.get(slot) or self._replica.tombstones.get(slot)
+        if item is None or is_same_assignment(value, item.value):
+            return False
+        if short_version(base) == (0 if item.value is None else short_version(item.time)):
+            return False
+        author = author_of(self._replica, slot, item)
+        return author is None or author.uuid != self._batch.uuid
+
     def _is_late(self, write: GuestWrite, slot: Slot) -> bool:
         """Whether a guest's write is outdated for one key, because someone else has written to that key later. This
         happens if the guest made the write while it was offline."""
@@ -260,6 +298,8 @@ class _Judgement:
         if item.time <= write.at or item.time == write.after.get(slot[1]):
             return False
         author = author_of(self._replica, slot, item)
+        if author is not None and self._batch.is_in_order and author.uuid == self._batch.uuid:
+            return False
         return author is None or author.at > write.at
 
     def _charge_quota(self, values: Mapping[Slot, bytes | None]) -> None:

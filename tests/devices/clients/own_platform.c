@@ -17,7 +17,8 @@
 /* The head and the frame of each record of the host. A %zu stands for the size of the frame. */
 static const char *const RECORDS[][2] = {
     {"{\"type\":\"welcome\",\"uuid\":\"AB\",\"got\":0,\"waiting\":1}", ""},
-    {"{\"type\":\"value\",\"group\":\"HOME\",\"key\":\"light\",\"bytes\":false,\"n\":7,\"sizes\":[%zu]}", "true"},
+    {"{\"type\":\"value\",\"group\":\"HOME\",\"key\":\"light\",\"version\":3,\"n\":6,\"sizes\":[%zu]}", "true"},
+    {"{\"type\":\"loaded\",\"group\":\"HOME\",\"n\":7}", ""},
     {"{\"type\":\"ack\",\"got\":1,\"waiting\":0}", ""},
     {"{\"type\":\"shout\",\"group\":\"news\",\"name\":\"\\u00e9ve\",\"n\":8,\"sizes\":[0,%zu]}", "{\"a\":[1,\"\\n\"]}"},
     {"{\"type\":\"request\",\"service\":\"relay\",\"id\":5,\"n\":9,\"sizes\":[%zu]}", "[\"\\ud83d\\ude00\",-2.5e3]"},

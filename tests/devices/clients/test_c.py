@@ -29,7 +29,7 @@ def own_platform(tmp_path_factory):
 
 def test_the_file_is_short_and_needs_neither_a_heap_nor_a_system(tmp_path):
     lines = (ROOT / "c/zyre.h").read_text("utf-8").splitlines()
-    assert len(lines) < 800
+    assert len(lines) < 850
     assert max(map(len, lines)) <= 120
     (tmp_path / "all.c").write_text('#define ZYRE_NO_POSIX\n#include "zyre.h"\n')
     options = ["-O2", "-fkeep-inline-functions", "-fno-builtin", "-fno-stack-protector", "-U_FORTIFY_SOURCE", "-c"]
@@ -42,8 +42,9 @@ def test_it_runs_on_a_platform_of_its_own_and_passes_the_key_on(own_platform):
     connect, hello, *lines = own_platform("talk")
     assert connect == "connect 192.0.2.1 0123456789abcdef0123456789abcdef"
     assert json.loads(hello.removeprefix("send"))["ticket"] == "TICKET"
-    assert lines[:11] == [
+    assert lines[:12] == [
         r'send {"type":"shout","group":"caf\u00e9","n":1,"sizes":[1]}1',  # the topic was not UTF-8
+        'send {"type":"ack","seen":6}',
         "change light true",
         'send {"type":"ack","seen":7}',
         r'news éve {"a":[1,"\n"]}',

@@ -20,7 +20,8 @@ SOURCE = (ROOT / "java/Zyre.java").read_text("utf-8")
 ANDROID = {
     "java.io": "BufferedInputStream DataInputStream IOException InputStream OutputStream PrintStream",
     "java.lang": "AutoCloseable Boolean CharSequence Character Class Double Exception Integer InterruptedException "
-    "Iterable Long Math Number Object Runnable RuntimeException String StringBuilder System Thread Throwable",
+    "Iterable Long Math Number Object Runnable RuntimeException String StringBuilder System Thread "
+    "ThreadLocal Throwable",
     "java.lang.invoke": "CallSite LambdaMetafactory MethodHandle MethodHandles MethodType",  # for lambdas
     "java.math": "BigInteger",
     "java.net": "DatagramPacket DatagramSocket InetAddress InetSocketAddress Socket SocketAddress "

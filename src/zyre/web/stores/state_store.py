@@ -12,7 +12,6 @@ from typing import Final, NamedTuple
 from zyre.conversion.arrays.large_integers import warn_of_value
 from zyre.errors import DecodeError, InvalidConfig
 from zyre.node.base import BaseNode
-from zyre.services.machine import REPLY_TIMEOUT
 from zyre.services.runtime import runtime_of
 from zyre.state import State
 from zyre.state.guest_access import Entry, GuestAccess, WritePosition
@@ -130,11 +129,7 @@ class StateStore(Store):
         """Wait until this node has discovered the other members and fetched their values. Otherwise a page would see an
         empty state, and might, for example, take a seat that is already taken."""
         await self._node.clock.wait_async()
-        began = time.monotonic()
-        while not access.is_complete and time.monotonic() - began < (
-            _CATCH_UP_TIMEOUT if access.is_fetching else REPLY_TIMEOUT
-        ):
-            await self.wait(_BUSY_POLL_INTERVAL)
+        await access.wait_until_known()
 
     def _write_all(self, access: GuestAccess, jobs: list[_Job]) -> None:
         if not self._written:

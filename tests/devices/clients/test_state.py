@@ -1,0 +1,91 @@
+"""Each client follows the rules of a shared state: the later write wins, a lost update is reported, and a first read
+waits."""
+
+import socket
+import time
+
+import pytest
+
+import zyre
+from tests.support.nodes import until
+from tests.support.patience import PATIENCE
+
+pytestmark = [pytest.mark.slow, pytest.mark.lan]
+
+
+class Hall:
+    """A node that serves devices at one TCP port, but only while it is on."""
+
+    def __init__(self, node, running):
+        self.state, self._node, self._running = node.state("HOME"), node, running
+        with socket.create_server(("127.0.0.1", 0)) as free:
+            self._port = free.getsockname()[1]
+        self.address = f"127.0.0.1:{self._port}"
+
+    def on(self):
+        return self._running(zyre.devices.serve(self._node, tcp_port=self._port))
+
+
+@pytest.fixture
+def hall(node, running):
+    return Hall(node("hall", open=True), running)
+
+
+def test_the_later_write_wins_although_the_device_was_offline(hall, puppet):
+    bulb = puppet("bulb", hall.address)
+    hall.state["level"] = "early"
+    bulb.do("set", "light", '"early"')
+    time.sleep(1)  # longer than a hello takes, which is the error of a device's times
+    hall.state["light"] = "late"
+    bulb.do("set", "level", '"late"')
+    hall.on()
+    bulb.expect_problem("'light' was changed later")
+    bulb.wait(lambda: bulb.changes("light") == ["early", "late"])
+    until(lambda: hall.state.copy() == {"light": "late", "level": "late"})
+
+
+def test_the_first_read_waits_for_a_host(hall, puppet):
+    hall.state["level"] = 7
+    bulb = puppet("bulb", hall.address)
+    bulb.send("get", "level")
+    bulb.wait(lambda: bulb.events("problem"))  # no host answers
+    hall.on()
+    assert bulb.answer() == ["ok", "7"]
+    assert bulb.do("get", "light") is None
+
+
+@pytest.mark.full
+def test_the_first_read_fails_without_a_host(hall, puppet):
+    bulb = puppet("bulb", hall.address)
+    bulb.send("get", "level")
+    bulb.expect("not known yet", 12 + PATIENCE)
+
+
+def test_a_lost_update_is_reported_and_undone(hall, puppet):
+    hall.state["level"] = 1
+    with hall.on():
+        bulb = puppet("bulb", hall.address)
+        assert bulb.do("get", "level") == 1
+    hall.state["level"] = 2
+    bulb.send("get", "level")
+    bulb.do("set", "level", "2")
+    hall.state["level"] = 3
+    hall.on()
+    bulb.expect_problem("'level' was changed by another writer")
+    bulb.wait(lambda: bulb.changes("level") == [1, 2, 3])
+    for number in range(4, 9):
+        bulb.send("get", "level")
+        bulb.send("set", "level", str(number))
+    until(lambda: hall.state["level"] == 8)
+    assert sum("refused:" in line and "write" in line for line in bulb.lines) == 1
+
+
+def test_a_board_hears_of_its_first_values_when_it_has_all(host, laptop, board):
+    laptop.state("HOME").update(light=True, level=7)
+    bulb = board("""
+        home = bulb.state("HOME", keys=["light", "level", "missing"])
+        home.on_change(lambda key, value: print(key, home["light"], home["level"], home.get("missing")))
+        bulb.run()
+    """)
+    until(lambda: len(bulb.lines) >= 2)
+    assert sorted(bulb.lines) == ["level True 7 None", "light True 7 None"]
