@@ -20,6 +20,12 @@ def library(tmp_path_factory):
     return compile_module(tmp_path_factory.mktemp("lib"))
 
 
+@pytest.fixture(autouse=True)
+def own_device_store(tmp_path, monkeypatch):
+    """Keeps ``zyre devices`` from finding the states of an earlier test."""
+    monkeypatch.setenv("ZYRE_DEVICE_STORE", str(tmp_path / "devices"))
+
+
 @pytest.fixture
 def running():
     """Enters a context until the end of the test."""

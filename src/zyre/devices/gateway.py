@@ -18,6 +18,7 @@ from zyre.devices.hello import Hello, Slot
 from zyre.devices.keys import Keyring
 from zyre.devices.problems import Problems
 from zyre.devices.session import Session
+from zyre.devices.state_folder import StateFolder
 from zyre.devices.states import HOST_HEADER, DeviceStates
 from zyre.devices.subscriptions import first_subscriptions
 from zyre.errors import DecodeError, NodeStopped, UsageError, ZyreError
@@ -48,10 +49,11 @@ _POLL_INTERVAL: Final = 0.02
 class Gateway:
     """All devices of one host. Everything but ``_hear`` runs in the host's event loop."""
 
-    def __init__(self, node: BaseNode, admission: Admission, problems: Problems) -> None:
+    def __init__(self, node: BaseNode, admission: Admission, problems: Problems, folder: StateFolder | None) -> None:
         self._node, self._admission, self._problems = node, admission, problems
         self._loop = asyncio.get_running_loop()
-        self._states = DeviceStates(node, self._on_change)
+        self._states = DeviceStates(node, self._on_change, folder)
+        self._states.stand_by(admission.serves)
         self._sessions: dict[PeerId, Session] = {}
         self._connections: dict[PeerId, Connection] = {}
         self._orphans: RecentPeers[bool] = RecentPeers()

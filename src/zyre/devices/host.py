@@ -11,10 +11,12 @@ it takes most from the system's heap.
 from __future__ import annotations
 
 import asyncio
+import os
 import socket
 import time
 from collections.abc import Iterable
 from contextlib import ExitStack, suppress
+from pathlib import Path
 from typing import Final
 
 from zyre.core.host import require_started
@@ -24,12 +26,14 @@ from zyre.devices.gateway import Gateway
 from zyre.devices.keys import has_keys, open_keyring
 from zyre.devices.listener import Listener
 from zyre.devices.problems import Problems
+from zyre.devices.state_folder import StateFolder
 from zyre.engine.discovery.udp import open_udp
 from zyre.engine.network.taken_ports import refuse_overlap
 from zyre.errors import InvalidConfig, NetworkError, NodeStopped, ZyreError
 from zyre.node.base import BaseNode
 from zyre.services.closing import Closable
 from zyre.services.runtime import runtime_of
+from zyre.support.disk.textfiles import user_path
 from zyre.support.system.loop_thread import LoopThread
 from zyre.valid_names import check_collection, check_group
 
@@ -43,23 +47,32 @@ _DISCOVERY_DELAY: Final = 0.5
 _KEY_CHECK_INTERVAL: Final = 1.0
 
 
-def serve(node: BaseNode, groups: Iterable[str] | None = None, *, tcp_port: int | None = None) -> DeviceHost:
+def serve(
+    node: BaseNode,
+    groups: Iterable[str] | None = None,
+    *,
+    tcp_port: int | None = None,
+    store: str | os.PathLike[str] | None = None,
+) -> DeviceHost:
     """Let microcontrollers join the cluster through a started node, until the result is closed or the node stops.
 
     With ``groups``, devices may use only these. ``tcp_port`` is 5667 by default, or any port if that one is taken.
-    Raises NodeNotStarted, InvalidName, InvalidConfig, NetworkError.
+    ``store`` is a folder in which the states of the devices are kept.
+    Raises NodeNotStarted, InvalidName, InvalidConfig, NetworkError, StoreError.
     """
     require_started(runtime_of(node).host, "devices.serve")
     served = None if groups is None else frozenset(map(check_group, check_collection("groups", groups)))
     if tcp_port is not None and tcp_port not in range(1 << 16):
         raise InvalidConfig(f"tcp_port must be a number from 0 to 65535, not {tcp_port!r}")
-    return DeviceHost(node, served, tcp_port)
+    return DeviceHost(node, served, tcp_port, None if store is None else StateFolder(Path(user_path(store)).absolute()))
 
 
 class DeviceHost(Closable):
     """A running host; see ``serve``. Devices connect to ``tcp_port``, and need a key if it ``is_secured``."""
 
-    def __init__(self, node: BaseNode, groups: frozenset[str] | None, tcp_port: int | None) -> None:
+    def __init__(
+        self, node: BaseNode, groups: frozenset[str] | None, tcp_port: int | None, folder: StateFolder | None
+    ) -> None:
         with ExitStack() as resources:
             self._admission = Admission(node, open_keyring(node) if has_keys(node) else None, groups)
             resources.callback(self._close_keyring)
@@ -71,7 +84,7 @@ class DeviceHost(Closable):
                 ports = f"UDP port {PORT} and TCP port {tcp_port or PORT}"
                 raise NetworkError(f"devices need {ports}: {error.strerror}") from error
             self._thread = LoopThread("zyre devices", self._main, on_end=resources.pop_all().close)
-        self._node = node
+        self._node, self._folder = node, folder
         self.tcp_port: int = self._tcp.getsockname()[1]
         self.is_secured = self._admission.needs_key
         self._tcp.setblocking(False)
@@ -103,7 +116,7 @@ class DeviceHost(Closable):
 
     async def _serve(self) -> None:
         node, admission, problems = self._node, self._admission, Problems()
-        gateway = Gateway(node, admission, problems)
+        gateway = Gateway(node, admission, problems, self._folder)
         await asyncio.sleep(_DISCOVERY_DELAY)
         tasks = (
             asyncio.create_task(Listener(gateway, admission, problems).accept(self._tcp)),

@@ -12,13 +12,12 @@ from itertools import count
 from pathlib import Path
 from typing import Final
 
-from zyre.devices.keys.keyring import device_store
 from zyre.errors import StoreError
 from zyre.services.storage.file_names import file_name
 from zyre.support.disk.checked_text import read_records, write_records
 from zyre.support.disk.filelock import lock
 
-__all__ = ["StateFolder", "default_folder"]
+__all__ = ["StateFolder", "free_folder"]
 
 _TITLE: Final = "zyre device states 1"
 
@@ -47,13 +46,12 @@ class StateFolder:
 
 
 @contextmanager
-def default_folder(cluster: str, port: int) -> Iterator[Path]:
-    """Lock this computer's folder for the states of a cluster. If another host holds it, take the next free one. Raises
-    OSError."""
-    home = device_store()
+def free_folder(home: Path, cluster: str, port: int) -> Iterator[Path]:
+    """Lock the folder for the states of a cluster below ``home``. If another host holds it, take the next free one.
+    Raises OSError."""
     home.mkdir(mode=0o700, parents=True, exist_ok=True)
     for number in count(1):
-        folder = home / "states" / f"{file_name(f'{cluster}-{port}')}-{number}"
+        folder = home / "states" / f"{file_name(f'{port}-{cluster}')}-{number}"
         folder.mkdir(mode=0o700, parents=True, exist_ok=True)
         with (folder / ".lock").open("ab") as file:
             try:

@@ -12,10 +12,12 @@ from typing import Final
 
 from zyre.core.admission.views import STRANGERS
 from zyre.devices.hello import Slot, texts_field
-from zyre.errors import DecodeError, NodeStopped, UsageError
+from zyre.devices.state_folder import StateFolder
+from zyre.errors import DecodeError, InvalidConfig, NodeStopped, StoreError, UsageError
 from zyre.node.base import BaseNode
 from zyre.services.machine import REPLY_TIMEOUT
 from zyre.services.runtime import runtime_of
+from zyre.state import State
 from zyre.state.guest_access import GuestAccess
 from zyre.state.guest_writes import LOST, GuestBatch, GuestWrite, Quota
 from zyre.state.wrong_clocks import SECOND
@@ -40,8 +42,8 @@ class DeviceStates:
     """Opens states when devices need them, and calls ``on_change`` in the event loop for each changed key. Its second
     argument says whether the new value has won against a concurrent write of this node."""
 
-    def __init__(self, node: BaseNode, on_change: Callable[[Slot, bool], None]) -> None:
-        self._node, self._on_change = node, on_change
+    def __init__(self, node: BaseNode, on_change: Callable[[Slot, bool], None], folder: StateFolder | None) -> None:
+        self._node, self._on_change, self._folder = node, on_change, folder
         self._loop = asyncio.get_running_loop()
         self._open: dict[str, GuestAccess] = {}
         self._woken: set[str] = set()
@@ -65,9 +67,10 @@ class DeviceStates:
             self._announce()
 
     def stand_by(self, permits: Callable[[str], bool]) -> None:
-        """Open the states that other hosts list, so that this host has replicas of them. Also reopen our own states if
-        the program has closed them. Only groups that ``permits`` accepts are opened."""
-        groups = set(self._announced)
+        """Open the states that other hosts list, so that this host has replicas of them. Also open the states that an
+        earlier run has stored, and reopen our own if the program has closed them. Only groups that ``permits`` accepts
+        are opened."""
+        groups = self._announced.union(self._folder.groups if self._folder else ())
         for peer in filter(self._trust.admits, self._node.peers.nodes):
             if header := peer.headers.get(HOST_HEADER):
                 with suppress(DecodeError):
@@ -80,8 +83,17 @@ class DeviceStates:
         if group not in self._open and len(self._open) >= _MAX_STATES:
             raise UsageError(f"this host keeps {_MAX_STATES} states, which is the limit")
         if group not in self._open or self._open[group].is_closed:
-            self._open[group] = GuestAccess(self._node.state(group), _GUEST_QUOTA, partial(self._wake, group))
+            self._open[group] = GuestAccess(self._state(group), _GUEST_QUOTA, partial(self._wake, group))
         return self._open[group]
+
+    def _state(self, group: str) -> State:
+        try:
+            state = self._node.state(group)  # first, so that a group that this node may not use is not remembered
+            with suppress(InvalidConfig):  # the program keeps the state in a file of its own
+                self._node.state(group, store=self._folder.file_for(group) if self._folder else None)
+        except StoreError as error:
+            raise UsageError(str(error)) from None
+        return state
 
     def _wake(self, group: str) -> None:
         """Schedule the processing of a state's changes in the event loop. Called in any thread, with the state's lock

@@ -1,12 +1,16 @@
 """Each client follows the rules of a shared state: the later write wins, a lost update is reported, and a first read
 waits."""
 
+import json
 import socket
 import time
+from types import SimpleNamespace
 
 import pytest
 
 import zyre
+from tests.devices.boards import start_host
+from tests.devices.raw import RawDevice
 from tests.support.nodes import until
 from tests.support.patience import PATIENCE
 
@@ -89,3 +93,17 @@ def test_a_board_hears_of_its_first_values_when_it_has_all(host, laptop, board):
     """)
     until(lambda: len(bulb.lines) >= 2)
     assert sorted(bulb.lines) == ["level True 7 None", "light True 7 None"]
+
+
+def test_the_command_keeps_a_state_when_all_nodes_restart(running, node, port):
+    def start():
+        process = running(start_host("--open", "--port", port, "--interface", "lo", "--json"))
+        return process, SimpleNamespace(**json.loads(process.expect("tcp_port")))
+
+    process, host = start()
+    with RawDevice(host) as bulb:
+        bulb.send("hello", name="bulb", life="1", port=port, states={"HOME": {"keys": ["light"]}})
+        bulb.confirmed("write", b"true", n=1, group="HOME", key="light")
+    process.kill()
+    start()
+    assert node("laptop").state("HOME").copy() == {"light": True}  # before the device has returned
