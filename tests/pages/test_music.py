@@ -59,7 +59,27 @@ def test_the_computer_plays_one_song_after_the_other(web, browser, home, tmp_pat
     until(is_loud)
     assert [path.suffix for path in home.rglob("songs/[!.]*")] == [".mp3"]
     host.stop()
-    assert list(home.rglob("*.mp3")) == []
+    assert len(list(home.rglob("*.mp3"))) == 1  # for the next run
+
+
+def test_a_restart_keeps_the_queue_and_deletes_removed_songs(web, browser, home, tmp_path):
+    host = web("music", "--silent")
+    phone = browser.open(host.url)
+    phone.choose(song(tmp_path / "First.mp3", 60))
+    phone.until(TITLE("First"))
+    phone.choose(song(tmp_path / "Second.mp3", 60))
+    phone.says("Second")
+    phone.tap("Play here")
+    phone.until(f"{AUDIO}.currentTime > 1")
+    (next(home.rglob("songs")) / "removed.mp3").write_bytes(b"sound")
+    host.stop()
+    assert len(list(home.rglob("*.mp3"))) == 2
+
+    phone = browser.open(web("music", "--silent").url)
+    phone.until(TITLE("First"))
+    phone.says("Second")
+    phone.tap("Play here")
+    phone.until(f"{AUDIO}.currentTime > 2")
 
 
 @pytest.mark.full

@@ -11,18 +11,18 @@ next song begins.
 
 from __future__ import annotations
 
-import shutil
 import threading
 from contextlib import suppress
+from pathlib import Path
 from time import monotonic
-from typing import Any, Final
+from typing import Any, Final, TypeGuard
 
 from zyre.identity import PeerId
 from zyre.peer_versions import speaks_other_protocol
 from zyre.roster import Peer
 from zyre.services.runtime import runtime_of
 from zyre.share.own_node import GROUP
-from zyre.state.shared import blind
+from zyre.state.shared import State, blind
 from zyre.support.plain_text import counted
 from zyre.web.files.media.endings import FILMS
 from zyre.web.files.media.reading import Unreadable
@@ -66,8 +66,9 @@ def start(page: Page, is_silent: bool = False) -> None:
     """Play the songs that guests add. This computer plays them, unless a page acts as loudspeaker or ``is_silent`` is
     set."""
     folder = page.data / "songs"
-    shutil.rmtree(folder, ignore_errors=True)
-    page.on_end(lambda: shutil.rmtree(folder, ignore_errors=True))
+    page.stores_state = True
+    # This runs last, when the folder is no longer shared.
+    page.on_end(lambda: _delete_unused(folder, page.state))
     page.share(folder, Sharing(hides_place_in=FILMS))  # a guest may add a film from their phone as a song
     page.keep(page.node.files.share(folder, _SONGS))
     for header in (_HEADER, _LACKS):
@@ -75,6 +76,7 @@ def start(page: Page, is_silent: bool = False) -> None:
     speaker, songs = Loudspeaker(not is_silent), Songs(page)
     page.on_end(speaker.stop)
     music = _Music(page, speaker, songs)
+    page.on_end(music.suspend)
     for call in (music.pause, music.play_next, music.remove, songs.offer, songs.prepare, songs.discard):
         page.call(call)
     page.status, page.obstacle = music.status, music.obstacle
@@ -84,7 +86,17 @@ def start(page: Page, is_silent: bool = False) -> None:
     page.every(BEGUN_CHECK_INTERVAL, music.begun.check)
 
 
-def _is_song(song: Any) -> bool:
+def _delete_unused(folder: Path, state: State) -> None:
+    """Delete the files that no song needs any more, such as those of removed songs."""
+    songs = filter(_is_song, [*state.map("queue").values(), *state.map("begun").values(), state.get("now")])
+    needed = {str(song.get(field)) for song in songs for field in ("file", "cover")}
+    for path in folder.glob("[!.]*"):
+        if path.name not in needed:
+            with suppress(OSError):
+                path.unlink()
+
+
+def _is_song(song: Any) -> TypeGuard[_Song]:
     kinds = {"file": str, "title": str, "seconds": int | float, "at": int | float}
     has_fields = isinstance(song, dict) and all(isinstance(song.get(name), kind) for name, kind in kinds.items())
     return has_fields and song["seconds"] < MAX_SONG_SECONDS
@@ -130,6 +142,14 @@ class _Music:
             if not guest.is_host and entry.get("uuid") != guest.uuid:
                 raise Refusal("Only the host can remove the song of another guest.", code="foreign-song")
             self._queue.pop(song, None)
+
+    def suspend(self) -> None:
+        """Stop the clock of the present song, so that the next run goes on from here. If another computer has the page,
+        the song goes on there."""
+        now = self._state.copy().get("now")
+        if _is_song(now) and not any(GROUP + _SONGS in peer.groups for peer in self._other_nodes()):
+            _set_running(now, False, self._node.clock.now())
+            self._state["now"] = now
 
     def status(self) -> str:
         """Return the number of songs that play or wait."""
@@ -224,7 +244,7 @@ class _Music:
         return one_line(str(song.get("damage", "")))
 
     def _is_lost(self, song: _Song) -> bool:
-        """Whether no computer has the song's file, as after a restart. As long as one has it, the others will get it
+        """Whether no computer has the song's file. As long as one has it, the others will get it
         from there. Also announces whether this computer lacks the file."""
         lacked = "" if self._songs.find(song) else one_line(song["id"])
         self._announce(_LACKS, lacked)

@@ -99,8 +99,7 @@ class Songs:
     def delete(self, song: Mapping[str, Any]) -> None:
         """Delete the files of a song."""
         for file in filter(None, (song["file"], song.get("cover"))):
-            # Windows cannot delete a file while it is being sent. It is then deleted with the folder, when the page
-            # ends.
+            # Windows cannot delete a file while it is being sent. It is then deleted when the page ends.
             with suppress(Refusal, OSError):
                 self._page.file(str(file)).unlink()
 
