@@ -2,14 +2,12 @@
 
 import json
 import re
-from contextlib import suppress
 from datetime import date
 
 import pytest
 
 import zyre
 from tests.support.nodes import drain
-from zyre.conversion.arrays import large_integers
 from zyre.conversion.arrays.plain import plain_frames
 from zyre.payload import encode_frames, encode_objects
 from zyre.wire.guests import ALONE
@@ -118,54 +116,12 @@ def test_a_program_that_serves_pages_gets_such_a_dict(lan):
     assert drain(server)[-1].unpack() == {7: "hall"}
 
 
-NANOSECONDS = 1_798_700_000_123_456_789
 ROUTES = {
     **SENDS,
     "codec": lambda node, value: node.shout("G", value, codec="json"),
     "whisper_many": lambda node, value: node.whisper_many("bulb", [value]),
     "shout_many": lambda node, value: node.shout_many("G", [value]),
 }
-
-
-@pytest.fixture
-def page(lan):
-    """The events of a page in the group G."""
-    large_integers._named.cache_clear()  # simulated nodes have the same uuids in each test
-    events = []
-    lan.node("server", groups=["G"]).guests._add("bulb", None, None, ["G"], events.append)
-    return events
-
-
-@pytest.mark.parametrize("kind", [int, numpy.int64])
-@pytest.mark.parametrize("route", ROUTES)
-def test_an_integer_that_a_page_rounds_is_sent_and_named_once(lan, page, route, kind, caplog):
-    node = lan.node("node")
-    lan.run_for(3)
-    for value in ({"t": kind(NANOSECONDS)}, {"t": kind(NANOSECONDS + 1), "ids": [1, -(2**53) - 1, 10**400]}):
-        with suppress(zyre.Timeout):  # this page answers no requests
-            ROUTES[route](node, value)
-    lan.run_for(1)
-    assert [re.search(r" at (\S+)", message)[1] for message in caplog.messages] == ["['t']", "['ids'][...]"]
-    assert any(b"%d" % NANOSECONDS in b"".join(plain_frames(getattr(event, "content", ()))) for event in page)
-
-
-def test_values_that_keep_their_digits_cause_no_warning(lan, page, caplog):
-    node = lan.node("node")
-    lan.node("host", groups=["boards"]).guests._add("board", None, None, ["boards"], None, is_device=True)
-    lan.run_for(3)
-    node.shout("G", {"edge": 2**53, "round": 10**20, "text": f"[{NANOSECONDS}]", "float": 1234567890123456.8})
-    node.shout("boards", {"t": NANOSECONDS})
-    for name in ("board", "server"):
-        node.whisper(name, {"t": NANOSECONDS})
-    assert not caplog.messages
-
-
-def test_the_warnings_for_a_group_are_limited(lan, page, caplog):
-    node = lan.node("node")
-    lan.run_for(3)
-    for number in range(100):
-        node.shout("G", {str(number): NANOSECONDS})
-    assert ["no more" in message for message in caplog.messages] == 19 * [False] + [True]
 
 
 @pytest.mark.parametrize("route", ["whisper_many", "shout_many"])

@@ -77,9 +77,7 @@ class Session:
         self.mailbox = Mailbox(hello.longest, self._on_loss)
         self._advice = "" if rights.is_vouched else KEY_ADVICE
         options = _MAX_PENDING_REQUESTS, first_number()
-        self.calls = PeerCalls(
-            guest.whisper, self.mailbox, *options, is_device=True, admits=may_call, advice=self._advice
-        )
+        self.calls = PeerCalls(guest.whisper, self.mailbox, *options, admits=may_call, advice=self._advice)
         self.has_output = asyncio.Event()
         self.got = 0
         """Sequence number of the last record from the device that we have processed."""

@@ -7,7 +7,6 @@ from collections.abc import Callable, Sequence
 from hashlib import blake2b
 from typing import Final, NamedTuple, Protocol
 
-from zyre.conversion.arrays.large_integers import warn_of_message
 from zyre.conversion.arrays.plain import plain_frames
 from zyre.errors import DecodeError, UsageError
 from zyre.events import Shout, Whisper
@@ -123,12 +122,10 @@ class PeerCalls:
         max_pending: int,
         number: int = 0,
         *,
-        is_device: bool = False,
         admits: Callable[[PeerId, str], bool] = lambda peer, service: True,
         advice: str = "",
     ) -> None:
         self._admits, self._advice = admits, advice
-        self._is_device = is_device
         self._whisper = whisper
         self._outbox = outbox
         self._max_pending = max_pending
@@ -219,7 +216,7 @@ class PeerCalls:
         del self._asked[id]
         if isinstance(message, Answer):
             try:
-                self._outbox.put_call({"type": "answer", "id": id}, self._content_of(event))
+                self._outbox.put_call({"type": "answer", "id": id}, plain_frames(event.content[1:]))
             except UsageError as error:
                 self.fail(id, str(error))
         else:
@@ -238,15 +235,9 @@ class PeerCalls:
         self._asking[self._number] = _Asking(event.peer, ask.id, ask.left)
         record: Record = {"type": "request", "id": self._number, "peer": event.peer, "name": event.name}
         try:
-            self._outbox.put_call({**record, "service": ask.service}, self._content_of(event))
+            self._outbox.put_call({**record, "service": ask.service}, plain_frames(event.content[1:]))
         except UsageError as error:
             self.answer({"id": self._number, "error": str(error)}, ())
-
-    def _content_of(self, event: Whisper | Shout) -> Sequence[bytes]:
-        content = plain_frames(event.content[1:])
-        if not self._is_device:
-            warn_of_message(content, event.peer, event.name, event.group if isinstance(event, Shout) else "")
-        return content
 
     def is_awaited(self, number: int) -> bool:
         """Whether a peer still waits for the guest's answer to this request."""

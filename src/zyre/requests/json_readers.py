@@ -13,7 +13,6 @@ from functools import lru_cache, partial
 from math import inf, isfinite
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from zyre.conversion.arrays.large_integers import has_long_number, message_place, warn_of_message, warn_of_value
 from zyre.conversion.arrays.layout import MARK
 from zyre.conversion.arrays.plain import plain_number
 from zyre.conversion.arrays.sources import elements_of
@@ -49,12 +48,8 @@ def require_readable(
     Raises InvalidPayload if no receiver can read one of the dicts. Only a warning is logged if the message has other
     receivers, which must still get it, or if the dict contains bytes or arrays, which a page may decode itself.
     """
-    if not any(map(_needs_check, frames, content)):
-        return
-    if host.machine.guests.table.has_page(peer, group):
-        _warn_of_integers(host, frames, content, group)
     if not any(
-        isinstance(value, Mapping) and frame[: len(MARK)] == MARK for value, frame in zip(frames, content, strict=False)
+        frame[: len(MARK)] == MARK and isinstance(value, Mapping) for value, frame in zip(frames, content, strict=False)
     ):
         return
     reader, has_others = host.ask(partial(_receivers, peer, group))
@@ -66,21 +61,6 @@ def require_readable(
             if not (warned := _warned(host.machine.identity, group or peer)):
                 warned.append(why)
                 _log.warning("a receiver cannot read a message: %s", why)
-
-
-def _needs_check(value: object, frame: bytes) -> bool:
-    return frame[: len(MARK)] == MARK or type(value) is int or has_long_number(frame)
-
-
-def _warn_of_integers(host: Host, frames: Sequence[object], content: Sequence[bytes], group: str) -> None:
-    sender, name = host.machine.identity, host.machine.name
-    warn_of_message(content, sender, name, group)
-    for value, frame in zip(frames, content, strict=False):
-        # ``warn_of_message`` has searched the encoded frames for integers that a browser would round. It misses two
-        # cases, for which we check the original values: NumPy's numbers, and a frame of bare digits, which could be a
-        # number or a text.
-        if frame[: len(MARK)] == MARK or (type(value) is int and bytes(frame).removeprefix(b"-").isdigit()):
-            warn_of_value(value, sender, message_place(sender, name, group))
 
 
 @lru_cache(_MAX_WARNINGS)

@@ -96,7 +96,7 @@ class GuestBatch(NamedTuple):
     """The reasons why earlier writes of the page were refused, by write number. The page has to supply them, because a
     batch that writes nothing leaves no receipt in the state."""
     rounds_integers: bool = False
-    """Whether the guest rounds large integers. Browser pages do, because their numbers are floats; devices do not."""
+    """Whether the guest rounds large integers. A page does if it was bundled with the zyre.js of version 1.1."""
     is_in_order: bool = False
     """Whether the guest's writes arrive in the order in which it made them, so that each replaces the guest's earlier
     ones whatever their times. That holds for a device, but not for the tabs of a browser."""

@@ -7,19 +7,17 @@ good enough.
 
 from __future__ import annotations
 
-import json
 import logging
 import re
 import sys
-from collections.abc import Iterable, Iterator
-from contextlib import suppress
+from collections.abc import Iterator
 from functools import lru_cache
 from numbers import Integral
 from typing import Any, Final
 
 from zyre.identity import PeerId
 
-__all__ = ["has_long_number", "message_place", "restore_digits", "warn_of_message", "warn_of_value"]
+__all__ = ["has_long_number", "restore_digits", "warn_of_value"]
 
 _LARGEST_EXACT: Final = 1 << 53
 #: JavaScript writes numbers from this size on with an exponent, so they return as floats.
@@ -43,20 +41,6 @@ _log = logging.getLogger("zyre")
 def has_long_number(frame: bytes) -> bool:
     """Whether a frame may be a list or dict in JSON with an integer above 2**53. Much faster than decoding it."""
     return bool(_CONTAINER.match(frame)) and b" " + _DIGITS in bytes(frame).translate(_SHAPES)
-
-
-def warn_of_message(frames: Iterable[bytes], sender: PeerId, name: str, group: str = "") -> None:
-    """Warn if the JSON frames of a message have integers that a browser page would round."""
-    for frame in filter(has_long_number, frames):
-        with suppress(ValueError, RecursionError):
-            warn_of_value(json.loads(bytes(frame)), sender.via or sender, message_place(sender, name, group))
-
-
-def message_place(sender: PeerId, name: str, group: str) -> str:
-    """Describe the source of a message, for a warning. All guests of a node get the same description, so that a stream
-    of new guests cannot fill the log."""
-    source = "a guest" if sender.via else repr(name)
-    return f"a message of {source} to {group!r}" if group else f"a message of {source}"
 
 
 def warn_of_value(value: object, node: PeerId, place: str) -> None:

@@ -234,17 +234,6 @@ class GuestTable(Component):
         for guests in self.by_group.get(group, _NO_GATEWAYS).values():
             yield from guests.values()
 
-    def has_page(self, peer: PeerId | None, group: str) -> bool:
-        """Whether a message would reach a browser page. The message goes to ``group`` or, if that is empty, to
-        ``peer``. This may be called without the node's lock."""
-        if not group:
-            return peer is not None and (guest := self.by_id.get(peer)) is not None and guest.json_marker == ""
-        for guests in tuple(self.gateways(group).values()):
-            for guest in tuple(guests.values()):
-                if guest.json_marker == "":
-                    return True
-        return False
-
     def gateways(self, group: str) -> Mapping[PeerId, Mapping[PeerId, GuestRecord]]:
         """The nodes that represent guests in a group, and these guests."""
         return self.by_group.get(group, _NO_GATEWAYS)

@@ -1,6 +1,7 @@
 // The WebSocket to the gateway, which is opened again after each interruption: see
 // docs/reference/protocol/page-protocol.md.
 import { Diagnosis, isAllowed } from "./zyre-diagnosis.js";
+import { parseJson, toJson } from "./zyre-json.js";
 import { codeOfClose } from "./zyre-refusals.js";
 import { RoomError } from "./zyre-store.js";
 
@@ -20,7 +21,7 @@ export const isBinary = (value) => value?.byteLength >= 0;
 
 // A frame is JSON. If a message is not text: a length, the JSON, and the parts of the message.
 export const read = (data) => {
-  if (typeof data === "string") return JSON.parse(data);
+  if (typeof data === "string") return parseJson(data);
   let at = 4 + new DataView(data).getUint32(0);
   const message = JSON.parse(decode(data.slice(4, at)));
   message.content = message.sizes.map((size) => new Uint8Array(data.slice(at, (at += size))));
@@ -35,7 +36,7 @@ const onlyFinite = (key, value) => {
 
 export const write = (record, values) => {
   const content = values.map((value) =>
-    typeof value === "string" || isBinary(value) ? value : JSON.stringify(value ?? null, onlyFinite));
+    typeof value === "string" || isBinary(value) ? value : toJson(value ?? null, onlyFinite));
   if (!content.some(isBinary)) return JSON.stringify({ ...record, content });
   const parts = content.map((value) =>
     isBinary(value) ? new Uint8Array(value.buffer ?? value, value.byteOffset, value.byteLength) : encode(value));
@@ -110,7 +111,7 @@ export function connect({ home, key, single, crowd, waits, guest, WebSocket, hel
     tries++;
     socket.binaryType = "arraybuffer";
     socket.onopen = () =>
-      socket.send(JSON.stringify({ type: "hello", guest: identity.guest, tab: identity.name, key: link.pass, page, seen, ...hello() }));
+      socket.send(toJson({ type: "hello", guest: identity.guest, tab: identity.name, key: link.pass, page, seen, ...hello() }));
     socket.onmessage = ({ data }) => receive(read(data), data.length || data.byteLength);
     socket.onerror = () => {}; // without this, Node.js ends the program
     socket.onclose = ({ code, reason: why }) => {
@@ -186,7 +187,7 @@ export function connect({ home, key, single, crowd, waits, guest, WebSocket, hel
     /** Sends a frame only if there is a connection. The caller repeats it after the next "welcome". */
     tell(type, fields) {
       if (!link.isOpen) return;
-      socket.send(JSON.stringify({ type, ...fields }));
+      socket.send(toJson({ type, ...fields }));
       if (["open", "write", "time"].includes(type)) expectAnswer();
     },
     release() {

@@ -1,6 +1,7 @@
 // Peers, messages and requests of a room: see docs/reference/web.md.
 import { knownOptions } from "./zyre-arguments.js";
 import { attempt, decode, isBinary } from "./zyre-connection.js";
+import { parseJson } from "./zyre-json.js";
 import { setOwn } from "./zyre-values.js";
 
 // The text of a frame, or its bytes if they are not text.
@@ -11,7 +12,7 @@ const textOrBytes = (frame) =>
 export const withText = (message) => {
   if (!message.content) return message;
   const [first] = message.content, text = isBinary(first) ? decode(first) : first;
-  return Object.assign(message, { text, json: attempt(() => JSON.parse(text)) });
+  return Object.assign(message, { text, json: attempt(() => parseJson(text)) });
 };
 
 /** Adds the methods for messages to a room, and returns the functions that process their frames and end them. */

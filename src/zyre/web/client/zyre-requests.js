@@ -1,5 +1,6 @@
 // HTTP requests that always end. A phone that leaves the Wi-Fi gets neither an answer nor an error for many minutes.
 import { isAway, reasonOf } from "./zyre-diagnosis.js";
+import { parseJson } from "./zyre-json.js";
 import { fetchSignedIn, isFromGateway, LoginNeeded } from "./zyre-login.js";
 import { codeOf } from "./zyre-refusals.js";
 import { RoomError } from "./zyre-store.js";
@@ -46,7 +47,7 @@ export const ask = (url, options, socket) =>
       if (isAway(answer) && !isFromGateway(answer)) throw offline("no-answer", reason);
       throw Object.assign(new RoomError(isAway(answer) ? "offline" : "call", reason), codeOf(answer, reason));
     }
-    return answer.headers.get("Content-Type") === "application/json" ? answer.json() : answer.blob();
+    return answer.headers.get("Content-Type") === "application/json" ? answer.text().then(parseJson) : answer.blob();
   }).catch((error) => {
     if (error instanceof RoomError) throw error;
     if (error instanceof LoginNeeded) throw offline("sign-in", "Sign in again at the proxy, and try once more.");

@@ -1,6 +1,7 @@
 // One section of a shared state: its plain keys, a map, or the parts of a counter.
 //
 // A page shows the gateway's items, and above them its own writes that are not answered yet.
+import { toJson } from "./zyre-json.js";
 import { Snapshots } from "./zyre-snapshots.js";
 import { makeStore } from "./zyre-store.js";
 import { Tally } from "./zyre-tally.js";
@@ -13,7 +14,7 @@ import { setOwn } from "./zyre-values.js";
 const VERSIONS = 2 ** 48; // the version of a section is the sum of its times, modulo this
 
 /** @type {(one: unknown, other: unknown) => boolean} */
-const isEqual = (one, other) => one === other || JSON.stringify(one) === JSON.stringify(other);
+const isEqual = (one, other) => one === other || toJson(one) === toJson(other);
 
 export class Section {
   /** @type {Map<string, Item>} the gateway's */

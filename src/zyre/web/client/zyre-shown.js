@@ -1,4 +1,5 @@
 // This tab's copy of the fields that all tabs of its guest show. web/connection/shown_fields.py has the rules.
+import { toJson } from "./zyre-json.js";
 import { RoomError } from "./zyre-store.js";
 import { checked, isPlain } from "./zyre-values.js";
 
@@ -93,7 +94,7 @@ export class ShownFields {
    */
   repeat() {
     /** @type {(own: [string, Change]) => boolean} */
-    const counts = ([name, [, , value]]) => JSON.stringify(value) === JSON.stringify(this.#changes.get(name)?.[2]);
+    const counts = ([name, [, , value]]) => toJson(value) === toJson(this.#changes.get(name)?.[2]);
     this.#changes = new Map([...this.#own].filter(counts));
     this.#unsent = new Set(this.#changes.keys());
   }

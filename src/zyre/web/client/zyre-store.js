@@ -49,7 +49,7 @@ export class Mirror {
   }
 
   write(batch) {
-    this.link.tell("write", { store: this.name, ...batch });
+    this.link.tell("write", { store: this.name, exact: true, ...batch });
   }
 
   /** Takes the short form of a frame. */

@@ -1,4 +1,5 @@
 // map.tally: counts the entries of guests, as tally.py does. In a crowd, the gateway sends the counts of the others.
+import { toJson } from "./zyre-json.js";
 import { makeStore } from "./zyre-store.js";
 
 /** @typedef {"values" | "items" | "names" | "guests"} Kind */
@@ -31,7 +32,7 @@ export class Tally {
 
   /** @param {CountItem} item */
   put([, , kind, value, count, rank = 0]) {
-    const key = JSON.stringify([kind, value]);
+    const key = toJson([kind, value]);
     if (count) this.#counts.set(key, { kind, value, count, rank });
     else this.#counts.delete(key);
     this.touch();

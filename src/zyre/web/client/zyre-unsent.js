@@ -1,5 +1,6 @@
 // The stored form of unsent writes: see docs/contributors/unsent-writes.md.
 import { attempt } from "./zyre-connection.js";
+import { parseJson, toJson } from "./zyre-json.js";
 import { failed, load, localItems, store } from "./zyre-storage.js";
 
 /** @typedef {[key: string, value?: any, coding?: "base64"]} Pair without a value, it deletes */
@@ -127,7 +128,7 @@ export class UnsentWrites {
    * @param {boolean} isUrgent
    */
   put(write, isUrgent) {
-    store(this.#place + nameOf(write), JSON.stringify(write), isUrgent);
+    store(this.#place + nameOf(write), toJson(write), isUrgent);
   }
 
   /** @param {Write} write */
@@ -155,7 +156,7 @@ export class UnsentWrites {
     const stored = await load(this.#place);
     const { writes, damaged } = this.#loadEarlier();
     for (const [key, text] of stored) {
-      const write = attempt(() => JSON.parse(text));
+      const write = attempt(() => parseJson(text));
       if (attempt(() => isWhole(write)) && key === this.#place + nameOf(write)) {
         writes.push(write);
       } else {
@@ -181,14 +182,14 @@ export class UnsentWrites {
     const reported = attempt(() => new Set(JSON.parse(texts.get(note) ?? "")));
     const keys = before.filter((key) => key !== note && texts.has(key));
     store(note, keys.length ? JSON.stringify(keys) : null);
-    return keys.filter((key) => !reported?.has(key)).map((key) => attempt(() => JSON.parse(texts.get(key) ?? "")));
+    return keys.filter((key) => !reported?.has(key)).map((key) => attempt(() => parseJson(texts.get(key) ?? "")));
   }
 
   async #loadForeign() {
     const texts = new Map([...(await load(this.#sitePlace))].filter(([key]) => !key.startsWith(this.#place.trimEnd())));
     for (const [item, text] of localItems(EARLIER)) {
       const writes = item.startsWith(this.#earlierPlace) ? [] : attempt(() => readEarlierForm(item, text));
-      for (const write of writes ?? []) texts.set(nameOf(write), JSON.stringify(write));
+      for (const write of writes ?? []) texts.set(nameOf(write), toJson(write));
     }
     return texts;
   }

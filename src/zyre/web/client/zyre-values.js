@@ -1,5 +1,6 @@
 // The values in stores: frozen copies of JSON, and objects in which any text is an ordinary key.
 import { encode } from "./zyre-connection.js";
+import { fitsNumber, toJson } from "./zyre-json.js";
 import { RoomError } from "./zyre-store.js";
 
 const DEEPEST = 100; // levels of a value; Python reads JSON recursively
@@ -60,6 +61,7 @@ export function checked(key, value, longest = 65536) {
     if (++parts > longest) throw refusal("size", `the value has over ${longest} bytes`);
     if (part === null || typeof part === "string" || typeof part === "boolean") return part;
     if (typeof part === "number" && Number.isFinite(part)) return part + 0; // JSON has no -0
+    if (typeof part === "bigint") return fitsNumber(part) ? Number(part) : part; // as other pages will read it
     if (depth > DEEPEST) throw refusal("value", `the value contains itself, or has over ${DEEPEST} levels`);
     if (Array.isArray(part)) return Array.from(part, (one) => copy(one, depth + 1));
     if (!isPlain(part)) throw refusal("value", `JSON cannot express ${kindOf(part)}; use ${KINDS}`);
@@ -68,7 +70,7 @@ export function checked(key, value, longest = 65536) {
   };
 
   const own = value instanceof Uint8Array ? new Uint8Array(value) : copy(value, 0);
-  const size = own instanceof Uint8Array ? own.length + 1 : encode(JSON.stringify(own)).length;
+  const size = own instanceof Uint8Array ? own.length + 1 : encode(toJson(own)).length;
   if (size > longest) throw refusal("size", `the value has ${size} bytes; the limit is ${longest}`);
   return [freeze(own), size];
 }

@@ -4,6 +4,7 @@ import { makeClock } from "./zyre-clock.js";
 import { connect } from "./zyre-connection.js";
 import { socketAddress } from "./zyre-diagnosis.js";
 import { mayBeIgnored } from "./zyre-farewell.js";
+import { toJson } from "./zyre-json.js";
 import { unlockFolder, withLink } from "./zyre-link.js";
 import { makeRoomListeners } from "./zyre-listeners.js";
 import { openFiles } from "./zyre-lists.js";
@@ -94,7 +95,7 @@ async function joinAt(site, key, groups, options) {
     },
     async call(name, { body, ...fields } = {}) {
       const headers = { "Content-Type": body ? "application/octet-stream" : "application/json" };
-      return ask(room.address(name, body && fields), { method: "POST", headers, body: body ?? JSON.stringify(fields) }, link.url);
+      return ask(room.address(name, body && fields), { method: "POST", headers, body: body ?? toJson(fields) }, link.url);
     },
     close() {
       if (closing) return;

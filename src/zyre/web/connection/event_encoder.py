@@ -6,7 +6,6 @@ from collections import OrderedDict
 from collections.abc import Hashable, Mapping
 from typing import Final
 
-from zyre.conversion.arrays.large_integers import warn_of_message
 from zyre.conversion.arrays.plain import plain_frames
 from zyre.events import Enter, Event, Shout, Whisper
 from zyre.roster import Peer
@@ -80,11 +79,7 @@ def _encode(event: Event, **fields: object) -> Frame:
     record["type"] = "shout" if isinstance(event, Shout) else "whisper"  # also if it is reliable, durable or late
     record.pop("content", None)
     record.pop("content_base64", None)
-    content = plain_frames(event.content)
-    # Warn about integers that are too large for JavaScript. A plain ZRE peer, or a sender in another site, has not
-    # checked its message.
-    warn_of_message(content, event.peer, event.name, event.group if isinstance(event, Shout) else "")
-    return encode_frame({**record, **fields}, content)
+    return encode_frame({**record, **fields}, plain_frames(event.content))
 
 
 def _encode_peer(peer: Peer | Enter, groups: list[str]) -> Frame:

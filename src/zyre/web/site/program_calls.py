@@ -22,7 +22,6 @@ from starlette.responses import Response
 from starlette.routing import Route
 
 from zyre.conversion import WrongValue, from_plain, to_plain
-from zyre.conversion.arrays.large_integers import has_long_number, warn_of_value
 from zyre.support.system.signatures import annotated_name, signature_of
 from zyre.web.access.gate import entry_of
 from zyre.web.access.link_validity import Grant
@@ -112,9 +111,7 @@ class ProgramCalls:
         try:
             body = json_text(result).encode()
         except TypeError:  # it has dataclasses, dates or the like
-            body = json_text(result := to_plain(result, f"the result of {name}")).encode()
-        if isinstance(result, int) or has_long_number(body):
-            warn_of_value(result, self._page.node.uuid, f"the result of the call {name!r}")
+            body = json_text(to_plain(result, f"the result of {name}")).encode()
         return Response(body, media_type="application/json", headers={"Cache-Control": "no-store"})
 
 

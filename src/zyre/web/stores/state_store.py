@@ -9,7 +9,6 @@ from collections import OrderedDict
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from zyre.conversion.arrays.large_integers import warn_of_value
 from zyre.errors import DecodeError, InvalidConfig
 from zyre.node.base import BaseNode
 from zyre.services.runtime import runtime_of
@@ -92,7 +91,7 @@ class StateStore(Store):
             writer.rights != "all",
             is_repeated,
             refused,
-            rounds_integers=True,
+            rounds_integers=record.get("exact") is not True,
         )
         if batch.has_condition and len(writes) > 1:
             raise DecodeError("a write with a condition is not alone in its batch")
@@ -184,9 +183,6 @@ class StateStore(Store):
             value, text = None, json_text([*item, None])
         self._edition.check_age(self._group, entry.time / 1e6, self._node)
         self._put(section, key, None if flags & _BYTES else value, text)
-        if not entry.guest:
-            named = {section[1:]: {key: value}} if section else {key: value}
-            warn_of_value(named, self._node.uuid, f"the state of {self._group!r}")
         if entry.guest:
             self.authors[entry.guest] = entry.name
             if len(self.authors) > _MAX_AUTHORS:

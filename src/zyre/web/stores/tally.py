@@ -36,7 +36,8 @@ def marks_of(key: str, value: object) -> frozenset[tuple[str, str]]:
 
 
 def _as_json(value: str | float) -> str:
-    return json_text(int(value) if isinstance(value, float) and value.is_integer() else value)  # 1.0 is 1 in a page
+    is_whole = isinstance(value, float) and value.is_integer() and abs(value) <= 1 << 53  # 1.0 is 1 in a page
+    return json_text(int(value) if is_whole else value)
 
 
 class Tally:
