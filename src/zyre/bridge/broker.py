@@ -215,6 +215,9 @@ class BrokerBridge(ABC):
         """Called when this bridge has become the active one."""
         self._peers.own, self._peers.near = self._peers.near, {}
 
+    def _on_query(self, query: Whisper, now: float) -> None:  # noqa: B027 (not all brokers retain messages)
+        """Called when a peer asks the broker's guest for retained values."""
+
     def __enter__(self) -> Self:
         self.start()
         return self
@@ -496,9 +499,10 @@ class BrokerBridge(ABC):
             if isinstance(message, Shout | Whisper) and is_notice(message.content) and not self._is_for_nodes(message):
                 continue
             if isinstance(message, Whisper) and owner is not None:
-                # The clients of the broker know only shouts, so retained values are not for its own guest.
-                is_for_clients = message.receiver == self._uuid and is_about_retained(message.content)
-                if not is_for_clients and retained.outgoing(message, self._crossing):
+                # The clients of the broker know only shouts, so they get nothing about retained values.
+                if message.receiver == self._uuid and is_about_retained(message.content):
+                    self._on_query(message, now)
+                elif retained.outgoing(message, self._crossing):
                     self._send(self._topics.whisper(message.receiver), message)
             elif isinstance(message, Shout) and owner is self and self._admits(message.group):
                 self._on_shout(message, now)

@@ -1,8 +1,8 @@
 """Connects groups of a cluster with an MQTT broker.
 
 The bridge needs MQTT 5, because MQTT 3 has no user properties for the sender and number of a message. A group
-gets a message once, even if several of its topics match. Retained messages are passed on when the bridge starts, but
-not again after a restart of the broker.
+gets a message once, even if several of its topics match. Retained messages are passed on when the bridge starts, and
+to each later subscriber or member, but not again after a restart of the broker.
 
 Bridges find each other by their heartbeats on ``BASE/bridge/+``. If the broker's access rules hide these topics, a
 bridge starts up to 2 s later, and identifies the broker by its IP address and port instead. Bridges that use different
@@ -45,8 +45,9 @@ from zyre.bridge.broker_records import Labels, PeerRecord, read_identity
 from zyre.bridge.equal_shouts import EqualShouts
 from zyre.bridge.mqtt.home_assistant import STATUS, HomeAssistant, buttons_of
 from zyre.bridge.mqtt.publisher import Publisher
+from zyre.bridge.mqtt.retained_messages import RetainedMessages
 from zyre.bridge.mqtt.topics import OFFLINE, ONLINE, Topics, check_filter, filter_of
-from zyre.bridge.wire import Shout
+from zyre.bridge.wire import Shout, Whisper
 from zyre.core.guests.limits import MAX_GROUPS, MAX_GROUPS_BYTES
 from zyre.errors import CallError, NodeStopped, UsageError
 from zyre.identity import PeerId
@@ -54,6 +55,7 @@ from zyre.node import Node
 from zyre.services.runtime import runtime_of
 from zyre.valid_names import check_group
 from zyre.version import PROTOCOL
+from zyre.wire.retained import HEADER as RETAINS_HEADER
 
 __all__ = ["MqttBridge"]
 
@@ -162,6 +164,7 @@ class MqttBridge(BrokerBridge):
         """False if the broker has restarted, and has forgotten the clients that were connected."""
         self._retained: deque[Callable[[], object]] = deque(maxlen=_MAX_RETAINED_MESSAGES)
         """The deliveries of retained messages, which run when this bridge becomes active."""
+        self._kept = RetainedMessages()
         self._connected_at = 0.0
         self._asked: dict[int | None, list[str]] = {}
         """The topics of each SUBSCRIBE packet that the broker hasn't acknowledged yet, by packet identifier."""
@@ -228,10 +231,27 @@ class MqttBridge(BrokerBridge):
         super()._on_active()
         if self._home_assistant is not None:  # another bridge may have replaced the earlier announcements
             self._home_assistant = HomeAssistant(self._topics, self._say)
+        self._kept.for_new_members(self._uuid, self._own_node.peers())  # the present members get shouts instead
         while self._retained:
             job = self._retained.popleft()
             if time.monotonic() < self._connected_at + _RETAINED_TIMEOUT:
                 job()
+
+    def _check(self, now: float) -> None:
+        super()._check(now)
+        if self.active and self._other_topics:
+            for whisper in self._kept.for_new_members(self._uuid, self._own_node.peers()):
+                self._speak(whisper, now)
+
+    def _on_query(self, query: Whisper, now: float) -> None:
+        for answer in self._kept.answers(query, time.monotonic()):
+            self._own_node.deliver(answer, self, self._active_at, now)
+
+    def _keep(self, group: str, source: str, frames: tuple[bytes, ...], *, is_retained: bool) -> None:
+        self._kept.note(group, source, frames, time.monotonic(), is_retained=is_retained)
+        if self._kept and RETAINS_HEADER not in self._headers:
+            self._headers = {**self._headers, RETAINS_HEADER: "1"}
+            self._check_soon()
 
     def _joined_groups(self) -> tuple[str, ...]:
         """Also keep the broker's guest in groups that have lost their last member, because MQTT clients may still
@@ -329,7 +349,10 @@ class MqttBridge(BrokerBridge):
         is_description = topic in (self._topics.peer("+"), self._topics.bridge("+"))
         # We want our own heartbeat back, and MQTT forbids the option "no local" on shared subscriptions.
         has_echo = topic == self._topics.bridge("+") or filter_of(topic) != topic
-        return SubscribeOptions(qos=1, noLocal=not has_echo, retainHandling=1 if is_description or is_first else 2)
+        handling = 1 if is_description or is_first else 2
+        return SubscribeOptions(
+            qos=1, noLocal=not has_echo, retainAsPublished=not is_description, retainHandling=handling
+        )
 
     def _on_subscribe(self, client: paho.Client, data: Any, number: int, reasons: Any, properties: Any) -> None:
         if self._has_session:
@@ -376,6 +399,7 @@ class MqttBridge(BrokerBridge):
         for pattern, group in self._other_topics.items():
             is_meant = numbers is None or self._subscriptions[pattern] in numbers
             if is_meant and paho.topic_matches_sub(filter_of(pattern), topic):
+                self._keep(group, topic, (topic.encode(), payload), is_retained=message.retain)
                 self._when_active(message.retain, partial(self._shout, pattern, group, topic.encode(), payload))
 
     def _when_active(self, is_retained: bool, job: Callable[[], object]) -> None:
@@ -404,6 +428,8 @@ class MqttBridge(BrokerBridge):
         last, group = topic.rpartition("/")[2], self._topics.group_of(topic)
         if group is not None:
             if self._admits(group):
+                if self._labels.sender not in fields:  # otherwise a node has sent it, and retains its values itself
+                    self._keep(group, "", (payload,), is_retained=is_retained)
                 self._when_active(is_retained, partial(self._receive, topic, payload, fields, group))
         elif topic == self._topics.whisper(last):
             self._receive(topic, payload, fields, PeerId.parse(last))
