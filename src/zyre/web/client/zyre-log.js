@@ -21,9 +21,10 @@ const byTime = (one, other) => (one.rank ?? one.time) - (other.rank ?? other.tim
  * @param {number} latest
  */
 export async function openLog(context, group, latest) {
-  const { room, link, outbox, time, onChange, onUnsent } = context;
+  const { room, link, outbox, time, emit, onChange, onUnsent } = context;
   /** @type {LogRecord[]} */
   let records = [];
+  let isLoaded = false;
   /** @type {Map<string, unknown>} the unsent values, by the id that their record will have: see record_ids.py */
   const waiting = new Map();
   const [store, touch] = makeStore(
@@ -52,7 +53,11 @@ export async function openLog(context, group, latest) {
     if (!added.length && old.length === records.length) return;
     records = old.concat(added).sort(byTime).slice(-latest);
     const kept = new Set(records);
-    touch(added.filter((record) => kept.has(record)));
+    const fresh = added.filter((record) => kept.has(record));
+    // A snapshot without any known record may begin long after the last one that the listeners have got.
+    const isCut = isWhole && !old.length && added.length > 0 && (known.size > 0 || added.length >= latest);
+    if (isLoaded && (isCut || fresh.length < added.length)) emit("gap", { missed: 0, group, log: true });
+    touch(fresh);
   };
 
   const [writes, loaded] = outbox.open(new Mirror(context, `log ${group}`, apply, { latest }), {
@@ -76,6 +81,7 @@ export async function openLog(context, group, latest) {
     return promise;
   };
   await loaded;
+  isLoaded = true;
   return Object.assign(store, {
     unsent,
     /** @param {unknown} record */

@@ -62,7 +62,8 @@ export class Replica {
     // After a sleep, the write can turn out to be too late. It must not replace one that was in time.
     const isInDoubt = moment.stamp.doubt && until !== undefined;
     const slot = isInDoubt ? undefined : JSON.stringify([section.name, values.map(([key]) => key)]);
-    const content = { section: section.name, values, size, ...moment, ...(isInDoubt && { until }) };
+    const bases = section.basesOf(values);
+    const content = { section: section.name, values, size, bases, ...moment, ...(isInDoubt && { until }) };
     const [write, promise] = this.#writes.add(content, slot);
     this.#show(write);
     return promise;
@@ -123,9 +124,9 @@ export class Replica {
   }
 
   /** @param {Write} write */
-  #encode({ section, values, part, stamp, at = 0, after }) {
+  #encode({ section, values, part, stamp, at = 0, after, bases }) {
     const time = Math.round(this.#context.time.timeOf(stamp) * 1e6);
-    return { section, values: values ?? [["", part]], at: Math.max(at, time), after };
+    return { section, values: values ?? [["", part]], at: Math.max(at, time), after, bases };
   }
 
   /** @param {Write} write */

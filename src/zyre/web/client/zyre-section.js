@@ -7,11 +7,12 @@ import { makeStore } from "./zyre-store.js";
 import { Tally } from "./zyre-tally.js";
 import { setOwn } from "./zyre-values.js";
 
-/** @import { Write } from "./zyre-unsent.js" */
+/** @import { Pair, Write } from "./zyre-unsent.js" */
 /** @typedef {{ value: any, name?: string, uuid?: string }} Written */
 /** @typedef {Written & { time: number }} Item */
 
 const VERSIONS = 2 ** 48; // the version of a section is the sum of its times, modulo this
+const COMPUTED = ["number", "bigint", "object"];
 
 /** @type {(one: unknown, other: unknown) => boolean} */
 const isEqual = (one, other) => one === other || toJson(one) === toJson(other);
@@ -26,6 +27,7 @@ export class Section {
   /** @type {string[] | undefined} the sorted keys, with some that were deleted since; undefined after a new key */
   #sorted;
   #version = 0;
+  #wasRead = false; // in the present step of the page's script
   #touch;
   #onChange;
   /** @type {Tally | undefined} */
@@ -62,6 +64,29 @@ export class Section {
     this.#confirmed = new Snapshots();
     for (const [key, { value }] of this.items) this.#confirmed.set(key, value);
     return this.#confirmed;
+  }
+
+  /** Returns the data for the page's script. */
+  read() {
+    if (!this.#wasRead) queueMicrotask(() => (this.#wasRead = false));
+    this.#wasRead = true;
+    return this.store.data;
+  }
+
+  /**
+   * Returns the times of the items from which a write may have been computed, as in `set({ n: data.n + 1 })`. We can't
+   * see which keys of a plain object were read, so this covers each number, list and object that follows a read.
+   * @param {Pair[]} values
+   */
+  basesOf(values) {
+    if (!this.#wasRead) return undefined;
+    const computed = values.filter(([, value]) => value !== null && COMPUTED.includes(typeof value));
+    /** @param {string} key */
+    const baseOf = (key) => {
+      const earlier = this.#own.get(key)?.write.bases; // that write hides the items that have arrived since
+      return earlier && Object.hasOwn(earlier, key) ? earlier[key] : this.version(key);
+    };
+    return computed.length ? Object.fromEntries(computed.map(([key]) => [key, baseOf(key)])) : undefined;
   }
 
   /** @param {string} key */
@@ -135,7 +160,10 @@ export class Section {
     const own = this.#own.get(key);
     if (own?.write !== write) return;
     this.#own.delete(key);
-    if (!isEqual(own.value, this.get(key))) this.#announce(key, hasFailed ? { lost: own.value } : undefined);
+    const isLostUpdate = hasFailed && write.bases; // two increments of one number have equal results
+    if (isLostUpdate || !isEqual(own.value, this.get(key))) {
+      this.#announce(key, hasFailed ? { lost: own.value } : undefined);
+    }
   }
 
   /** @param {string} key */

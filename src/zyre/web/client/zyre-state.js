@@ -119,7 +119,7 @@ function mapOf({ room, link, outbox, crowd }, replica, section, until) {
   };
   return {
     get data() {
-      return section.store.data;
+      return section.read();
     },
     get closed() {
       return isClosed();

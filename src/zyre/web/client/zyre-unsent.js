@@ -12,6 +12,7 @@ import { failed, load, localItems, store } from "./zyre-storage.js";
  * @property {Pair[]} [values]
  * @property {number} [at] the earliest time in microseconds: after everything that the page had seen
  * @property {Record<string, number>} [after] the times of this page's earlier deletions of these keys
+ * @property {Record<string, number>} [bases] the times of the items from which these keys may have been computed
  * @property {number} [until] the end of the map
  * @property {number} [amount] added to a counter
  * @property {[count: number, sum: number]} [part] of this page in that counter, with the amount

@@ -174,8 +174,9 @@ export interface Events {
   offline: { code?: number; why?: string };
   /** Messages are missing at this place: `missed` of them, or with 0 an unknown number. `peer` and `name` are their
    * sender, and `subscriptions` the page's patterns that match their `group`. Whispers have no group. If it is "*",
-   * the messages may have been for any group or subscription. */
-  gap: { missed: number; peer?: string; name?: string; group?: string; subscriptions?: string[] };
+   * the messages may have been for any group or subscription. With `log`, the listeners of the event log of `group`
+   * may have missed records. */
+  gap: { missed: number; peer?: string; name?: string; group?: string; subscriptions?: string[]; log?: true };
   /** With `what` "write", an earlier page's `write` was refused or damaged; it has `store`, and `values`, `amount` or
    * `value`. With "stranded", a stored write belongs to another link or guest, or is a `set(function)`, which only its
    * own page can run. With "storage", `room.unstored` has become true. */

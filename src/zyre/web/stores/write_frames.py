@@ -54,7 +54,11 @@ def read_write(record: Record) -> GuestWrite:
         raise DecodeError("a write needs a list of values")
     condition = None if reads is None else list(dict(map(_read_version, reads)).items())
     at, number = int(number_field(record, "at")), int(number_field(record, "n", 0))
-    return GuestWrite(text_field(record, "section", ""), dict(map(_read_value, values)), at, after, condition, number)
+    bases = record.get("bases", {})
+    if not (isinstance(bases, dict) and all(isinstance(time, int) for time in bases.values())):
+        raise DecodeError("the bases of a write are not an object of times")
+    section = text_field(record, "section", "")
+    return GuestWrite(section, dict(map(_read_value, values)), at, after, condition, number, bases)
 
 
 def _read_value(pair: object) -> tuple[str, Any]:
