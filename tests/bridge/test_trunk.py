@@ -71,6 +71,14 @@ def test_a_value_that_the_bridge_drops_raises_at_the_other_site(sites, monkeypat
     assert (lost.value.sender, lost.value.count) == ("alice", 1)
 
 
+def test_a_lock_is_not_taken_for_one_of_both_sites(sites):
+    alice, *_ = sites
+    with pytest.raises(zyre.UsageError, match="cannot keep out 'bob'"):
+        alice.group("lab-1").lock("printer", lease=0.5).acquire(PATIENCE)
+    with alice.group("lab-1").lock("printer", size=1, lease=0.5), alice.group("private").lock("door", lease=0.5):
+        pass
+
+
 def test_far_peers_are_peers(sites):
     alice, bob, listening, _ = sites
     far = bob.peers["alice"]

@@ -13,6 +13,7 @@ from zyre.groups.lock_fence import FenceWait
 from zyre.groups.lock_queue import Turn
 from zyre.groups.lock_table import LockTable
 from zyre.groups.lock_wait import LockWait
+from zyre.groups.other_sites import require_one_site
 from zyre.groups.votes import VoteLimit
 from zyre.services.runtime import ServiceNode, runtime_of
 from zyre.support.deadline import deadline_of
@@ -70,6 +71,8 @@ class BaseLock:
         if not self._host.machine.extensions:
             raise LockTimeout(*key, timeout or 0.0, NO_VOTE)
         self._limit.require(self.group, self.size)
+        if not self.size:
+            require_one_site(self._host.roster, self.group, self.name)
         return LockWait(
             self._host,
             self._table,
