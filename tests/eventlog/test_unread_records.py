@@ -1,4 +1,4 @@
-"""A stored event log keeps what its named readers have not read, and has no default limit of age."""
+"""A stored event log keeps what its named readers have not read, and has no default limits."""
 
 import math
 from contextlib import contextmanager
@@ -9,7 +9,7 @@ import zyre
 from tests.peers.harness import unused_port
 from tests.support.nodes import maker, until
 from tests.support.patience import PATIENCE
-from zyre.eventlog.history import History
+from zyre.eventlog.history import NO_LIMIT, History
 from zyre.eventlog.limits_file import Limits, store_limits
 from zyre.eventlog.wire import encode_records
 from zyre.identity import PeerId
@@ -81,16 +81,30 @@ def test_age_removes_only_what_all_readers_have_read():
     assert (history.streams[key].trimmed, history.records, history.unread) == (1, 2, None)
 
 
-def test_only_a_log_without_a_store_has_a_default_age(tmp_path):
-    assert [Limits(None, None, None).complete(folder).age for folder in (None, tmp_path)] == [86400, math.inf]
+NONE = NO_LIMIT, NO_LIMIT, math.inf
 
 
-@pytest.mark.parametrize(("saved", "age"), [("86400.0", math.inf), ("86400", 86400), ("3600.0", 3600)])
-def test_a_store_of_version_1_loses_only_its_default_age(tmp_path, saved, age):
-    write_checked(tmp_path / "limits", "zyre event log limits 1", f"[1000, 67108864, {saved}]")
-    assert Limits(None, None, None).complete(tmp_path) == (1000, 67108864, age)
+def test_only_a_log_without_a_store_has_default_limits(tmp_path):
+    defaults = [Limits(None, None, None).complete(folder) for folder in (None, tmp_path)]
+    assert defaults == [(100_000, 64 << 20, 86400), NONE]
 
 
-def test_a_day_that_the_program_gives_is_remembered(tmp_path):
-    store_limits(Limits(None, None, 86400.0).complete(tmp_path), tmp_path)
-    assert Limits(None, None, None).complete(tmp_path).age == 86400
+@pytest.mark.parametrize(
+    ("saved", "limits"),
+    [
+        ("[100000, 67108864, 86400.0]", NONE),
+        ("[1000, 67108864, 86400]", (1000, NO_LIMIT, 86400)),
+        ("[100000, 5000, 3600.0]", (NO_LIMIT, 5000, 3600)),
+    ],
+)
+def test_a_store_of_version_1_loses_only_its_default_limits(tmp_path, saved, limits):
+    write_checked(tmp_path / "limits", "zyre event log limits 1", saved)
+    assert Limits(None, None, None).complete(tmp_path) == limits
+
+
+def test_former_defaults_that_the_program_gives_are_remembered(tmp_path):
+    given = 100_000, 64 << 20, 86400.0
+    store_limits(Limits(*given).complete(tmp_path), tmp_path)
+    for _ in range(2):
+        store_limits(limits := Limits(None, None, None).complete(tmp_path), tmp_path)
+        assert limits == given

@@ -68,12 +68,13 @@ class Agreed(User):
         self.written = self.count = 0
         self.file = AgreedDisk(folder, "SCORES", lambda count: setattr(self, "written", count))
         self.saved = self.file.restore().saved()
-        self.words = [entry.content for entry in self.saved.entries if entry.content]
-        self.last = self.saved.base.place + len(self.saved.entries)
+        self.last = self.saved.base.place + self.saved.archived + len(self.saved.entries)
+        kept = tuple(self.file.memory.archive.entries(self.saved.base.place + 1, self.last))
+        self.words = [entry.content for entry in kept if entry.content]
         self.file.start()
         if self.saved.base.place == 0:
             choice = Choice(1, True, tuple(Voter(member, "") for member in self.voters))
-            entries = Entries(1, tuple(self.saved.entries))
+            entries = Entries(1, kept)
             self.begin_file(self.last, Start(MEMBER, 1), choice, Base(0, 0, self.voters), entries)
 
     def begin_file(self, base, *summary):

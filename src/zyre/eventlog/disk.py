@@ -23,12 +23,16 @@ from __future__ import annotations
 
 import struct
 import time
+from bisect import bisect_left
 from collections.abc import Callable
+from copy import copy
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from zyre.errors import DecodeError
-from zyre.eventlog.log_files import MAX_FILE_BYTES, LogFile, LogFiles
+from zyre.eventlog.log_files import HEAD_BYTES, MAX_FILE_BYTES, LogFile, LogFiles
+from zyre.eventlog.pages import Page
 from zyre.eventlog.wire import Batch, StreamKey, decode_records
 from zyre.services.storage.file_names import file_name
 from zyre.support.disk.checked_entries import Damage, packed, read_entries
@@ -46,8 +50,8 @@ _AGE_MARKER: Final = b"\x01\xff"
 #: log's age limit if that is shorter. After a restart, a record can therefore appear older than it is by up to this
 #: interval.
 _AGE_ENTRY_INTERVAL: Final = 60.0
-#: Each run begins a new file, so many short runs leave many small files. If the node finds more files than this at its
-#: start, it copies the records that it still needs to new files, and deletes the old ones.
+#: Each run begins a new file, so many short runs leave many small files. If the tail of the history comes from more
+#: files than this at the start, the node copies their records to new files, and deletes the old ones.
 _MAX_FILES: Final = 32
 
 
@@ -56,7 +60,7 @@ class Disk(LogFiles):
     seconds for which records are kept, and ``clock`` the clock by which ``Batch.born`` is measured."""
 
     _history: History
-    """The records in memory. In this class, a *position* is a key of ``History.batches``."""
+    """In this class, a *position* is one in this history."""
 
     def __init__(
         self,
@@ -79,8 +83,12 @@ class Disk(LogFiles):
         """This node's own records up to this number are written to the files."""
         self._written_position = 0
         """The history's batches before this position are written to the files."""
-        self._synced_position = 0
-        """The history's batches before this position are synced to the disk."""
+        self._load: Callable[[Page], list[Batch]] | None = None
+        """Loads a page of the current file."""
+        self._copied: list[LogFile] = []
+        """Files that can be deleted after the next sync, because their records were copied."""
+        self._repaired: list[Batch] = []
+        """Copies of records that a damaged file has lost, which must be written again with the unsynced batches."""
 
     # -- reading at the start --------------------------------------------------------------------------------------
 
@@ -88,35 +96,45 @@ class Disk(LogFiles):
         """Read the records of earlier runs. Raises StoreError."""
         self._history = history
         history.positions = self.places.positions
+        history.has_failed = lambda: bool(self.failure)
         self._open(self._read_files)
         self.start()
 
     def _read_files(self) -> None:
         history = self._history
+        starts = []
+        follows_damage = False
         for path in self._earlier_files(self._age):
-            is_damaged = self._read(path)
+            starts.append(history.next)
+            is_damaged = self._read(path, follows_damage)
+            follows_damage |= is_damaged
             self._files.append(LogFile(path, history.next, is_damaged))
-        for batch in history.batches.values():
-            if isinstance(batch, Batch):
-                batch.born -= self._lived.offset
-        self._written_position = self._synced_position = history.next
-        if len(self._files) > _MAX_FILES:
-            self._compact()
+        history.shift(-self._lived.offset)
+        self._written_position = history.stored = history.next
+        index = bisect_left(starts, history.paged)
+        if len(starts) - index > _MAX_FILES:
+            self._compact(index, starts[index])
+        else:
+            self._repaired = []
 
-    def _read(self, path: Path) -> bool:
+    def _read(self, path: Path, follows_damage: bool) -> bool:
         """Add the records of a file to the history, and return whether the file is damaged. ``Batch.born`` is set to
         the stored lived time, which the caller converts to the time of ``clock``."""
         data = path.read_bytes()
+        history = self._history
+        load = partial(self._read_page, path)
         damaged = 0
         is_cut = False
         born = 0.0
         found = 0
-        follows_damage = any(file.is_damaged for file in self._files)
-        for entry in read_entries(data, len(self._title)):
+        start = stop = len(self._title)
+        for entry in read_entries(data, stop):
             if isinstance(entry, Damage):
                 damaged += 1
                 is_cut = entry.is_cut
+                start = stop = entry.end
                 continue
+            stop += HEAD_BYTES + len(entry)
             try:
                 if entry.startswith(_AGE_MARKER) and len(entry) == _AGE.size:
                     born = _AGE.unpack(entry)[1] / 1000
@@ -128,7 +146,9 @@ class Disk(LogFiles):
             else:
                 batch.born = born
                 found += 1
-                _restore(self._history, batch, is_damaged=damaged > 0 or follows_damage)
+                history.stored = history.next
+                self._restore(batch, (load, start, stop), is_damaged=damaged > 0 or follows_damage)
+            start = stop
         closed_size = self._closed_sizes.get(path.name, 0)
         if not self._has_title(path, data, found):
             return closed_size > 0 or not self._title.startswith(data)
@@ -142,18 +162,53 @@ class Disk(LogFiles):
             self._report(path, "checksums are wrong", f"{damaged} of its entries are left out")
         return damaged > 0
 
-    def _compact(self) -> None:
-        """Copy all records that are still needed to new files. The old files are deleted after the next sync."""
-        old = self._files
-        self._synced_position = 0
+    def _restore(self, batch: Batch, where: tuple[object, int, int], is_damaged: bool) -> None:
+        """Add a batch from a file to the history.
+
+        The records just before the batch may be missing from the files. Normally they have expired, and are skipped.
+        But after damage to a file they may have been lost, so they are marked to be fetched from other members.
+        """
+        history = self._history
+        last = history.stream(batch.key).last
+        if batch.first > last + 1 and is_damaged:
+            history.lose(batch.key, batch.first - 1)
+        elif batch.first > last + 1:
+            history.skip(batch.key, batch.first - 1)
+        if batch.first > last:
+            batch.where = where
+            history.add(batch)
+        elif (lost := history.fill(batch)) is not None:
+            self._repaired.append(lost)
+
+    def _compact(self, index: int, start: int) -> None:
+        """Copy the records of the files from ``index`` on to new files. They begin at the position ``start``, and are
+        all in memory. The old files are deleted after the next sync."""
+        history, count = self._history, len(self._files)
+        places = [(batch, batch.where) for batch in history.batches.values() if isinstance(batch, Batch)]
+        history.stored = start
         try:
             self._write_again()
-            self._files = [*(file._replace(last=0) for file in old), *self._files[len(old) :]]
+            self._copied = self._files[index:count]
+            del self._files[index:count]
             self._wake()
         except OSError as error:  # such as a full disk: the old files still have all records
             self._fail(error)
             self._has_lost = False
-            self._synced_position = self._written_position = self._history.next
+            self._repaired = []
+            history.stored = self._written_position = history.next
+            for batch, where in places:
+                batch.where = where
+
+    def _read_page(self, path: Path, page: Page) -> list[Batch]:
+        batches = []
+        born = page.born
+        for entry in self._read_again(path, page.start, page.stop):
+            if entry.startswith(_AGE_MARKER) and len(entry) == _AGE.size:
+                born = _AGE.unpack(entry)[1] / 1000 - self._lived.offset
+            else:
+                batches.append(batch := decode_records(entry))
+                batch.born = born
+        return batches
 
     # -- writing; the caller holds the runner's lock ---------------------------------------------------------------
 
@@ -163,7 +218,10 @@ class Disk(LogFiles):
         with self._guard:
             if not self._has_lost and not self._is_closed:
                 try:
+                    load, was_open = self._load, self._descriptor >= 0
                     self._write_entry(batch)
+                    if was_open and load is not self._load:  # the previous file is synced, even if the thread is behind
+                        self._history.stored = max(self._history.stored, self._written_position)
                     self._written_position = self._history.next
                 except OSError as error:
                     self._fail(error)
@@ -173,14 +231,17 @@ class Disk(LogFiles):
         if self._descriptor < 0 or self._size > MAX_FILE_BYTES:
             self._begin_file(self._history.next)
             self._age_written = -float("inf")
+            self._load = partial(self._read_page, self._files[-1].path)
         born = batch.born + self._lived.offset
         age = b""
         if not 0 <= born - self._age_written < min(_AGE_ENTRY_INTERVAL, self._age / 100):
             age = packed(_AGE.pack(_AGE_MARKER, int(born * 1000)))
             self._age_written = born
+        start = self._size
         self._append(age + packed(batch.frame))
+        batch.where = self._load, start, self._size
         if batch.key == self._own:
-            self._written = batch.end
+            self._written = max(self._written, batch.end)
 
     # -- in the thread of this log ---------------------------------------------------------------------------------
 
@@ -194,7 +255,11 @@ class Disk(LogFiles):
         # Another thread's write may have failed in the meantime, and then the file may not be synced. Report the
         # records as safely stored only if no write has failed.
         if not self._has_lost:
-            self.synced, self._synced_position = max(written, self.synced), reached
+            self.synced, self._history.stored = max(written, self.synced), max(reached, self._history.stored)
+            self._repaired = []
+            # The newest go first. After a crash, the remaining ones then have no gaps that would hide the copies.
+            while self._copied and self._remove(self._copied[-1]):
+                self._copied.pop()
             self.places.save()
             self._remove_files(self._history.first)
 
@@ -205,10 +270,12 @@ class Disk(LogFiles):
         with self._guard:
             self._close_file()
             try:
-                for place in range(max(self._synced_position, history.first), history.next):
+                for place in range(max(history.stored, history.first), history.next):
                     if isinstance(batch := history.batches.get(place), Batch):
                         self._write_entry(batch)
                     self._written_position = place + 1
+                for lost in self._repaired:
+                    self._write_entry(copy(lost))
             except OSError:
                 self._undo(count)
                 raise
@@ -216,20 +283,3 @@ class Disk(LogFiles):
 
     def _saved(self) -> None:
         self._on_synced()
-
-
-def _restore(history: History, batch: Batch, is_damaged: bool) -> None:
-    """Add a batch from a file to the history.
-
-    The records just before the batch may be missing from the files. Normally they have expired, and are skipped. But
-    after damage to a file they may have been lost, so they are marked to be fetched from other members.
-    """
-    last = history.stream(batch.key).last
-    if batch.first > last + 1 and is_damaged:
-        history.lose(batch.key, batch.first - 1)
-    elif batch.first > last + 1:
-        history.skip(batch.key, batch.first - 1)
-    if batch.first > last:
-        history.add(batch)
-    else:
-        history.fill(batch)

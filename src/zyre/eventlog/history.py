@@ -1,28 +1,44 @@
-"""The records of a log that one member stores in memory. Their number, size and age are limited.
+"""The records of a log that one member stores. Their number, size and age can be limited.
 
 A *stream* contains the records that one node has appended during one run, from its start to its stop. Records arrive
 and are stored in *batches*: consecutive records of one stream.
 
-Readers need no lock while another thread adds and removes batches. ``next`` is increased only after a new batch was
-stored in ``batches``, and readers skip positions that are missing there.
+A log without a store has all its batches in memory. A stored log has only the newest ones there, its *tail*, and loads
+the others from its files; see zyre.eventlog.pages.
+
+Readers need no lock for ``get`` while another thread adds and removes batches. ``next`` is increased only after a new
+batch was stored in ``batches``, and readers skip positions that are missing.
 """
 
 from __future__ import annotations
 
-from bisect import bisect_right
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from hashlib import blake2b
 from typing import Final, NamedTuple
 
 from zyre.core.timers import NEVER
+from zyre.errors import StoreError
 from zyre.eventlog.lost_records import Holes
+from zyre.eventlog.pages import PAGE_BYTES, Page, Pages, by_stream
+from zyre.eventlog.stream import Stream
 from zyre.eventlog.wire import Batch, Span, StreamKey
 
-__all__ = ["Gap", "History", "Keep", "Stream"]
+__all__ = ["NO_LIMIT", "Gap", "History", "Keep"]
 
 #: When all records of a stream have expired, we still remember its last number, so that we don't fetch the same records
 #: again from other members. This is the maximum number of such empty streams; the oldest is forgotten first.
 _MAX_EMPTY_STREAMS: Final = 10_000
+#: Bytes of memory for the tail of a stored log. Readers and members that keep up are served from it.
+_TAIL_BYTES: Final = 16 * 1024 * 1024
+#: While the disk cannot be written, the tail grows. At this many bytes, the log takes no more records.
+_MAX_TAIL_BYTES: Final = 48 * 1024 * 1024
+#: Bytes of memory that a batch takes beside its frame.
+_BATCH_OVERHEAD: Final = 500
+#: In a log without a limit of records, a writer waits if this many of its records are not replicated yet.
+_DEFAULT_WINDOW: Final = 25_000
+#: Stands for "unlimited" records or bytes. ``sys.maxsize`` would not do: on a 32-bit system, a stored log can be
+#: larger.
+NO_LIMIT: Final = (1 << 63) - 1
 
 
 class Keep(NamedTuple):
@@ -41,95 +57,6 @@ class Keep(NamedTuple):
     age: float
 
 
-class Stream:
-    """The stored records of one stream: those that one node has appended during one run."""
-
-    __slots__ = ("_batches", "_firsts", "_start", "key", "last", "name", "time", "trimmed", "unseen")
-
-    def __init__(self, key: StreamKey) -> None:
-        self.key = key
-        self.name = key[0].short
-        self.last = 0
-        """Number of the last record that has arrived, or that was skipped because no member has it any more."""
-        self.trimmed = 0
-        """Number of the last record that was removed."""
-        self.time = 0
-        """The highest timestamp of the records that have arrived, in microseconds since 1970."""
-        self.unseen = 0
-        """The records up to this number were already gone when this node first heard of the stream."""
-        self._firsts: list[int] = []
-        self._batches: list[Batch | None] = []
-        self._start = 0
-
-    def __bool__(self) -> bool:
-        """Whether the stream has any stored records."""
-        return self._start < len(self._batches)
-
-    @property
-    def span(self) -> Span:
-        """The numbers of the first and the last stored record."""
-        batch = self._batches[self._start]
-        assert batch is not None
-        newest = self._batches[-1]
-        assert newest is not None
-        return Span(self.key, batch.kept, newest.end)
-
-    def add(self, batch: Batch) -> None:
-        """Add the next batch."""
-        self._firsts.append(batch.first)
-        self._batches.append(batch)
-        self.name = batch.name
-        self.last = batch.end
-        self.time = max(self.time, batch.time)
-
-    def insert(self, batch: Batch) -> None:
-        """Insert a batch before later batches of the stream, in the order of record numbers. This restores records that
-        were lost in a damaged file."""
-        index = max(bisect_right(self._firsts, batch.first), self._start)
-        self._firsts.insert(index, batch.first)
-        self._batches.insert(index, batch)
-
-    def remove_oldest(self) -> None:
-        """Remove the oldest batch."""
-        batch = self._batches[self._start]
-        assert batch is not None
-        self.trimmed = batch.end
-        self._batches[self._start] = None
-        self._start += 1
-        # Deleting from the front moves all later items, so we wait until half of the list is unused.
-        if self._start * 2 > len(self._batches):
-            del self._batches[: self._start], self._firsts[: self._start]
-            self._start = 0
-
-    def find(self, number: int) -> Batch | None:
-        """Return the batch that contains the record ``number``, or the next batch if this record was removed."""
-        index = max(bisect_right(self._firsts, number) - 1, self._start)
-        return next((batch for batch in self._batches[index : index + 2] if batch and batch.end >= number), None)
-
-    def following(self, batch: Batch, size: int, count: int, span: float = float("inf")) -> list[Batch]:
-        """Return ``batch`` and as many of the next batches as fit into one message of ``size`` bytes and ``count``
-        records. A message states one age for all its records, so batches that are more than ``span`` seconds newer than
-        ``batch`` are left out."""
-        found = [batch]
-        index = bisect_right(self._firsts, batch.first)
-        size -= len(batch.frame)
-        while index < len(self._batches):
-            following = self._batches[index]
-            assert following is not None
-            size -= len(following.frame)
-            if (
-                size < 0
-                or following.end - batch.first >= count
-                or following.first != found[-1].end + 1
-                or following.frames != batch.frames
-                or following.born > batch.born + span
-            ):
-                break
-            found.append(following)
-            index += 1
-        return found
-
-
 class Gap(NamedTuple):
     """Marks missing records of a stream, up to number ``end``. This node never got them, because all members had
     already removed them."""
@@ -145,9 +72,23 @@ class History:
         self._own = own
         self.keep = keep
         self.max_bytes = size
+        self.window = _DEFAULT_WINDOW if keep >= NO_LIMIT else keep // 4
+        """By how many records a writer may be ahead of the members that replicate them."""
         self.streams: dict[StreamKey, Stream] = {}
         self.batches: dict[int, Batch | Gap] = {}
-        """Batches and gaps by their position: they are numbered in the order in which they arrived."""
+        """The gaps, and the batches that are in memory, by their position: they are numbered in the order in which they
+        arrived."""
+        self.pages = Pages()
+        self.paged = 0
+        """Position at which the tail begins."""
+        self.stored = 0
+        """The batches before this position are safely in the files, and so may leave the memory."""
+        self.page_seconds = NEVER
+        """Largest difference of ``born`` within a page."""
+        self.has_failed: Callable[[], bool] = lambda: False
+        """Returns whether the files cannot be written at present."""
+        self.on_removed: Callable[[Batch], object] | None = None
+        self._tail_bytes = 0
         self.first = 0
         """Position of the oldest batch."""
         self.next = 0
@@ -169,7 +110,7 @@ class History:
         """Return a stream. If it is new, create it first."""
         stream = self.streams.get(key)
         if stream is None:
-            stream = self.streams[key] = Stream(key)
+            stream = self.streams[key] = Stream(key, self.pages.load)
         return stream
 
     def add(self, batch: Batch) -> None:
@@ -181,6 +122,88 @@ class History:
         self.next += 1
         self.records += batch.end - batch.first + 1
         self.size += len(batch.frame)
+        self._tail_bytes += len(batch.frame) + _BATCH_OVERHEAD
+        while self._tail_bytes > _TAIL_BYTES and self.paged < self.stored:
+            self._page_out()
+
+    def get(self, place: int) -> Batch | Gap | None:
+        """Return the batch or gap at a position, or None if it was removed. Raises StoreError."""
+        if (batch := self.batches.get(place)) is not None:
+            return batch
+        if (page := self.pages.at(place)) is None:
+            return self.batches.get(place)  # another thread may just have paged it in
+        try:
+            return self.pages.load(page).batches[place - page.first]
+        except StoreError:
+            if place < self.first:  # its file was deleted in the meantime
+                return None
+            raise
+
+    @property
+    def is_full(self) -> bool:
+        """Whether no more records may be added, because too many wait for a disk that cannot be written."""
+        return self._tail_bytes > _MAX_TAIL_BYTES and self.has_failed()
+
+    def _page_out(self) -> None:
+        """Replace the oldest batches of the tail by a page. A gap, or a batch that the files don't have in this form,
+        stays in memory."""
+        first = self.paged
+        oldest = self.batches[first]
+        if isinstance(oldest, Gap) or oldest.where[0] is None or oldest.kept > oldest.first:
+            self._tail_bytes -= 0 if isinstance(oldest, Gap) else len(oldest.frame) + _BATCH_OVERHEAD
+            self.paged += 1
+            return
+        load, start, stop = oldest.where
+        batches, size, latest = [oldest], len(oldest.frame), oldest.born + self.page_seconds
+        for place in range(first + 1, self.stored):
+            batch = self.batches[place]
+            if size >= PAGE_BYTES or isinstance(batch, Gap):
+                break
+            source, begins, ends = batch.where
+            if source is not load or begins != stop or batch.born > latest:
+                break
+            batches.append(batch)
+            size, stop = size + len(batch.frame), ends
+        page = self.pages.add(Page(first, first + len(batches), load, start, stop, oldest.born))
+        for key, own in by_stream(batches).items():
+            self.streams[key].page_out(page, own)
+        self.paged = page.end
+        self._tail_bytes -= size + len(batches) * _BATCH_OVERHEAD
+        for place in range(first, page.end):
+            del self.batches[place]
+
+    def _page_in(self) -> None:
+        """Replace the oldest page by its batches, so that they can be removed one by one. Raises StoreError."""
+        page = self.pages.at(self.first)
+        assert page is not None
+        loaded = self.pages.load(page)
+        self.batches.update(enumerate(loaded.batches, page.first))
+        for key, own in loaded.streams.items():
+            self.streams[key].page_in(own)
+        self.pages.remove_oldest()
+
+    def first_unread_page(self, last: Callable[[StreamKey], int]) -> int:
+        """Return a position before which no page has records after the number ``last(key)`` of their stream."""
+        pages = (stream.first_page_after(last(key)) for key, stream in self.streams.items()) if self.pages else ()
+        return min((page.first for page in pages if page is not None), default=self.paged)
+
+    def shift(self, seconds: float) -> None:
+        """Add ``seconds`` to the ``born`` of all batches."""
+        self.pages.shift(seconds)
+        for batch in self.batches.values():
+            if isinstance(batch, Batch):
+                batch.born += seconds
+
+    def clear(self) -> None:
+        """Remove all records, without loading any."""
+        for key, stream in list(self.streams.items()):
+            stream.clear()
+            if key in self.streams:
+                self._forget(key)
+        self.first = self.paged = self.next
+        self.pages.clear()
+        self.batches.clear()
+        self.records = self.size = self._tail_bytes = 0
 
     def skip(self, key: StreamKey, last: int) -> None:
         """Add a ``Gap``: the records of a stream up to number ``last`` are missing, because no member has them any
@@ -215,6 +238,8 @@ class History:
         self.batches[place] = lost
         self.records += lost.end - lost.first + 1
         self.size += len(lost.frame)
+        if place >= self.paged:
+            self._tail_bytes += len(lost.frame) + _BATCH_OVERHEAD
         return lost
 
     def trim(self, expiry: float) -> float:
@@ -226,6 +251,11 @@ class History:
         self.unread = None
         positions = list(self.positions.values())
         while self.first < self.next:
+            if self.first not in self.batches:
+                try:
+                    self._page_in()
+                except StoreError:  # readers report it
+                    return NEVER
             batch = self.batches[self.first]
             if isinstance(batch, Gap):
                 self._remove_gap(batch)
@@ -253,6 +283,7 @@ class History:
             self._forget(gap.key)
         del self.batches[self.first]
         self.first += 1
+        self.paged = max(self.paged, self.first)
 
     def _remove_oldest(self, batch: Batch, left: int) -> None:
         self.streams[batch.key].remove_oldest()
@@ -261,6 +292,11 @@ class History:
         self.first += 1
         self.records -= left
         self.size -= len(batch.frame)
+        if self.paged < self.first:
+            self.paged = self.first
+            self._tail_bytes -= len(batch.frame) + _BATCH_OVERHEAD
+        if self.on_removed is not None:
+            self.on_removed(batch)
 
     def _forget(self, key: StreamKey) -> None:
         """Called after records of a stream were removed.

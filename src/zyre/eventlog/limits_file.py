@@ -1,7 +1,7 @@
 """The retention limits of an event log: how many records a node keeps, and for how long.
 
 The limits are saved beside the log's files, so that they also apply to a later program that passes none. Otherwise that
-program would use the defaults, and delete most of a long history.
+program would lift them.
 """
 
 from __future__ import annotations
@@ -10,22 +10,19 @@ import json
 import math
 from contextlib import suppress
 from pathlib import Path
-from typing import Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 from zyre.config import require_positive
 from zyre.errors import StoreError, ZyreError
-from zyre.eventlog.history import Keep
+from zyre.eventlog.history import NO_LIMIT, Keep
 from zyre.support.disk.checked_text import read_checked, write_checked
 from zyre.support.disk.damage import give_up
 
 __all__ = ["Limits", "store_limits"]
 
+#: The limits of a log without a store. Version 1 also applied them to stored logs, and saved them like given ones.
 _DEFAULT: Final = Keep(records=100_000, size=64 * 1024 * 1024, age=86400.0)
-#: With a store, records have no limit of age unless the program gives one.
-_STORED_DEFAULT: Final = _DEFAULT._replace(age=math.inf)
-#: Stands for "unlimited" records or bytes. ``sys.maxsize`` would not do: on a 32-bit system, a stored log can be
-#: larger.
-_NO_LIMIT: Final = (1 << 63) - 1
+_UNLIMITED: Final = Keep(NO_LIMIT, NO_LIMIT, math.inf)
 _TITLE: Final = "zyre event log limits 1"
 
 
@@ -49,37 +46,44 @@ class Limits(NamedTuple):
         last = _DEFAULT if folder is None else _stored_limits(folder)
         records = last.records if self.records is None else self.records
         return Keep(
-            math.ceil(min(records, _NO_LIMIT)),  # a program may give a float such as 1e6, but an integer is needed
+            math.ceil(min(records, NO_LIMIT)),  # a program may give a float such as 1e6, but an integer is needed
             last.size if self.size is None else self.size,
             last.age if self.age is None else self.age,
         )
 
 
 def _stored_limits(folder: Path) -> Keep:
-    """Return the limits that the previous run has saved, or the defaults if there is no file. If the file is damaged,
-    return unlimited values, because the defaults could delete a part of a longer history."""
+    """Return the limits that the previous run has saved. If the file is missing or damaged, nothing is limited."""
     path = folder / "limits"
     try:
         records, size, age = json.loads(read_checked(path, _TITLE, unchecked_title=_TITLE))
         for limit in (records, size, age):
             require_positive("limit", limit)
-        # Version 1 saved its default of one day beside the limits that the program gave, always as a float.
-        is_default = isinstance(age, float) and age == _DEFAULT.age
-        return Keep(records, size, math.inf if is_default else age)
+        return Keep(*map(_given, (records, size, age), _DEFAULT, _UNLIMITED))
     except FileNotFoundError:
-        return _STORED_DEFAULT
+        return _UNLIMITED
     except OSError as error:
         raise StoreError(f"{path} cannot be read: {error}") from error
     except (ValueError, TypeError, ZyreError) as error:
         remedy = "Nothing is removed from it until the program gives keep=, keep_bytes= and keep_seconds="
         give_up(path, error, loss="the limits of this event log are unknown", remedy=remedy)
-        return Keep(_NO_LIMIT, _NO_LIMIT, math.inf)
+        return _UNLIMITED
+
+
+def _given(saved: Any, default: float, unlimited: float) -> Any:
+    """Return a saved limit, unless it is a default of version 1, which has both the value and the type of ours."""
+    return unlimited if saved == default and type(saved) is type(default) else saved
+
+
+def _distinct(limit: float, default: float) -> float:
+    """Return the form in which a limit is saved, so that it is not taken for a default of version 1."""
+    if limit != default:
+        return limit
+    return int(limit) if isinstance(default, float) else float(limit)
 
 
 def store_limits(keep: Keep, folder: Path) -> None:
     """Store the limits for later runs."""
     if keep != _stored_limits(folder):
-        if keep.age == _DEFAULT.age:
-            keep = keep._replace(age=int(keep.age))  # as a float, it would be taken for the default of version 1
         with suppress(OSError):  # such as a full disk: the next start tries again
-            write_checked(folder / "limits", _TITLE, json.dumps(keep))
+            write_checked(folder / "limits", _TITLE, json.dumps(list(map(_distinct, keep, _DEFAULT))))

@@ -150,8 +150,8 @@ class EventLog(SharedData):
 
         If a member lags so far behind that it could miss records, this call blocks until the member catches up. In an
         AsyncNode, ``append`` never blocks; use ``append_async`` to get this backpressure. Raises InvalidFrame,
-        InvalidPayload, UsageError, NodeStopped, and StoreError if the log is full of records that a named reader has
-        not read.
+        InvalidPayload, UsageError, NodeStopped, and StoreError if the disk is full, or if the log is full of records
+        that a named reader has not read.
         """
         receipt, is_full = self._append(content, codec)
         if is_full and self._waits and self._is_ahead():
@@ -178,6 +178,11 @@ class EventLog(SharedData):
             raise OtherOrder(self.group)
         if self._replica.history.unread is not None:
             self._make_room()
+        if self._disk is not None and self._disk.failure and self._replica.history.is_full:
+            raise StoreError(
+                f"{self._subject} cannot be written: {self._disk.failure}. Too many records already wait in memory, so "
+                "nothing was appended. The log goes on as soon as the disk has room"
+            )
         if self._limit is not None:
             self._limit.require(self.group)
         frames = encode_content(content, codec)

@@ -22,17 +22,21 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final, NamedTuple
 
+from zyre.errors import StoreError
 from zyre.eventlog.reader_positions import Places
 from zyre.services.storage.lived_time import SAVE_INTERVAL, LivedTime
 from zyre.services.storage.record_file import APPEND, RecordFile, is_later_version
 from zyre.support.disk.busy_files import is_busy, remove_file
-from zyre.support.disk.damage import report_damage, set_aside
+from zyre.support.disk.checked_entries import read_entries
+from zyre.support.disk.damage import damage_error, report_damage, set_aside
 from zyre.support.disk.syncing import sync, sync_folder
 
-__all__ = ["MAX_FILE_BYTES", "LogFile", "LogFiles"]
+__all__ = ["HEAD_BYTES", "MAX_FILE_BYTES", "LogFile", "LogFiles"]
 
 #: When a file exceeds this size, a new one begins. Disk space is freed only by deleting whole files.
 MAX_FILE_BYTES: Final = 8 * 1024 * 1024
+#: Size of the length and the checksum before each entry.
+HEAD_BYTES: Final = 8
 
 _log = logging.getLogger("zyre")
 
@@ -56,6 +60,7 @@ class LogFiles(RecordFile):
         self._ending = ending
         self._lived = LivedTime(folder / "lived", clock)
         self._files: list[LogFile] = []
+        self._unreadable: set[Path] = set()
         self._number = 0
         self._last_restored = 0
         """The number of the last file of earlier runs."""
@@ -102,6 +107,28 @@ class LogFiles(RecordFile):
                 sizes[path.name] = path.stat().st_size
         return sizes
 
+    # -- reading later, in any thread --------------------------------------------------------------------------------
+
+    def _read_again(self, path: Path, start: int, stop: int, label: int = 0) -> list[bytes]:
+        """Return the entries in a range of a file, which was intact when this node read or wrote it. Raises
+        StoreError."""
+        try:
+            with path.open("rb") as file:
+                file.seek(start)
+                data = file.read(stop - start)
+            entries = list(read_entries(data, 0, label))
+            intact = [entry for entry in entries if isinstance(entry, bytes)]
+            if len(data) < stop - start or len(intact) < len(entries):
+                raise ValueError("it has changed while the log was open")
+        except (OSError, ValueError) as why:
+            remedy = "Close the log and open it again, to read on with the intact records"
+            error: StoreError = damage_error(path, why, loss="some of its records cannot be read", remedy=remedy)
+            if path not in self._unreadable and path.exists():
+                self._unreadable.add(path)
+                _log.warning("%s", error)
+            raise error from why
+        return intact
+
     # -- writing -----------------------------------------------------------------------------------------------------
 
     def _begin_file(self, last: int) -> None:
@@ -139,14 +166,21 @@ class LogFiles(RecordFile):
         """Delete the files whose records have all expired. ``last`` is the position in the log up to which records have
         expired. A damaged file is renamed instead, because it may contain more than could be read."""
         while self._files and 0 <= self._files[0].last <= last:
-            if is_busy(self._files[0].path):  # for example during a backup: the next call tries again
-                return
-            file = self._files.pop(0)
-            if not file.is_damaged:
-                remove_file(file.path)
-                continue
-            with suppress(FileNotFoundError):
-                _log.warning("the damaged file %s was renamed to %s", file.path, set_aside(file.path).name)
+            if not self._remove(self._files[0]):
+                return  # the next call tries again
+            del self._files[0]
+
+    @staticmethod
+    def _remove(file: LogFile) -> bool:
+        """Delete or rename a file. Returns False if it is busy, for example during a backup."""
+        if is_busy(file.path):
+            return False
+        if not file.is_damaged:
+            remove_file(file.path)
+            return True
+        with suppress(FileNotFoundError):
+            _log.warning("the damaged file %s was renamed to %s", file.path, set_aside(file.path).name)
+        return True
 
     def note_place(self) -> None:
         """Wake the disk thread, because the position of a named reader has changed and must be saved."""

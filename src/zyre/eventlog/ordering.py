@@ -47,6 +47,16 @@ class CausalOrder:
             self._added += 1
             heapq.heappush(self._waiting, (time, self._added, entry))
 
+    def sort(self, entries: list[Entry], horizon: float) -> list[Entry]:
+        """Add records, and return those with times up to ``horizon``."""
+        if not self._waiting:
+            # Records that are in order already need not go through the heap.
+            times = [entry.time for entry in entries if isinstance(entry, Record)]
+            if times and len(times) == len(entries) and times[-1] <= horizon and times == sorted(times):
+                return entries
+        self.add(entries)
+        return self.release(horizon)
+
     def release(self, horizon: float) -> list[Entry]:
         """Return the records with times up to ``horizon``."""
         released: list[Entry] = []
@@ -94,6 +104,18 @@ class TimeOrder:
         old = [rank for rank, _ in self._waiting if not time <= rank[0] < time + MAX_CLOCK_SKEW]
         if old:
             self._due.appendleft((now, max(old)))
+
+    def release_before(self, time: float) -> list[Entry]:
+        """Return the records from before ``time`` at once. This is for a backlog that is added in the order of time."""
+        released: list[Entry] = []
+        while self._waiting and self._waiting[0][0][0] < time:
+            rank, entry = heapq.heappop(self._waiting)
+            released.append(entry)
+            if self._released is None or rank > self._released:
+                self._released = rank
+        while self._due and self._due[0][1][0] < time:
+            self._due.popleft()
+        return released
 
     def release(self, now: float) -> list[Entry]:
         """Return the records that were held back long enough, and all records with earlier times."""

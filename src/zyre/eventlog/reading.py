@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import heapq
 from collections.abc import AsyncIterator, Callable, Iterable, Iterator
 from contextlib import AbstractContextManager, nullcontext
 from datetime import UTC, datetime
@@ -10,9 +9,10 @@ from operator import length_hint
 from typing import TYPE_CHECKING, Any, Final, NoReturn, TypeAlias
 
 from zyre.core.timers import NEVER
-from zyre.errors import InvalidConfig, NodeStopped, RecvTimeout, WouldBlock
+from zyre.errors import InvalidConfig, NodeStopped, RecvTimeout, StoreError, WouldBlock
 from zyre.eventlog.handout import Handout
 from zyre.eventlog.history import Gap
+from zyre.eventlog.merging import Merge, before_last
 from zyre.eventlog.ordering import MAX_CLOCK_SKEW, REORDER_DELAY, CausalOrder, TimeOrder
 from zyre.eventlog.other_order import OtherOrder
 from zyre.eventlog.quick_feed import QuickFeed
@@ -43,6 +43,10 @@ Entry: TypeAlias = Record | Missed
 _MIN_TIMESTAMP: Final = 1e9
 #: Number of records that are decoded together.
 _CHUNK_RECORDS: Final = 256
+#: A chunk ends early at this many bytes.
+_CHUNK_BYTES: Final = 1024 * 1024
+#: Up to this many new batches are sorted all at once. More are merged stream by stream, which needs a lock.
+_MAX_SORTED_BATCHES: Final = 16
 
 
 class _Planned(Exception):
@@ -112,8 +116,14 @@ class Reading:
         """Whether records go from the log straight into ``_chunk``, and not through a reorder buffer."""
         self._hold: Callable[[], AbstractContextManager[object]] = nullcontext if runner is None else runner.use
         """Returns a context manager. While it is active, no records are added to the log."""
+        self._merge = Merge(self._history, self._last)
+        """The streams with batches before ``_place`` that have not entered the reorder buffer yet."""
         with self._hold():
             self._begin(since)
+            if self._from_time and self._history.pages:
+                self._read = {key: stream.last_before(self._from_time) for key, stream in self._history.streams.items()}
+            self._skipped_until = self._history.first_unread_page(self._last)
+            """The pages before this position have no records for this reader, and need not be loaded."""
         self._delivered = dict(self._read)
         self.feed: Feed[Iterator[Entry]] = (
             Feed(host, self._more) if runner is None else QuickFeed(runner, host, self._more)
@@ -309,19 +319,30 @@ class Reading:
         if self._count is not None and not self._find_last(self._count):
             return []
         end = self._history.next
-        if self._place == end and self._order is None and self._handout is None and not self._causal:
+        is_idle = self._place == end and self._order is None and not self._causal and not self._merge
+        if is_idle and self._handout is None:
             return []  # fast path: this method runs after each record if they arrive one by one
-        horizon = NEVER
         # The end and the horizon must be from the same moment, and another thread may just have added records.
         if self._causal is not None and (self._replica.lacking or end != self._history.next):
-            with self._hold():
-                end, horizon = self._history.next, self._replica.horizon
+            needs_merge = True
+        elif self._causal is None and self._order is None:
+            needs_merge = False
+        else:
+            needs_merge = bool(self._merge) or end - max(self._place, self._ordered_until) > _MAX_SORTED_BATCHES
+        if not needs_merge:
+            return self._prepare(end, is_held=False)
+        with self._hold():
+            return self._prepare(self._history.next, is_held=True)
+
+    def _prepare(self, end: int, is_held: bool) -> list[Iterator[Entry]]:
+        """Decode the next chunk from the batches before the position ``end``. ``is_held`` says whether the caller holds
+        the lock of the state machine. If it does not, no records are missing, and the merge is not needed."""
         with self._guard:
             self._before_chunk = {}
             if self._order is not None:
-                self._chunk = self._next_in_order(self._order)
+                self._chunk = self._next_in_order(self._order, end, is_held)
             elif self._causal is not None:
-                self._chunk = self._next_causal(self._causal, end, horizon)
+                self._chunk = self._next_causal(self._causal, end, is_held)
             else:
                 self._chunk = self._next_chunk(end)
             for entry in () if self._is_direct else self._chunk:
@@ -345,11 +366,24 @@ class Reading:
     def _next_chunk(self, end: int) -> list[Entry]:
         """Decode the next records from the batches before the position ``end``."""
         chunk: list[Entry] = []
-        while len(chunk) < _CHUNK_RECORDS and self._place < end:
-            batch = self._history.batches.get(self._place)
-            if batch is not None:
+        size = 0
+        while len(chunk) < _CHUNK_RECORDS and size < _CHUNK_BYTES and self._place < end:
+            if self._place < self._skipped_until and (page := self._history.pages.at(self._place)) is not None:
+                self._place = page.end
+                continue
+            try:
+                batch = self._history.get(self._place)
+            except StoreError:
+                if chunk:  # the next call raises
+                    break
+                raise
+            if isinstance(batch, Batch):
                 self._place += 1
-                chunk += self._take_gap(batch) if isinstance(batch, Gap) else self._take(batch)
+                chunk += self._take(batch)
+                size += len(batch.frame) if chunk else 0
+            elif batch is not None:
+                self._place += 1
+                chunk += self._take_gap(batch)
             elif self._place < self._history.first:
                 self._place = self._history.first
                 chunk += self._find_missed()
@@ -357,38 +391,78 @@ class Reading:
                 break
         return chunk
 
-    def _next_causal(self, order: CausalOrder, end: int, horizon: float) -> list[Entry]:
+    def _next_merged(self, horizon: float) -> list[Entry]:
+        """Decode the batches that begin earliest, if they begin up to ``horizon``."""
+        chunk: list[Entry] = []
+        size = 0
+        merge = self._merge
+        while len(chunk) < _CHUNK_RECORDS and size < _CHUNK_BYTES and merge and merge.next_time <= horizon:
+            try:
+                batch = merge.take()
+            except StoreError:
+                if chunk:  # the next call raises
+                    break
+                raise
+            chunk += self._take_gap(batch) if isinstance(batch, Gap) else self._take(batch)
+            size += len(batch.frame) if chunk and isinstance(batch, Batch) else 0
+        return chunk
+
+    def _next_causal(self, order: CausalOrder, end: int, is_held: bool) -> list[Entry]:
         """Return the next records in causal order, from the batches before the position ``end``."""
+        horizon = self._replica.horizon if is_held else NEVER
         self._is_direct = True
         if self._place < self._ordered_until and (chunk := self._next_chunk(self._ordered_until)):
             return chunk
-        if not order and self._are_in_order(end, horizon):
+        if not self._merge and horizon == NEVER and self._are_in_order(end):
             self._ordered_until = end
             return self._next_chunk(end)
         self._is_direct = False
-        while chunk := self._next_chunk(end):
-            order.add(chunk)
-        return order.release(horizon)
+        if not is_held:
+            while chunk := self._next_chunk(end):
+                order.add(chunk)
+            return order.release(NEVER)
+        self._merge.add(self._place, end)
+        self._place = end
+        while True:
+            chunk = self._next_merged(horizon)
+            released = order.sort(chunk, min(horizon, self._merge.next_time))
+            if released or not chunk:
+                return released
 
-    def _are_in_order(self, end: int, horizon: float) -> bool:
+    def _are_in_order(self, end: int) -> bool:
         """Whether the unread batches before ``end`` can be returned as they have arrived. This is the usual case for
         new records and for a single writer, and lets us decode the records only as the program asks for them."""
-        if end - self._place == 1 and horizon == NEVER:
+        if self._causal:
+            return False
+        if end - self._place == 1:
             return True
         key, latest = None, 0
         for place in range(max(self._place, self._history.first), end):
-            if isinstance(batch := self._history.batches.get(place), Batch):
-                if batch.key != key and batch.times()[0] < latest:
+            batch = self._history.batches.get(place)
+            if batch is None:  # it is in a page
+                return False
+            if isinstance(batch, Batch):
+                if batch.key != key and batch.time_of(batch.first) < latest:
                     return False
                 key, latest = batch.key, max(latest, batch.time)
-        return latest / 1e6 <= horizon
+        return True
 
-    def _next_in_order(self, order: TimeOrder) -> list[Entry]:
-        """Return the next records in the order of time. At the start, all old records are sorted together."""
-        if not self._is_sorting and not self._is_complete:
+    def _next_in_order(self, order: TimeOrder, end: int, is_held: bool) -> list[Entry]:
+        """Return the next records in the order of time. Old records are not held back."""
+        if not self._is_sorting and not self._merge and not self._is_complete:
             return []
         now = self._host.unadjusted_time()
-        while chunk := self._next_chunk(self._history.next):
+        if is_held:
+            self._merge.add(self._place, end)
+            self._place = end
+            recent = self._replica._clock() - REORDER_DELAY
+            while chunk := self._next_merged(NEVER):
+                order.add(chunk, now)
+                time = self._merge.next_time
+                is_backlog = self._merge and not recent <= time < recent + MAX_CLOCK_SKEW
+                if is_backlog and (released := order.release_before(time)):
+                    return released
+        while chunk := self._next_chunk(end):
             order.add(chunk, now)
         if not self._is_sorting:
             self._is_sorting = True
@@ -404,26 +478,12 @@ class Reading:
         other members yet, and so cannot tell which records are the latest."""
         if not self._is_complete:
             return False
-        self._count = None
-        with self._hold():
-            self._read = {key: stream.last for key, stream in self._history.streams.items()}
-            batches = [batch for batch in self._history.batches.values() if isinstance(batch, Batch)]
-        by_place = self._replica.has_one_order
         future = (self._replica._clock() + MAX_CLOCK_SKEW) * 1e6
-        if not by_place and any(batch.time > future for batch in batches):
-            # A timestamp is in the future, so some clock was wrong. Sort by how long ago the records were appended,
-            # which is measured with monotonic clocks, instead of by their timestamps.
-            batches.sort(key=lambda batch: batch.born)
-            by_place = True
-        records = (
-            (place if by_place else time, batch.key, number)
-            for place, batch in enumerate(batches)
-            for number, time in enumerate(batch.times(), batch.first)
-            if number >= batch.kept
-        )
-        for _, key, number in heapq.nlargest(count, records):
-            self._read[key] = min(self._read[key], number - 1)
+        with self._hold():
+            self._read = before_last(self._history, count, self._replica.has_one_order, future)
+            self._skipped_until = self._history.first_unread_page(self._last)
         self._delivered = dict(self._read)
+        self._count = None
         return True
 
     def _last(self, key: StreamKey) -> int:

@@ -24,8 +24,10 @@ from itertools import groupby, zip_longest
 from typing import Final
 
 from zyre.core.timers import NEVER, Deadlines
+from zyre.errors import StoreError
 from zyre.eventlog import wire
-from zyre.eventlog.history import History, Stream
+from zyre.eventlog.history import History
+from zyre.eventlog.stream import Stream
 from zyre.eventlog.wire import MAX_RECORDS, Batch, Content, Span, StreamKey
 from zyre.identity import PeerId
 from zyre.services.machine import REPLY_TIMEOUT, Frames
@@ -452,7 +454,7 @@ class Replica(ReplicaProtocol):
         before it gets them. A member that has acknowledged nothing for ``stall_timeout`` seconds is ignored."""
         last = self.history.streams[self.own].last
         return any(
-            last - member.next.get(self.own, last) > self.history.keep // 4 and now - member.acked_at < stall_timeout
+            last - member.next.get(self.own, last) > self.history.window and now - member.acked_at < stall_timeout
             for member in self._members.copy().values()  # the caller holds no lock
         )
 
@@ -530,7 +532,11 @@ class Replica(ReplicaProtocol):
             del member.ready[key]
             number = member.next[key]
             stream = self.history.streams.get(key)
-            batch = stream.find(number) if stream is not None and number <= stream.last else None
+            try:
+                batch = stream.find(number) if stream is not None and number <= stream.last else None
+            except StoreError:  # the member gets no answer, and asks another one
+                del member.next[key]
+                continue
             if batch is None or batch.kept > number:
                 # We don't have the next record, and ``_stop`` will tell the member so with GONE. Send the records
                 # collected so far first, so that GONE does not overtake them.
@@ -792,7 +798,9 @@ class Replica(ReplicaProtocol):
         if key in self._filling:
             batch.born = born
             self._fill(member, batch)
-        if batch.first <= last + 1 <= batch.end:
+        # If our disk is full, we drop the batch, and fetch it again later as if it had been lost.
+        is_full = self.history.is_full
+        if batch.first <= last + 1 <= batch.end and not is_full:
             # Readers with ``since="now"`` skip the records that ``old`` covers, which are normally those in the first
             # HEADS that we receive. In a spanning tree, the neighbour that sent those HEADS may itself have lacked old
             # records. So while we catch up, extend ``old`` to all records from before we opened the log.
@@ -812,8 +820,10 @@ class Replica(ReplicaProtocol):
             else:
                 self.forwarder.on_fetched(member.peer, now, is_complete=not self._lacking)
             return
-        self._note_received(member, len(batch.frame), now)
-        if batch.first > last + 1:  # A gap: the records before this batch were lost, or are still in flight.
+        if not is_full:
+            self._note_received(member, len(batch.frame), now)
+        # A gap: the records before this batch were lost, or are still in flight.
+        if batch.first > last + 1 or (is_full and batch.end > last):
             member.answered_at = -NEVER  # don't let the member's earlier replies postpone the retry
             search = self._search(key)
             known = search.sources.get(member.peer)

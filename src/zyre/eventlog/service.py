@@ -139,7 +139,7 @@ class EventLogs:
         disk = None
         if self._folder is not None:
             clock = self._host.unadjusted_time
-            disk = AgreedDisk(self._folder, group, lambda count: self._on_written(group, count), clock)
+            disk = AgreedDisk(self._folder, group, lambda count: self._on_written(group, count), clock, self._bell.ring)
         keep = limits.complete(None if disk is None else disk.folder)
         self._join(group)
         memory = Memory() if disk is None else disk.restore(keep.age)
@@ -169,6 +169,7 @@ class EventLogs:
                 self._runner, replica, self._bell, self._clock, disk, waits, self._remove, self._limit, self._handover
             )
             if disk is not None:
+                replica.history.has_failed = lambda: bool(disk.failure)
                 last = replica.consensus.last
                 summary = replica.summary(disk.has_many_files)
                 disk.begin_file(summary, 0, last, last if disk.has_many_files else replica.consensus.base.place)

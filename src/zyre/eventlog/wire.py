@@ -33,7 +33,7 @@ import struct
 from collections.abc import Iterable, Iterator, Sequence
 from functools import lru_cache
 from itertools import accumulate, chain
-from typing import Final, NamedTuple, TypeAlias
+from typing import Any, Final, NamedTuple, TypeAlias
 
 from zyre.errors import DecodeError
 from zyre.identity import PeerId
@@ -121,6 +121,7 @@ _HEAD: Final = struct.Struct(">BBH")
 _SINGLE: Final = struct.Struct(">BBHIQ")
 _AGED: Final = struct.Struct(">QI")
 _KEY: Final = struct.Struct(">16sQ")
+_NOWHERE: Final = None, 0, 0
 
 #: The frames of one record.
 Content: TypeAlias = tuple[bytes, ...]
@@ -179,6 +180,7 @@ class Batch:
         "key",
         "name",
         "time",
+        "where",
     )
 
     def __init__(self, frame: bytes, key: StreamKey, name: str, first: int, start: int) -> None:
@@ -212,6 +214,9 @@ class Batch:
         self.first = self.kept = first
         self.end = first + count - 1
         """Number of the last record."""
+        self.where: tuple[Any, int, int] = _NOWHERE
+        """Where a stored log has this batch: the ``load``, ``start`` and ``stop`` of a page with only this batch; see
+        zyre.eventlog.pages. If ``load`` is None, the batch must stay in memory."""
 
     def parts(self) -> Parts:
         """Return the encoded records in parts, without copying them."""
@@ -225,6 +230,11 @@ class Batch:
         """Return the time of each record in microseconds since 1970."""
         count = self.end - self.first + 1
         return struct.unpack_from(f">{count}Q", self.frame, self._body - 8 * count)
+
+    def time_of(self, number: int) -> int:
+        """Return the time of one record in microseconds since 1970."""
+        start = self._body - 8 * (self.end - number + 1)
+        return int.from_bytes(self.frame[start : start + 8], "big")
 
     def contents(self) -> Iterator[Content]:
         """Iterate over the frames of each record."""

@@ -25,11 +25,13 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Iterable, Sequence
+from contextlib import suppress
 from enum import Enum
+from itertools import chain
 from typing import Annotated, Any, Final, NamedTuple, TypeAlias
 
 from zyre.core.timers import NEVER
-from zyre.errors import DecodeError
+from zyre.errors import DecodeError, StoreError
 from zyre.wire.codec import Count, number, raw
 
 __all__ = [
@@ -135,6 +137,10 @@ class Saved(NamedTuple):
     base: Base
     entries: Sequence[Entry] = ()
     commit: int = 0
+    archived: int = 0
+    """Number of committed entries between ``base`` and ``entries``, which are only on the disk."""
+    changes: Sequence[tuple[int, tuple[Member, ...]]] = ()
+    """The index and the voters of each archived entry that changes the membership."""
 
 
 # -- messages ----------------------------------------------------------------------------------------------------------
@@ -195,16 +201,28 @@ class Consensus:
 
     After each call, the caller must send the messages in ``outbox``, and write ``writes`` to the disk in their order.
     When they are on the disk, it must call ``written``.
+
+    ``archive(first, last)`` returns entries that are only on the disk; see ``release``. It may raise StoreError.
     """
 
-    def __init__(self, own: Member, saved: Saved, chance: Callable[[], float], now: float) -> None:
+    def __init__(
+        self,
+        own: Member,
+        saved: Saved,
+        chance: Callable[[], float],
+        now: float,
+        archive: Callable[[int, int], Iterable[Entry]] = lambda first, last: (),
+    ) -> None:
         self.own = own
         self.role = Role.FOLLOWER
         self.term, self._vote = saved.ballot
         self.leader: Member = b""
         """The leader of the current term, or an empty value if it is unknown or not connected."""
         self.base = saved.base
-        self.commit = max(saved.base.place, min(saved.commit, saved.base.place + len(saved.entries)))
+        self._archive = archive
+        self._released = saved.base.place + saved.archived
+        """Index of the last entry that is not in memory."""
+        self.commit = max(self._released, min(saved.commit, self._released + len(saved.entries)))
         """The commit index: the last entry that is known to be committed."""
         self.present: tuple[Member, ...] = ()
         """The members that are connected."""
@@ -214,9 +232,9 @@ class Consensus:
         """Number of refused messages that would have changed a committed entry. This happens only if a member has lost
         a part of the data on its disk."""
         self._entries = list(saved.entries)
-        self._configurations = [(saved.base.place, saved.base.voters)]
+        self._configurations = [(saved.base.place, saved.base.voters), *saved.changes]
         """The history of the membership: for each change, the index of its entry and the new list of voters."""
-        for index, entry in enumerate(self._entries, self.base.place + 1):
+        for index, entry in enumerate(self._entries, self._released + 1):
             if entry.voters:
                 self._configurations.append((index, entry.voters))
         self.planned = 0
@@ -251,14 +269,26 @@ class Consensus:
     @property
     def last(self) -> int:
         """Index of the last entry."""
-        return self.base.place + len(self._entries)
+        return self._released + len(self._entries)
 
-    def entries(self, first: int, last: int) -> list[Entry]:
-        """Return the entries with the indexes ``first`` to ``last``, including both."""
-        return self._entries[first - self.base.place - 1 : last - self.base.place]
+    def entries(self, first: int, last: int) -> Iterable[Entry]:
+        """Return the entries with the indexes ``first`` to ``last``, including both. Old ones are loaded during the
+        iteration, which can raise StoreError."""
+        released = self._released
+        if first > released:
+            return self._entries[first - released - 1 : last - released]
+        return chain(self._archive(first, min(last, released)), self._entries[: max(0, last - released)])
 
     def _term_at(self, index: int) -> int:
-        return self.base.term if index == self.base.place else self._entries[index - self.base.place - 1].term
+        if index > self._released:
+            return self._entries[index - self._released - 1].term
+        return self.base.term if index == self.base.place else next(iter(self._archive(index, index))).term
+
+    def release(self, index: int) -> None:
+        """Drop the entries up to ``index`` from memory. They must be committed, and on the disk."""
+        if index > self._released:
+            del self._entries[: index - self._released]
+            self._released = index
 
     def write(self, write: Write) -> None:
         """Request a write to the disk. Later messages that depend on it, such as votes, are sent when the write is
@@ -268,7 +298,7 @@ class Consensus:
 
     def _store(self, first: int, entries: tuple[Entry, ...]) -> None:
         """Replace all entries from the index ``first`` on by ``entries``, and request the write."""
-        del self._entries[first - self.base.place - 1 :]
+        del self._entries[first - self._released - 1 :]
         while self._configurations[-1][0] >= first:
             self._configurations.pop()
         self._entries += entries
@@ -280,7 +310,7 @@ class Consensus:
     def trim(self, index: int) -> None:
         """Compact the log: remove the entries up to ``index``, which must be committed."""
         term = self._term_at(index)
-        del self._entries[: index - self.base.place]
+        self.release(index)
         self._set_base(Base(index, term, [voters for place, voters in self._configurations if place <= index][-1]))
 
     def _set_base(self, base: Base) -> None:
@@ -302,6 +332,11 @@ class Consensus:
         self._deadline = NEVER
         self._held.clear()
         self.outbox.clear()
+
+    def resign(self, now: float) -> None:
+        """If this member is the leader, step down, so that the others elect a new one."""
+        if self.role is Role.LEADER:
+            self._follow(b"", now)
 
     def acked_by(self, member: Member) -> int:
         """Return the index of the last entry that ``member`` has acknowledged (Raft's matchIndex). Only the leader
@@ -483,7 +518,11 @@ class Consensus:
     def _send_entries(self, member: Member, is_due: bool = False) -> None:
         """Send a member the entries that it lacks, as far as its window of unacknowledged entries allows. With
         ``is_due``, send a heartbeat even if there are no entries."""
-        place = self._next_index.setdefault(member, self.last + 1)
+        # If the disk cannot return old entries, the member must wait. The other members are still served.
+        with suppress(StoreError):
+            self._send_from(member, self._next_index.setdefault(member, self.last + 1), is_due)
+
+    def _send_from(self, member: Member, place: int, is_due: bool) -> None:
         if place <= self.base.place:
             self.outbox.append((member, Install(self.term, self.base)))
             place = self.base.place + 1
@@ -556,7 +595,7 @@ class Consensus:
         if base.place > self.commit:
             is_known = base.place <= self.last and self._term_at(base.place) == base.term
             later = tuple(self.entries(base.place + 1, self.last)) if is_known else ()
-            self._entries = []
+            self._entries, self._released = [], base.place
             self._configurations = []
             self._set_base(base)
             self.commit = base.place

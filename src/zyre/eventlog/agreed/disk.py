@@ -21,14 +21,17 @@ from __future__ import annotations
 
 import logging
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 from typing import Final, NamedTuple
 
 from zyre.errors import DecodeError
-from zyre.eventlog.agreed.journal import Memory, is_about_membership
-from zyre.eventlog.log_files import MAX_FILE_BYTES, LogFile, LogFiles
+from zyre.eventlog.agreed.archive import Location
+from zyre.eventlog.agreed.consensus import Entry
+from zyre.eventlog.agreed.journal import Memory, entries_in, is_about_membership
+from zyre.eventlog.log_files import HEAD_BYTES, MAX_FILE_BYTES, LogFile, LogFiles
 from zyre.services.storage.file_names import file_name
 from zyre.services.storage.record_file import SYNC_INTERVAL
 from zyre.support.disk.checked_entries import Damage, packed, read_entries
@@ -40,8 +43,9 @@ __all__ = ["AgreedDisk"]
 #: Size of the label *sync* in bytes.
 _LABEL_BYTES: Final = 4
 #: If there are more files than this when the node starts, all entries are written to a new file, and the others are
-#: deleted.
+#: deleted. The entries pass through memory, so this happens only if the files have at most ``_MAX_COPIED_BYTES``.
 _MAX_FILES: Final = 16
+_MAX_COPIED_BYTES: Final = 16 * 1024 * 1024
 #: The records that name this member and the voters are vital: if they are damaged, even the only voter of a log cannot
 #: use its entries. So we write spare copies of them after the 8th, 64th and 512th sync of each file.
 _REWRITE_MEMBERSHIP_AT_SYNCS: Final = frozenset((8, 64, 512))
@@ -62,7 +66,8 @@ class _Job(NamedTuple):
 
 class AgreedDisk(LogFiles):
     """The files of one agreed log, and the thread that writes them. Each ``write`` has a ``count``, with which the
-    thread calls ``on_written`` once the records are synced. ``clock`` must be monotonic."""
+    thread calls ``on_written`` once the records are synced. ``on_failed`` is called after a failed
+    attempt. ``clock`` must be monotonic."""
 
     _effect = "so this node does not vote"
 
@@ -72,10 +77,14 @@ class AgreedDisk(LogFiles):
         group: str,
         on_written: Callable[[int], object],
         clock: Callable[[], float] = time.monotonic,
+        on_failed: Callable[[], object] = lambda: None,
     ) -> None:
         super().__init__(folder / f"{file_name(group)}.agreed", "zyre agreed log 1", group, "agreed", clock)
         self.memory = Memory()
-        self._on_written = on_written
+        self._on_written, self._on_failed = on_written, on_failed
+        self._restored_bytes = 0
+        self._load = partial(self._read_run, self.folder)
+        """Loads entries from the present file."""
         self._syncs = 0
         """Number of syncs of the present file."""
         self._membership: dict[int, bytes] = {}
@@ -96,6 +105,7 @@ class AgreedDisk(LogFiles):
 
     def _read_files(self, age: float) -> None:
         paths = self._earlier_files(age)
+        self.memory = Memory(age)
         files = []
         path = self.folder
         try:
@@ -104,7 +114,7 @@ class AgreedDisk(LogFiles):
             self.memory.saved()
             self._files = files
         except DecodeError as error:
-            if not self._rescue(paths, path, error):
+            if not self._rescue(paths, path, error, age):
                 self._set_aside(paths, path, error)
         if self.memory.commits:
             self._lived.at_least(self.memory.commits[-1].born)
@@ -114,26 +124,43 @@ class AgreedDisk(LogFiles):
     def has_many_files(self) -> bool:
         """Whether the files should be compacted, because there are too many or one is damaged. If so, the caller must
         copy all entries to the start of the next file, so that the older files can be deleted."""
-        return len(self._files) > _MAX_FILES or any(file.is_damaged for file in self._files)
+        is_untidy = len(self._files) > _MAX_FILES or any(file.is_damaged for file in self._files)
+        return is_untidy and self._restored_bytes <= _MAX_COPIED_BYTES
+
+    def _located(self, path: Path, data: bytes) -> Iterator[tuple[bytes | Damage, Location]]:
+        """Yield the entries of a file with their locations. Locations on both sides of damage never join into a run."""
+        load, stop = partial(self._read_run, path), len(self._title)
+        for entry in read_entries(data, stop, _LABEL_BYTES):
+            start = stop
+            if isinstance(entry, Damage):
+                load, stop = partial(self._read_run, path), entry.end
+            else:
+                stop += HEAD_BYTES + len(entry)
+            yield entry, (load, start, stop)
+
+    def _read_run(self, path: Path, start: int, stop: int) -> list[Entry]:
+        records = self._read_again(path, start, stop, _LABEL_BYTES)
+        return [entry for record in records for entry in entries_in(record[_LABEL_BYTES:])]
 
     def _read(self, path: Path) -> bool:
         """Load the records of a file into ``memory``. Returns whether the file's header (its title) is damaged. Raises
         DecodeError if records that had already been synced to the disk are damaged."""
         data = path.read_bytes()
-        entries = list(read_entries(data, len(self._title), _LABEL_BYTES))
+        self._restored_bytes += len(data)
+        entries = [] if data.startswith(self._title) else list(read_entries(data, len(self._title), _LABEL_BYTES))
         readable = sum(isinstance(entry, bytes) for entry in entries)
         has_title = self._has_title(path, data, readable) or self._title.startswith(data)
         if not has_title and (not readable or isinstance(entries[0], Damage)):
             raise DecodeError("it begins with something else")
         lost_sync = 0
         damage = None
-        for entry in entries:
+        for entry, location in self._located(path, data):
             if isinstance(entry, Damage):
                 damage = damage or entry
                 continue
             number = int.from_bytes(entry[:_LABEL_BYTES], "big")
             if damage is None:
-                self.memory.add(entry[_LABEL_BYTES:])
+                self.memory.add(entry[_LABEL_BYTES:], location)
                 lost_sync = (number + 1) // 2
             elif number // 2 > lost_sync:
                 raise DecodeError(f"a checksum is wrong at byte {damage.start}")
@@ -144,19 +171,20 @@ class AgreedDisk(LogFiles):
             self._report(path, "it ends with a record that was not written completely", "this record is left out")
         return not has_title
 
-    def _rescue(self, paths: list[Path], damaged: Path, error: DecodeError) -> bool:
+    def _rescue(self, paths: list[Path], damaged: Path, error: DecodeError, age: float) -> bool:
         """After damage to a file, salvage the readable records and return True, but only if this member is the only
         voter. Otherwise return False.
 
         Continuing with holes in the log is safe only in that case, because no other voter relies on this member's
         promises.
         """
-        memory = Memory()
+        memory = Memory(age)
+        self._restored_bytes = sum(path.stat().st_size for path in paths)
         for path in paths:
-            for entry in read_entries(path.read_bytes(), len(self._title), _LABEL_BYTES):
+            for entry, location in self._located(path, path.read_bytes()):
                 if not isinstance(entry, Damage):
                     with suppress(DecodeError):
-                        memory.add(entry[_LABEL_BYTES:])
+                        memory.add(entry[_LABEL_BYTES:], location)
         if not memory.is_only_voter:
             return False
         lost = memory.fill()
@@ -223,6 +251,7 @@ class AgreedDisk(LogFiles):
         Raises OSError."""
         count = len(self._files)
         base = 0
+        written: list[tuple[bytes, Location]] = []
         try:
             if self._syncs in _REWRITE_MEMBERSHIP_AT_SYNCS and self._descriptor >= 0:
                 for record in self._membership.values():
@@ -232,20 +261,30 @@ class AgreedDisk(LogFiles):
                 if job.begins_after >= 0 or self._descriptor < 0:
                     self._begin_file(job.begins_after)
                     self._syncs = 0
+                    self._load = partial(self._read_run, self._files[-1].path)
                 for record in job.records:
                     if is_about_membership(record):
                         self._membership[record[0]] = record
                     number = 2 * self._syncs + (record is jobs[-1].records[-1])
+                    start = self._size
                     self._append(packed(record, number.to_bytes(_LABEL_BYTES, "big")))
+                    written.append((record, (self._load, start, self._size)))
             sync(self._descriptor)
             self._sync_folder()
         except OSError:
             self._undo(count)
             raise
         self._syncs += 1
+        for record, location in written:
+            self.memory.note_written(record, location)
+        self.memory.archive.publish()
         del self._jobs[: len(jobs)]
         self._on_written(jobs[-1].number)
         self._remove_files(base)
+
+    def _saved(self) -> None:
+        if self.failure:
+            self._on_failed()
 
     def _save_places(self) -> None:
         """Save the positions of named readers. Each position costs a sync of its own, so this happens at most once in

@@ -23,13 +23,14 @@ from collections.abc import Mapping
 from typing import Final, NamedTuple
 
 from zyre.errors import DecodeError
+from zyre.eventlog.agreed.archive import Archive, Location
 from zyre.eventlog.agreed.consensus import Ballot, Base, Entries, Entry, Member, Saved, Write
 from zyre.eventlog.agreed.founding import NO_CHOICE, Choice
 from zyre.eventlog.agreed.wire import CHOICE_FIELDS, REMOVED_FIELDS, Removed, decode_entry, encode_entry
 from zyre.eventlog.wire import StreamKey
 from zyre.wire.fields import Cursor
 
-__all__ = ["Commit", "Memory", "Seen", "Start", "Trim", "encode_write", "is_about_membership"]
+__all__ = ["Commit", "Memory", "Seen", "Start", "Trim", "encode_write", "entries_in", "is_about_membership"]
 
 _START: Final = 1
 _SEEN: Final = 2
@@ -39,6 +40,12 @@ _ENTRIES: Final = 5
 _BASE: Final = 6
 _TRIM: Final = 7
 _COMMIT: Final = 8
+#: In ENTRIES, the entries begin after the kind and the place.
+_ENTRIES_START: Final = 9
+#: To save memory, commits share one time if they are within this fraction of the age limit: a minute of a day. The
+#: latest time counts, so that no entry expires early. Without a limit, the span is an hour.
+_AGE_FRACTION: Final = 1 / 1440
+_MAX_AGE_SPAN: Final = 3600.0
 
 
 class Start(NamedTuple):
@@ -100,10 +107,19 @@ def is_about_membership(record: bytes) -> bool:
     return record[0] in (_START, _CHOICE)
 
 
-class Memory:
-    """What a member remembers from earlier runs of its node. It is built from all records in its files."""
+def entries_in(record: bytes) -> list[Entry]:
+    """Return the entries in a record; only ENTRIES has any. Raises DecodeError."""
+    cursor, entries = Cursor(record, _ENTRIES_START), []
+    while record[0] == _ENTRIES and cursor.left:
+        entries.append(decode_entry(cursor))
+    return entries
 
-    def __init__(self) -> None:
+
+class Memory:
+    """What a member remembers from earlier runs of its node. It is built from all records in its files. ``age`` is the
+    number of seconds for which entries are kept."""
+
+    def __init__(self, age: float = 0.0) -> None:
         self.member: Member = b""
         self.starts = 0
         self.seen: dict[Member, tuple[int, int]] = {}
@@ -114,26 +130,38 @@ class Memory:
         """The lived time at the start of the node."""
         self.commits: list[Commit] = []
         """The successive commit indexes with their times, from which the ages of the entries are restored."""
+        self.archive = Archive()
+        self._age_span = min(age * _AGE_FRACTION, _MAX_AGE_SPAN)
+        self._span_began = 0.0
         self._base = Base(0, 0, ())
-        self._entries: dict[int, Entry] = {}
+        self._changes: list[tuple[int, tuple[Member, ...]]] = []
+        """The index and the voters of each entry that changes the membership."""
         self._last = 0
         self._commit = 0
 
-    def add(self, record: bytes) -> None:
-        """Process the next record from the files. Raises DecodeError."""
+    def add(self, record: bytes, location: Location | None = None) -> None:
+        """Process the next record from the files. Without a ``location``, its entries stay in memory. Raises
+        DecodeError."""
         cursor = Cursor(record)
         kind = cursor.number1("kind")
         if kind == _ENTRIES:
-            first = cursor.number8("place")
-            self._cut(first)
-            while cursor.left:
-                self._last += 1
-                self._entries[self._last] = decode_entry(cursor)
+            first, entries = cursor.number8("place"), entries_in(record)
+            while self._changes and self._changes[-1][0] >= first:
+                self._changes.pop()
+            self._changes += ((index, entry.voters) for index, entry in enumerate(entries, first) if entry.voters)
+            self._last = first + len(entries) - 1
+            if location is None:
+                self.archive.hold(first, entries)
+            else:
+                self.archive.add(first, len(entries), location)
         elif kind in (_BASE, _TRIM):
-            if kind == _BASE:
-                self._entries.clear()
             self._base, self.streams = cursor.value(REMOVED_FIELDS.form.take)
             self._last = max(self._last, self._base.place) if kind == _TRIM else self._base.place
+            self._changes = [change for change in self._changes if self._base.place < change[0] <= self._last]
+            if kind == _BASE:
+                self.archive.clear()
+            else:
+                self.archive.trim(self._base.place)
         elif kind == _BALLOT:
             self.ballot = Ballot(cursor.number8("term"), cursor.raw(cursor.left, "vote"))
         elif kind == _CHOICE:
@@ -142,6 +170,10 @@ class Memory:
             self._commit = cursor.number8("place")
             born = cursor.number8("lived time") / 1000 if cursor.left else 0.0
             if not self.commits or self._commit > self.commits[-1].place:
+                if self.commits and 0 <= born - self._span_began <= self._age_span:
+                    self.commits.pop()
+                else:
+                    self._span_began = born
                 self.commits.append(Commit(self._commit, born))
         elif kind == _SEEN:
             self.seen[cursor.raw(16, "member")] = cursor.number8("starts"), cursor.number8("run")
@@ -150,40 +182,38 @@ class Memory:
         else:
             raise DecodeError(f"unknown kind {kind}")
 
-    def _cut(self, first: int) -> None:
-        """Remove the entry at the index ``first``, and all later ones."""
-        while self._last >= first:
-            self._entries.pop(self._last, None)
-            self._last -= 1
-        self._last = first - 1
+    def note_written(self, record: bytes, location: Location) -> None:
+        """Update ``archive`` for a record that this run has written."""
+        if record[0] in (_ENTRIES, _BASE, _TRIM):
+            self.add(record, location)
 
     def saved(self) -> Saved:
-        """Return the entries and the vote. Raises DecodeError if an entry is missing."""
-        places = range(self._base.place + 1, self._last + 1)
-        missing = next((place for place in places if place not in self._entries), None)
-        if missing is not None:
-            raise DecodeError(f"entry {missing} is missing")
+        """Return the vote and the newest entries; ``archive`` has the others. Raises DecodeError if an entry is
+        missing, and StoreError."""
         base = self._base
+        if hole := next(self.archive.holes(base.place + 1, self._last), None):
+            raise DecodeError(f"entry {hole.start} is missing")
         if not base.voters and self.choice.is_founded:
             base = base._replace(voters=tuple(voter.member for voter in self.choice.voters))
-        return Saved(self.ballot, base, [self._entries[place] for place in places], self._commit)
+        self.archive.publish()
+        first = max(base.place + 1, self.archive.start_of(min(self._commit, self._last)))
+        entries = list(self.archive.entries(first, self._last))
+        changes = [change for change in self._changes if change[0] < first]
+        return Saved(self.ballot, base, entries, self._commit, first - base.place - 1, changes)
 
     @property
     def is_only_voter(self) -> bool:
         """Whether this member is the only voter of the log."""
         voters = self._base.voters or tuple(voter.member for voter in self.choice.voters)
-        for _, entry in sorted(self._entries.items()):
-            voters = entry.voters or voters
-        return self.choice.is_founded and voters == (self.member,)
+        return self.choice.is_founded and (self._changes[-1][1] if self._changes else voters) == (self.member,)
 
     def fill(self) -> int:
         """Replace the entries that were lost in a damaged file by no-op entries, so that the log has no holes. Returns
-        how many were lost."""
-        term, count = self._base.term, 0
-        for place in range(self._base.place + 1, self._last + 1):
-            if place in self._entries:
-                term = self._entries[place].term
-            else:
-                self._entries[place] = Entry(term, b"")
-                count += 1
-        return count
+        how many were lost. Raises StoreError."""
+        self.archive.publish()
+        holes = list(self.archive.holes(self._base.place + 1, self._last))
+        for hole in holes:
+            before = hole.start - 1
+            term = self._base.term if before == self._base.place else next(self.archive.entries(before, before)).term
+            self.archive.fill(hole, term)
+        return sum(map(len, holes))

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from zyre.errors import InvalidConfig, Timeout, UsageError
+from zyre.errors import InvalidConfig, StoreError, Timeout, UsageError
 from zyre.eventlog.log import EventLog
 from zyre.eventlog.reading import Reading, Since
 from zyre.eventlog.receipt import Receipt
@@ -60,7 +60,7 @@ class AgreedReceipt(Receipt):
 
     def wait_agreed(self, timeout: float | None = None) -> bool:
         """Wait until the record is ``agreed``. Returns False after ``timeout`` seconds; the record may still be agreed
-        later. Raises NodeStopped."""
+        later. Raises NodeStopped, and StoreError if this node is the only voter and its disk cannot be written."""
         return self.wait_stored(timeout)
 
     async def wait_agreed_async(self, timeout: float | None = None) -> bool:
@@ -84,10 +84,10 @@ class AgreedReceipt(Receipt):
     def _hurry(self) -> int:
         """Send the record now."""
         self._log.probe(self.number)
-        return 0
+        return self._log.disk.hurry() if self._log._is_held_up else 0
 
     def _is_stored(self, attempt: int) -> bool:
-        return self.agreed
+        return super()._is_stored(attempt) if self._log._is_held_up else self.agreed
 
     def __repr__(self) -> str:
         return f"<Receipt {self.number}, {'agreed' if self.agreed else 'not agreed yet'}>"
@@ -98,6 +98,11 @@ class AgreedLog(EventLog):
 
     _replica: AgreedReplica
     _disk: AgreedDisk | None
+
+    @property
+    def _is_held_up(self) -> bool:
+        """Whether no record can be agreed, because this node is the only voter and its disk cannot be written."""
+        return self._disk is not None and bool(self._disk.failure) and self.size == 1 and self._replica.has_vote
 
     def write(self) -> None:
         """Pass new data of the consensus protocol to the thread that writes the disk. The caller must hold the lock of
@@ -126,8 +131,8 @@ class AgreedLog(EventLog):
     def append(self, *content: Any, codec: str | Codec | None = None) -> AgreedReceipt:
         """Append a record, as in other event logs. Its receipt becomes ``agreed`` when a majority of the voters has it.
 
-        Raises NoMajority if too many records still wait for this majority: more than a quarter of ``keep``, the number
-        of records that the log may store.
+        Raises NoMajority if too many records still wait for this majority: more than a quarter of ``keep``, or
+        25,000 in a log without that limit.
         """
         self._require_capacity()
         return AgreedReceipt(self, super().append(*content, codec=codec).number)
@@ -138,7 +143,9 @@ class AgreedLog(EventLog):
         return AgreedReceipt(self, (await super().append_async(*content, codec=codec)).number)
 
     def _require_capacity(self) -> None:
-        if self._number - self._replica.agreed > self._replica.history.keep // 4:
+        if self._number - self._replica.agreed > self._replica.history.window:
+            if self._is_held_up:
+                raise StoreError(f"{self._subject} cannot be written: {self.disk.failure}, so nothing was appended")
             advice = upgrade_advice(self._bell.host.roster.in_group(self.group))
             raise NoMajority(self.group, self.status + advice, self.missing)
 

@@ -16,12 +16,12 @@ send their records toward the root, and get committed entries from their neighbo
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from typing import Final, NamedTuple
+from typing import Final
 
 from zyre.core.timers import NEVER
-from zyre.errors import DecodeError
+from zyre.errors import DecodeError, StoreError
 from zyre.eventlog.agreed import wire
 from zyre.eventlog.agreed.ages import Ages
 from zyre.eventlog.agreed.consensus import Append, Consensus, Entries, Entry, Install, Member, Role, Write
@@ -30,6 +30,7 @@ from zyre.eventlog.agreed.founding import Founding, Voter
 from zyre.eventlog.agreed.journal import Commit, Memory, Seen, Start, Trim, encode_write
 from zyre.eventlog.agreed.wire import Offer
 from zyre.eventlog.history import History, Keep
+from zyre.eventlog.pages import Page
 from zyre.eventlog.replica import MAX_CLOCK_SKEW, MAX_MESSAGE_BYTES, cut
 from zyre.eventlog.wire import (
     CLOSED,
@@ -57,32 +58,24 @@ __all__ = ["AgreedReplica"]
 _MAX_TRACKED_STREAMS: Final = 10_000
 #: Flow control: maximum number of this node's batches that are sent to the leader but not committed yet.
 _MAX_BATCHES_IN_FLIGHT: Final = 64
+#: While there is a leader, ``append`` waits if this many of this node's records, or about this many bytes, are not
+#: committed yet. So a fast writer is slowed down before it reaches ``History.window``, where ``append`` raises.
+_MAX_PENDING_RECORDS: Final = 16_384
+_MAX_PENDING_BYTES: Final = 8 * 1024 * 1024
 #: The leader can drop records that we send to it, for example if it has not accepted our handshake (OFFER) yet. So we
 #: retransmit our uncommitted records if none was committed for this many seconds, or longer on a slow link.
 _RETRANSMIT_TIMEOUT: Final = 1.0
 #: In a large group, a thousand members may retransmit at once. So a member without a link to the leader backs off
 #: linearly, up to this multiple of ``_RETRANSMIT_TIMEOUT``.
 _MAX_BACKOFF_FACTOR: Final = 8
-#: Old entries are removed in groups of this number, because each removal moves all later entries in memory.
+#: Old entries are removed in groups of at least this number, because each removal moves all later entries in memory.
 _MIN_TRIM_ENTRIES: Final = 256
+_MAX_TRIM_ENTRIES: Final = 16_384
+#: The batches of a page share one time of commit. Their real times differ by at most this fraction of the age limit.
+_PAGE_AGE_FRACTION: Final = 1 / 1440
 #: A member that has lost entries which it had acknowledged must never take part again. We accept a restarted member
 #: only if its start count has grown, so we ban one by storing this unreachable value as its count.
 _NEVER_AGAIN: Final = (1 << 62) - 1
-
-
-class _Place(NamedTuple):
-    """Links a batch in the history to the Raft entry that it came from, so that the entry can be removed after the
-    batch.
-
-    ``place`` is the batch's position in the history, ``end`` the number of its last record, ``entry`` the entry's
-    index, and ``born`` the time of its commit.
-    """
-
-    place: int
-    entry: int
-    key: StreamKey
-    end: int
-    born: float
 
 
 class AgreedReplica(ReplicaProtocol):
@@ -124,6 +117,8 @@ class AgreedReplica(ReplicaProtocol):
         self.group, self.own = group, own
         self.history = History(own, keep.records, keep.size)
         self.history.stream(own)
+        self.history.on_removed = self._note_removed
+        self.history.page_seconds = keep.age * _PAGE_AGE_FRACTION
         if positions is not None:
             self.history.positions = positions
         self.latest = 0  # the highest time of a record, in microseconds since 1970
@@ -143,11 +138,19 @@ class AgreedReplica(ReplicaProtocol):
         self._base_streams = memory.streams
         """For each stream, the number of its last record in the removed entries."""
         saved = memory.saved()
-        self.consensus = Consensus(memory.member or new_member(), saved, chance, now)
+        self.consensus = Consensus(memory.member or new_member(), saved, chance, now, memory.archive.entries)
         self._start_term, self._start_last = self.consensus.term, self.consensus.last
         self._founding = Founding(Voter(self.consensus.own, name), size, memory.choice)
         self._applied = saved.base.place
-        self._places: deque[_Place] = deque()
+        self._archive = memory.archive
+        self._load = self._load_page if has_disk else None
+        self._removed: list[tuple[int, float, StreamKey, int]] = []
+        """The batches that the history has removed, but Raft has not: entry index, ``born``, stream and last number."""
+        self._unwritten: deque[tuple[int, int]] = deque()
+        """For the results of ``take_writes`` that are not on the disk yet: the count, and the end of the history."""
+        self._restored = self.consensus.commit
+        """The entries up to this index were committed and on the disk at the start."""
+        self._paged = 0
         self._offers: dict[PeerId, Offer] = {}  # the last accepted offer of each peer
         self._claims: dict[PeerId, Member] = {}  # for each peer, the member that it claims to be
         self._offers_changed = True  # whether ``_link`` must check the offers again
@@ -161,6 +164,7 @@ class AgreedReplica(ReplicaProtocol):
         self._names: dict[Member, str] = {}
         self._lost: Member = b""  # the missing voter whose vote this member is trying to take over, if any
         self._pending: deque[Batch] = deque()  # own records that are not committed yet
+        self._batch_bytes = 0  # the size of the latest of these batches
         self._sent = self._number = 0
         self._sent_to: tuple[PeerId | None, int] = None, 0
         self._backoff_factor = self._turn = 0
@@ -335,7 +339,8 @@ class AgreedReplica(ReplicaProtocol):
         return [peer for peer in self._peers.values() if peer in self.routes.branches and peer not in self._due]
 
     def forward(self, now: float) -> None:
-        self._followers.forward(self._branches(), self.is_complete)
+        with suppress(StoreError):  # the neighbours ask for the entries later
+            self._followers.forward(self._branches(), self.is_complete)
 
     def _send_passed(self, peer: PeerId, flags: int, message: Append | Install) -> None:
         log, flags = wire.log_of(self._founding.choice), flags | wire.COMPLETE * self.is_complete
@@ -475,6 +480,7 @@ class AgreedReplica(ReplicaProtocol):
             self._number += count
             part = contents[start:end]
             self._pending.append(encode_records(self.group, self.own, self._name, first, times[start:end], part))
+            self._batch_bytes = len(self._pending[-1].frame)
             start = end
         if self._retry_at == NEVER:
             self._retry_at = now + _RETRANSMIT_TIMEOUT
@@ -539,9 +545,10 @@ class AgreedReplica(ReplicaProtocol):
         return self._streams.get(self.own, 0)
 
     def is_ahead(self, now: float, stall_timeout: float) -> bool:
-        """Whether too many records of this node wait to be committed: more than a quarter of those that the log may
-        store."""
-        return self._number - self.agreed > self.history.keep // 4
+        """Whether too many records of this node wait to be committed."""
+        waiting = self._number - self.agreed
+        is_long = waiting > _MAX_PENDING_RECORDS or len(self._pending) * self._batch_bytes > _MAX_PENDING_BYTES
+        return waiting > self.history.window or (is_long and bool(self.consensus.leader))
 
     def has_undelivered(self, now: float) -> bool:
         """Whether this node has uncommitted records that are worth waiting for before it stops. They are if another
@@ -635,22 +642,44 @@ class AgreedReplica(ReplicaProtocol):
                 self._pending.popleft()
             self._has_progress = True
         batch.born = self._ages.born(index)
-        self._places.append(_Place(self.history.next, index, batch.key, batch.end, batch.born))
-        self.history.add(tail_of(batch, last + 1))
+        new = tail_of(batch, last + 1)
+        new.where = self._load if new is batch else None, index, index + 1
+        history = self.history
+        if index <= self._restored:
+            history.stored = history.next
+        history.add(new)
+        if history.paged != self._paged:
+            self._paged = history.paged
+            if (page := history.pages.at(history.paged - 1)) is not None:
+                self.consensus.release(page.stop - 1)
         if self.latest < batch.time < (self._clock() + MAX_CLOCK_SKEW) * 1e6:
             self.latest = batch.time
+
+    def _load_page(self, page: Page) -> list[Batch]:
+        """Load batches of the history from their entries, in any thread. Raises StoreError."""
+        batches = []
+        for index, entry in enumerate(self._archive.entries(page.start, page.stop - 1), page.start):
+            batch = decode_records(entry.content)
+            batch.born, batch.where = page.born, (self._load, index, index + 1)
+            batches.append(batch)
+        return batches
 
     def _skip(self, streams: dict[StreamKey, int]) -> None:
         """Skip the records in entries that the leader has removed before this member got them; readers raise
         ``Missed`` for them. ``streams`` has the number of the last skipped record of each stream."""
         is_joining = self._known_commit < 0 or self._applied < self._old_until
+        if self.history.pages:  # their entries are gone
+            self.history.clear()
+        for batch in self.history.batches.values():
+            if isinstance(batch, Batch):
+                batch.where = None, *batch.where[1:]
         for key, last in streams.items():
             if last > self.history.stream(key).last:
                 self.history.skip(key, last)
                 if is_joining:
                     self.old[key] = last
         self._streams, self._base_streams = dict(streams), dict(streams)
-        self._places.clear()
+        self._removed.clear()
         self._applied = self.consensus.base.place
         while self._pending and self._pending[0].end <= self.agreed:
             self._pending.popleft()
@@ -658,18 +687,26 @@ class AgreedReplica(ReplicaProtocol):
     def trim(self) -> None:
         """Remove the oldest records if there are too many, and those that are too old, together with their entries."""
         self.history.trim(self._ages.expiry)
-        first = self.history.first
-        places = self._places
-        if len(places) < _MIN_TRIM_ENTRIES or places[_MIN_TRIM_ENTRIES - 1].place >= first:
+        if len(self._removed) >= _MIN_TRIM_ENTRIES:
+            self._trim_entries()
+
+    def _note_removed(self, batch: Batch) -> None:
+        if (index := batch.where[1]) > self.consensus.base.place:
+            self._removed.append((index, batch.born, batch.key, batch.end))
+            if len(self._removed) >= _MAX_TRIM_ENTRIES:
+                self._trim_entries()
+
+    def _trim_entries(self) -> None:
+        try:
+            self.consensus.trim(self._removed[-1][0])
+        except StoreError:  # readers report it
             return
-        index = 0
-        while places and places[0].place < first:
-            _, index, key, end, _ = places.popleft()
+        for _, _, key, end in self._removed:
             self._base_streams.pop(key, None)
             self._base_streams[key] = end
             if len(self._base_streams) > _MAX_TRACKED_STREAMS:
                 del self._base_streams[next(iter(self._base_streams))]
-        self.consensus.trim(index)
+        self._removed.clear()
 
     @property
     def is_complete(self) -> bool:
@@ -700,13 +737,19 @@ class AgreedReplica(ReplicaProtocol):
                 self._on_replace(cursor.raw(16, "member"), cursor.raw(16, "member"), now)
             elif kind == wire.PROPOSE:
                 self._on_proposal(peer, decode_records(cursor.raw(cursor.left, "records")), now)
-            elif kind == wire.PASSED:
-                self._on_passed(peer, cursor, now)
-            elif kind == wire.WANT:
-                self._followers.answer(peer, cursor.number8("entry"))
-            else:
-                self._on_message(offer.voter.member, kind, cursor, now)
+            elif not self.history.is_full:  # otherwise we take no entries, and fetch them when the disk has room
+                # If old entries cannot be loaded, the message counts as lost.
+                with suppress(StoreError):
+                    self._on_entries(peer, offer.voter.member, kind, cursor, now)
         self._finish(now)
+
+    def _on_entries(self, peer: PeerId, member: Member, kind: int, cursor: Cursor, now: float) -> None:
+        if kind == wire.PASSED:
+            self._on_passed(peer, cursor, now)
+        elif kind == wire.WANT:
+            self._followers.answer(peer, cursor.number8("entry"))
+        else:
+            self._on_message(member, kind, cursor, now)
 
     def _on_message(self, member: Member, kind: int, cursor: Cursor, now: float) -> None:
         found = wire.decode_message(kind, cursor)
@@ -742,6 +785,8 @@ class AgreedReplica(ReplicaProtocol):
             self.consensus.written(self.consensus.planned, now)
         self._link(now)
         self._apply()
+        if self.history.is_full:
+            self.consensus.resign(now)
         self._propose(now)
         self._apply()
         if self._due and self.consensus.done == self.consensus.planned:
@@ -772,11 +817,16 @@ class AgreedReplica(ReplicaProtocol):
         commit = Commit(self._committed, self._ages.lived)
         records = [encode_write(write, self._base_streams) for write in (*writes, commit)]
         writes.clear()
+        if self._unwritten and self._unwritten[-1][0] == self.consensus.planned:
+            self._unwritten.pop()
+        self._unwritten.append((self.consensus.planned, self.history.next))
         return records, self.consensus.planned
 
     def written(self, count: int, now: float) -> None:
         """Called when records from ``take_writes`` are on the disk. ``count`` is the number that was returned with
         them."""
+        while self._unwritten and self._unwritten[0][0] <= count:
+            self.history.stored = self._unwritten.popleft()[1]
         self.consensus.written(count, now)
         self._finish(now)
 
@@ -784,7 +834,7 @@ class AgreedReplica(ReplicaProtocol):
         """Return the records with which a new file must begin. With ``is_complete``, they also contain all entries, so
         that the other files can be deleted."""
         consensus = self.consensus
-        entries = tuple(consensus.entries(consensus.base.place + 1, consensus.last))
+        entries = consensus.entries(consensus.base.place + 1, consensus.last) if is_complete else ()
         writes: list[Write] = [
             Start(consensus.own, self._starts),
             *(Seen(member, *incarnation) for member, incarnation in self._seen.items()),
@@ -795,10 +845,16 @@ class AgreedReplica(ReplicaProtocol):
                 if is_complete
                 else (Trim(consensus.base),)
             ),
-            *(self._ages.summary((place.entry, place.born) for place in self._places) if is_complete else ()),
+            *(self._ages.summary(self._commit_times()) if is_complete else ()),
             Commit(consensus.commit, self._ages.lived),
         ]
         return [encode_write(write, self._base_streams) for write in writes]
+
+    def _commit_times(self) -> Iterator[tuple[int, float]]:
+        yield from (removed[:2] for removed in self._removed)
+        for place in range(self.history.first, self.history.next):
+            if isinstance(batch := self.history.get(place), Batch):
+                yield batch.where[1], batch.born
 
 
 def _label(member: Member) -> str:
@@ -807,7 +863,7 @@ def _label(member: Member) -> str:
     return member[:4].hex()
 
 
-def _one_by_one(first: int, entries: tuple[Entry, ...]) -> list[Entries]:
+def _one_by_one(first: int, entries: Iterable[Entry]) -> list[Entries]:
     """Return a separate write for each entry. Each write gets its own checksum, so one damaged byte loses only one
     entry."""
     return [Entries(place, (entry,)) for place, entry in enumerate(entries, first)]

@@ -10,8 +10,10 @@ Python programs see both.
 from __future__ import annotations
 
 import asyncio
+import heapq
 import json
 from base64 import b64encode
+from collections.abc import Iterator
 from contextlib import suppress
 from typing import Any, Final
 
@@ -75,10 +77,7 @@ class LogStore(Store):
         log = await self._open()
         reading = log.read()
         try:
-            old = await asyncio.to_thread(_kept_records, reading)
-            await asyncio.to_thread(old.sort, key=_rank_of)
-            await asyncio.to_thread(self._note_aged, old[: -self._limits.records])
-            for record in old[-self._limits.records :]:
+            for record in await asyncio.to_thread(self._latest_records, reading):
                 self._note(record)
             self._log = log
             self.publish()
@@ -106,9 +105,15 @@ class LogStore(Store):
             await log.wait_complete_async(_CATCH_UP_TIMEOUT)
         return log
 
-    def _note_aged(self, records: list[LogRecord]) -> None:
-        for record in records:
-            self._aged.add(_guest_of(record).get("id", ""))
+    def _latest_records(self, reading: Reading) -> list[LogRecord]:
+        """Read the old records, and return those that pages get, in their order. The log may be larger than the memory,
+        so only the ids of the others are kept."""
+        latest: list[tuple[float, int, LogRecord]] = []
+        for place, record in enumerate(_kept_records(reading)):
+            heapq.heappush(latest, (_rank_of(record), place, record))
+            if len(latest) > self._limits.records:
+                self._aged.add(_guest_of(heapq.heappop(latest)[2]).get("id", ""))
+        return [record for _, _, record in sorted(latest)]
 
     def _note(self, record: LogRecord) -> None:
         item = {"id": f"{record.writer} {record.life} {record.number}", "name": record.name, "uuid": record.writer}
@@ -180,14 +185,12 @@ class LogStore(Store):
         self._receipt = max(receipt, self._receipt or receipt, key=lambda one: one.number)
 
 
-def _kept_records(reading: Reading) -> list[LogRecord]:
-    """Return the records that have arrived. Gaps are skipped, because a page shows only the latest records."""
-    records: list[LogRecord] = []
+def _kept_records(reading: Reading) -> Iterator[LogRecord]:
+    """Yield the records that have arrived. Gaps are skipped, because a page shows only the latest records."""
     while True:
         with suppress(MessagesLost):
-            for record in reading.at_hand():
-                records.append(record)
-            return records
+            yield from reading.at_hand()
+            return
 
 
 def _require_room(log: EventLog) -> None:
