@@ -14,7 +14,7 @@ that have grown at its sender, its *causes*. If the receiver lacks some of these
 readers hold later records back; see ``Replica.horizon``.
 
 A large group forms a spanning tree. There, a member forwards each new record to its *branches*, the neighbours in the
-tree, without waiting for a FETCH.
+tree, without waiting for a FETCH. The causes of such a message are the records that the sender has still to forward.
 """
 
 from __future__ import annotations
@@ -107,6 +107,8 @@ class _Member:
         comparison."""
         self.told = 0
         """The member has heard of the batches before this position of our history, from HEADS or as causes."""
+        self.promised: dict[StreamKey, int] = {}
+        """Only for a branch: the records that we have named as causes, and have still to forward."""
         self.has_listed = False
         """Whether the member's complete HEADS have arrived, and we have not asked for new ones since."""
 
@@ -185,6 +187,8 @@ class Replica(ReplicaProtocol):
         """The peers that have a log of this group with ``order="agreed"``. They exchange no records with this log."""
         self._searches: dict[StreamKey, _Search] = {}
         self._lacking: set[StreamKey] = set()
+        self._is_unpacking = False
+        """Whether a SEVERAL is being processed. Its later batches may be causes of its earlier ones."""
         self._grown: dict[StreamKey, int] = {}
         """For the streams of other writers that have grown last, the position of the newest batch, in rising order."""
         self._filling: dict[StreamKey, PeerId] = {}
@@ -254,7 +258,7 @@ class Replica(ReplicaProtocol):
     @property
     def lacking(self) -> int:
         """Number of streams with records that other members have, and that have not arrived yet."""
-        return len(self._lacking)
+        return len(self._lacking) or self._is_unpacking
 
     @property
     def horizon(self) -> float:
@@ -562,8 +566,24 @@ class Replica(ReplicaProtocol):
 
     def _send_several(self, member: _Member, batches: list[Batch], now: float) -> None:
         if batches:
-            self._send(member.peer, wire.encode_several(self.group, batches, now))
+            causes = self._promise(member)
+            frames = (b"", b"", wire.encode_causes(causes)) if causes else ()
+            self._send(member.peer, wire.encode_several(self.group, batches, now), *frames)
             batches.clear()
+
+    def _promise(self, member: _Member) -> list[Span]:
+        """Return the records that a branch will get from us later, except those that it has already heard of: the ones
+        that are queued for it, and the ones that we still lack ourselves."""
+        pending = {key: last for key in member.ready if member.next[key] <= (last := self._last(key))}
+        for key in sorted(self._lacking):
+            sources = self._searches[key].sources
+            if sources and member.peer not in sources:
+                pending[key] = max(span.last for span in sources.values())
+        new = [key for key, last in pending.items() if member.promised.get(key, 0) < last]
+        for key in new[wire.MAX_STREAMS :]:
+            del pending[key]
+        member.promised = pending
+        return [Span(key, min(member.next.get(key, 1), pending[key]), pending[key]) for key in new[: wire.MAX_STREAMS]]
 
     def _following(self, stream: Stream, batch: Batch) -> list[Batch]:
         """Return ``batch`` and as many of the stream's next batches as fit into one message with it."""
@@ -581,11 +601,11 @@ class Replica(ReplicaProtocol):
     def _take_causes(self, member: _Member) -> list[Span]:
         """Return the streams of third writers that have grown since we last told a member of them.
 
-        A spanning tree needs no causes, because a reaction travels along the same branches as its cause, behind it.
+        A branch needs none, because it gets a batch in this way only if nothing else is queued for it.
         """
         told, member.told = member.told, self.history.next
         causes = []
-        for key, place in () if self.routes.is_tree else reversed(self._grown.items()):
+        for key, place in () if member.peer in self.routes.branches else reversed(self._grown.items()):
             if place < told:
                 break
             if key != (member.peer, member.writer_id) and (stream := self.history.streams.get(key)):
@@ -630,10 +650,23 @@ class Replica(ReplicaProtocol):
                 self._on_records(member, wire.decode_records(frame), now - age, now)
                 if self._wanted:
                     self._request()
+        elif kind == wire.SEVERAL and member is not None:
+            self._on_several(member, Cursor(frame, start), rest, now)
+            self._request()
         elif peer in self._present:
             self._on_other(peer, member, kind, Cursor(frame, start), now)
             self.forwarder.receive_reach(peer, rest, now)
             self._request()
+
+    def _on_several(self, member: _Member, cursor: Cursor, rest: Frames, now: float) -> None:
+        self._is_unpacking = True
+        try:
+            for batch, age in wire.decode_several(self.group, cursor):
+                self._on_records(member, batch, now - age, now)
+            if len(rest) > 1 and self.forwarder.takes_changes:
+                self._note_spans(member.peer, wire.decode_causes(rest[1]), now, are_coming=True)
+        finally:
+            self._is_unpacking = False
 
     def _on_other(self, peer: PeerId, member: _Member | None, kind: int, cursor: Cursor, now: float) -> None:
         """Process a message that contains no records."""
@@ -645,9 +678,6 @@ class Replica(ReplicaProtocol):
             if kind != wire.CLOSED:
                 # A message from an unknown member means that its HEADS were lost, so exchange HEADS again.
                 self._send_heads(peer, asks=True)
-        elif kind == wire.SEVERAL:
-            for batch, age in wire.decode_several(self.group, cursor):
-                self._on_records(member, batch, now - age, now)
         elif kind == wire.ACK:
             self._on_ack(member, *wire.decode_ack(cursor), now)
         elif kind == wire.FETCH:
@@ -705,8 +735,9 @@ class Replica(ReplicaProtocol):
             if not is_fetching and (search.asked != peer or not heads.sends):
                 self._seek(key, search, now)
 
-    def _note_spans(self, peer: PeerId, spans: Sequence[Span], now: float) -> None:
-        """Note which records a member has, and look for those that this node lacks."""
+    def _note_spans(self, peer: PeerId, spans: Sequence[Span], now: float, are_coming: bool = False) -> None:
+        """Note which records a member has, and look for those that this node lacks. With ``are_coming``, the member
+        will send them without a request."""
         for span in spans:
             is_new = span.key not in self._searches
             if is_new and len(self._searches) >= _MAX_SEARCHES:
@@ -715,6 +746,8 @@ class Replica(ReplicaProtocol):
                 search = self._search(span.key)
                 search.sources[peer] = span
                 self._lacking.add(span.key)
+                if search.asked is None and are_coming:
+                    search.asked, search.seen = peer, self._last(span.key)
                 if search.asked is None:
                     self._seek(span.key, search, now)
                 else:

@@ -19,7 +19,7 @@ if they are new. The second is a ``Reach``; see zyre.services.reach.
 
 RECORDS can have a further frame, its *causes*: the streams of other writers that have grown at the sender since its
 last RECORDS to this receiver. Each is listed as in HEADS. The records may be reactions to these, so readers wait for
-them.
+them. SEVERAL can have causes in the same place, after two empty frames: the records that its sender will forward later.
 
 A stream contains the records that one node has appended during one run, numbered from 1. ``life`` is the writer id,
 which identifies that run. If all frames have the same size, the flag EQUAL is set, and the size is sent only once. A
