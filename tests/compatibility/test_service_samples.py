@@ -20,6 +20,8 @@ from tests.peers.harness import unused_port
 from tests.share.hall import content as files_of
 from tests.support.computers import Computer
 from tests.support.nodes import PATIENCE, maker, until
+from zyre.eventlog.history import NO_LIMIT
+from zyre.eventlog.limits_file import Limits
 from zyre.filemq.inbox import Inbox
 from zyre.files.pieces import PIECE
 from zyre.recording.playing import schedule
@@ -64,6 +66,13 @@ def test_event_logs_have_their_records_readers_and_votes(stored, port):
         assert orders.append("table 6").wait_agreed(PATIENCE)
         reading = orders.read(since="beginning")
         assert [reading.get(PATIENCE).text for _ in range(3)] == [*expected["orders"], "table 6"]
+
+
+@pytest.mark.parametrize("group", ["SCORES", "ORDERS"])
+def test_event_logs_lose_only_the_limits_that_were_defaults(stored, port, group):
+    with zyre.Node("billing", port=port, interface="lo", store=stored / "eventlog" / "billing.db") as billing:
+        limits = Limits(None, None, None).complete(billing.eventlog(group).disk.folder)
+    assert limits == (NO_LIMIT, NO_LIMIT, CENTURY)
 
 
 def test_jobs_go_on(stored, port):

@@ -113,3 +113,13 @@ def test_a_wrong_place_is_refused(place):
     code, _, error = run("log", "SCORES", "--since", "yesterday", *place)
     assert code == 2
     assert "'yesterday' is neither" in error
+
+
+@pytest.mark.full
+def test_the_command_prints_a_stored_log_beyond_the_limits_of_memory(port, place, tmp_path):
+    with maker(port=port, interface="lo") as make:
+        log = make("ada", store=tmp_path / "ada.db").eventlog("SCORES")
+        for number in range(100_500):
+            log.append(b"%d" % number)
+        code, lines, _ = run("log", "SCORES", *place)
+        assert (code, len(lines), lines[0].split()[-1]) == (0, 100_500, "0")

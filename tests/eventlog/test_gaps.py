@@ -1,6 +1,7 @@
 """A loop over an event log yields only records, and raises at a gap."""
 
 import asyncio
+import math
 import pickle
 
 import pytest
@@ -69,3 +70,16 @@ def test_a_slow_task_raises_and_reads_on():
         log.read()  # sends the records that wait
         assert asyncio.run(read(reading)) == "8"
         alice.stop(timeout=0)
+
+
+@pytest.mark.parametrize(("limits", "kept"), [({}, ["old"]), ({"keep_seconds": 86400}, [])], ids=["default", "given"])
+def test_a_member_with_the_default_age_keeps_older_records_that_another_one_has(lan, limits, kept):
+    archive = lan.node("archive").eventlog("SALES", keep_seconds=math.inf)
+    archive.append("old")
+    lan.run_for(1)
+    archive._replica.history.shift(-3 * 86400)
+    log = lan.node("viewer").eventlog("SALES", **limits)
+    lan.run_for(30)
+    assert [record.text for record in log.read().at_hand()] == kept
+    log._replica.trim(log._bell.host.unadjusted_time() + 86400)
+    assert not log._replica.history.records

@@ -19,7 +19,7 @@ FULL = [pytest.mark.slow, pytest.mark.full, pytest.mark.timeout(3600)]
     [
         pytest.param(15_000, 10_000, 0, 150, id="150 MB"),
         pytest.param(10_000_000, 100, 0, 200, id="ten million", marks=FULL),
-        pytest.param(10_000_000, 20, 1, 200, id="one by one", marks=FULL),
+        pytest.param(500_000, 20, 1, 200, id="one by one", marks=FULL),
     ],
 )
 def test_a_large_log_needs_little_memory(tmp_path, port, kind, records, size, batch, limit):

@@ -218,9 +218,9 @@ class Disk(LogFiles):
         with self._guard:
             if not self._has_lost and not self._is_closed:
                 try:
-                    load, was_open = self._load, self._descriptor >= 0
+                    ends_file = self._size > MAX_FILE_BYTES and self._descriptor >= 0
                     self._write_entry(batch)
-                    if was_open and load is not self._load:  # the previous file is synced, even if the thread is behind
+                    if ends_file:  # that has synced it, even if the thread is behind
                         self._history.stored = max(self._history.stored, self._written_position)
                     self._written_position = self._history.next
                 except OSError as error:
@@ -241,7 +241,7 @@ class Disk(LogFiles):
         self._append(age + packed(batch.frame))
         batch.where = self._load, start, self._size
         if batch.key == self._own:
-            self._written = max(self._written, batch.end)
+            self._written = batch.end
 
     # -- in the thread of this log ---------------------------------------------------------------------------------
 

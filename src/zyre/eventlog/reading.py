@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import AsyncIterator, Callable, Iterable, Iterator
 from contextlib import AbstractContextManager, nullcontext
 from datetime import UTC, datetime
+from functools import partial
 from operator import length_hint
 from typing import TYPE_CHECKING, Any, Final, NoReturn, TypeAlias
 
@@ -319,32 +320,31 @@ class Reading:
         if self._count is not None and not self._find_last(self._count):
             return []
         end = self._history.next
-        is_idle = self._place == end and self._order is None and not self._causal and not self._merge
-        if is_idle and self._handout is None:
+        # A reorder buffer and the merge are empty while ``_is_direct`` is true.
+        if self._place == end and self._is_direct and self._handout is None:
             return []  # fast path: this method runs after each record if they arrive one by one
         # The end and the horizon must be from the same moment, and another thread may just have added records.
-        if self._causal is not None and (self._replica.lacking or end != self._history.next):
-            needs_merge = True
-        elif self._causal is None and self._order is None:
-            needs_merge = False
-        else:
-            needs_merge = bool(self._merge) or end - max(self._place, self._ordered_until) > _MAX_SORTED_BATCHES
-        if not needs_merge:
-            return self._prepare(end, is_held=False)
+        if self._causal is None or not (self._replica.lacking or end != self._history.next):
+            if self._is_direct and (end - self._place <= 1 or self._causal is None or end <= self._ordered_until):
+                return self._prepare(self._next_chunk, end)
+            if not self._merge and end - max(self._place, self._ordered_until) <= _MAX_SORTED_BATCHES:
+                return self._prepare(self._next_sorted, end)
         with self._hold():
-            return self._prepare(self._history.next, is_held=True)
+            return self._prepare(partial(self._next_sorted, is_held=True), self._history.next)
 
-    def _prepare(self, end: int, is_held: bool) -> list[Iterator[Entry]]:
-        """Decode the next chunk from the batches before the position ``end``. ``is_held`` says whether the caller holds
-        the lock of the state machine. If it does not, no records are missing, and the merge is not needed."""
+    def _next_sorted(self, end: int, is_held: bool = False) -> list[Entry]:
+        """Return the next records in the reader's order. ``is_held`` says whether the caller holds the lock of the
+        state machine. If it does not, no records are missing, and the merge is not needed."""
+        if self._order is not None:
+            return self._next_in_order(self._order, end, is_held)
+        assert self._causal is not None
+        return self._next_causal(self._causal, end, is_held)
+
+    def _prepare(self, decode: Callable[[int], list[Entry]], end: int) -> list[Iterator[Entry]]:
+        """Decode the next chunk from the batches before the position ``end``, and return it as ``_more`` does."""
         with self._guard:
-            self._before_chunk = {}
-            if self._order is not None:
-                self._chunk = self._next_in_order(self._order, end, is_held)
-            elif self._causal is not None:
-                self._chunk = self._next_causal(self._causal, end, is_held)
-            else:
-                self._chunk = self._next_chunk(end)
+            self._before_chunk, self._chunk = {}, []  # also if ``decode`` raises
+            self._chunk = decode(end)
             for entry in () if self._is_direct else self._chunk:
                 self._note_delivered((entry.writer, entry.life), entry.number)
             self._prepared = iter(self._chunk)
@@ -372,7 +372,7 @@ class Reading:
                 self._place = page.end
                 continue
             try:
-                batch = self._history.get(self._place)
+                batch = self._history.batches.get(self._place) or self._history.get(self._place)
             except StoreError:
                 if chunk:  # the next call raises
                     break

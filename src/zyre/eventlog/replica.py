@@ -64,6 +64,8 @@ _DISCOVERY_PERIOD: Final = 1.0
 _RECOMPARE_DELAY: Final = 5.0
 #: Shortest time in seconds between two removals of records that are too old, so that many are removed together.
 _TRIM_INTERVAL: Final = 5.0
+#: If a record arrives that is this many seconds older than our limit, its sender keeps records for longer than we do.
+_MAX_TRIM_DELAY: Final = 60.0
 #: A new record gets a later timestamp than all known records, so one writer with a wrong clock could push all
 #: timestamps into the future. We therefore ignore timestamps that are more than this many seconds ahead of our clock.
 MAX_CLOCK_SKEW: Final = 60.0
@@ -176,6 +178,10 @@ class Replica(ReplicaProtocol):
         self._send = send
         self._clock = clock
         self._age = age
+        self.is_age_default = False
+        """Whether the program has given no limit of age. Older records that another member still has are then kept."""
+        self._kept_until = -NEVER
+        """Until this time, no record is removed because of its age."""
         self._on_added = on_added
         self._began = now
         self._taken = 0
@@ -487,6 +493,8 @@ class Replica(ReplicaProtocol):
     def _add(self, batch: Batch, born: float, now: float) -> None:
         batch.born = born
         if batch.key != self.own:
+            if self.is_age_default and now - born > self._age + _MAX_TRIM_DELAY:
+                self._kept_until = now + self._age
             self._grown.pop(batch.key, None)
             self._grown[batch.key] = self.history.next
             if len(self._grown) > wire.MAX_STREAMS:
@@ -510,7 +518,8 @@ class Replica(ReplicaProtocol):
 
     def trim(self, now: float) -> None:
         """Remove the oldest records if there are too many, and those that are too old."""
-        self._trim_at = max(now + _TRIM_INTERVAL, self.history.trim(now - self._age) + self._age)
+        oldest = self.history.trim(now - self._age if now >= self._kept_until else -NEVER)
+        self._trim_at = max(now + _TRIM_INTERVAL, oldest + self._age, self._kept_until)
 
     def probe(self, number: int) -> None:
         """Ask the members that have not acknowledged our record ``number`` to send an ACK at once."""

@@ -126,6 +126,7 @@ class EventLogs:
         with self._host.opening_turn(), self._runner.use() as machine:
             now = self._host.unadjusted_time()
             replica = machine.open(group, now, keep=keep.records, size=keep.size, age=keep.age, **hooks)
+            replica.is_age_default = disk is None and limits.age is None
             waits = not runtime_of(self._node).is_async
             log = EventLog(
                 self._runner, replica, self._bell, self._clock, disk, waits, self._remove, self._limit, self._handover

@@ -227,10 +227,10 @@ class Services:
         Only paired computers are members, or voters. With ``open=True`` on both sides, any computer in the network is.
 
         This node stores at most ``keep`` records and ``keep_bytes`` bytes, for at most ``keep_seconds``, and removes
-        the oldest records first. The defaults are 100,000 records, 64 MiB and one day. A node with a store defaults to
-        the limits of its last run, has no limit of age unless you give one, and keeps all records that a named reader
-        has not read. The first call for a group sets these limits. The log stays open until the node stops, or until
-        ``log.close()``. Raises InvalidName, InvalidConfig, StoreError, NodeStopped.
+        the oldest records first. Without a store, the defaults are 100,000 records, 64 MiB and one day. A node with a
+        store has no limits except those that this run or an earlier one has given, and keeps all records that a named
+        reader has not read. The first call for a group sets these limits. The log stays open until the node stops, or
+        until ``log.close()``. Raises InvalidName, InvalidConfig, StoreError, NodeStopped.
         """
         from zyre.eventlog.handles import LogHandle
         from zyre.eventlog.limits_file import Limits

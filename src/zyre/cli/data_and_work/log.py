@@ -8,6 +8,7 @@ import time
 from collections.abc import Callable
 from contextlib import nullcontext
 from datetime import datetime
+from typing import Any
 
 import click
 
@@ -77,19 +78,20 @@ def log(
         is_following = not texts and (follow or since == "now" or count is not None or seconds is not None)
         if not is_following and store is None:
             omit_pairing_hints(node)  # the error names them
-        eventlog = node.eventlog(group, keep_seconds=_keep_seconds(store))
+        limits = _limits(store, is_brief=not texts and not is_following)
+        eventlog = node.eventlog(group, **limits)
         if texts:
             if store is None:
                 eventlog.only_append()
             eventlog, has_members = _in_its_order(
-                node, eventlog, store, lambda one: _find_members(node, one, timeout, store)
+                node, eventlog, limits, lambda one: _find_members(node, one, timeout, store)
             )
             _append(node, eventlog, texts, output, timeout, has_members, store)
             return
         if is_following:
             output.hint(f"{node.name} reads the event log of {group}; press Ctrl-C to stop")
             _, printed = _in_its_order(
-                node, eventlog, store, lambda one: _follow(node, _read(one, place), output, count, seconds)
+                node, eventlog, limits, lambda one: _follow(node, _read(one, place), output, count, seconds)
             )
             if count is not None and printed < count:
                 raise NoResult(f"timeout: only {printed} of {count} records arrived within {seconds:g} s")
@@ -100,14 +102,14 @@ def log(
             _wait_for_records(node, one, timeout, store)
             return _print_all(reading, output)
 
-        _, printed = _in_its_order(node, eventlog, store, print_all)
+        _, printed = _in_its_order(node, eventlog, limits, print_all)
     if not printed:
         place = "" if since == "beginning" else f" since {since}"
         raise NoResult(f"the event log of {group!r} has no records{place}")
 
 
 def _in_its_order[T](
-    node: zyre.Node, eventlog: EventLog, store: str | None, use: Callable[[EventLog], T]
+    node: zyre.Node, eventlog: EventLog, limits: dict[str, Any], use: Callable[[EventLog], T]
 ) -> tuple[EventLog, T]:
     """Call ``use`` with the log. If the other members turn out to have an agreed log, join that one, and call ``use``
     again. Return the log and the result."""
@@ -115,13 +117,16 @@ def _in_its_order[T](
         return eventlog, use(eventlog)
     except OtherOrder:
         eventlog.close()
-    agreed = node.eventlog(eventlog.group, order="agreed", keep_seconds=_keep_seconds(store))
+    agreed = node.eventlog(eventlog.group, order="agreed", **limits)
     return agreed, use(agreed)
 
 
-def _keep_seconds(store: str | None) -> float | None:
-    """Without a store, the command shows every record that others still have. A store keeps its own limit, if any."""
-    return math.inf if store is None else None
+def _limits(store: str | None, is_brief: bool) -> dict[str, Any]:
+    """Without a store, the command shows every record that others still have. Only a command that may run for long
+    keeps the default limits of memory. A store keeps its own limits, if any."""
+    if store is not None:
+        return {}
+    return dict.fromkeys(("keep_seconds", "keep", "keep_bytes") if is_brief else ("keep_seconds",), math.inf)
 
 
 def _read(eventlog: EventLog, place: str | int | datetime) -> Reading:
@@ -165,8 +170,12 @@ def _wait_for_records(node: zyre.Node, eventlog: EventLog, timeout: float, store
         eventlog.wait_until(lambda: False, _SETTLE_DELAY)
     else:
         timeout = max(timeout, _MIN_COMPLETION_TIMEOUT)
-    if not eventlog.wait_complete(timeout):
-        raise NoResult(f"the records of {eventlog.group!r} did not arrive within {timeout:g} s")
+    history = eventlog._replica.history
+    arrived = history.next
+    while not eventlog.wait_complete(timeout):
+        if history.next == arrived:  # otherwise a large log is still on its way
+            raise NoResult(f"the records of {eventlog.group!r} did not arrive within {timeout:g} s")
+        arrived = history.next
 
 
 def _append(
