@@ -15,6 +15,7 @@ from tests.support.log_entries import entries
 from tests.support.nodes import until
 from tests.support.patience import PATIENCE
 from zyre.eventlog import Missed
+from zyre.eventlog.agreed.consensus import Role
 
 AGREED = {"order": "agreed", "size": 1}
 each_kind = pytest.mark.parametrize("kind", [{}, AGREED], ids=["ordinary", "agreed"])
@@ -103,6 +104,7 @@ def test_each_kind_of_start_finds_its_records_in_the_files(sales, kind):
 
 
 @pytest.mark.parametrize("order", ["causal", "time"])
+@pytest.mark.slow
 def test_a_newcomer_fetches_from_the_files_and_sorts_the_writers(sales, order):
     chance = Random(1)
     with sales("ada") as ada, sales("bob") as bob, sales("cleo") as cleo:
@@ -170,6 +172,7 @@ def test_a_limit_removes_pages_and_files(sales, tmp_path, kind):
 
 
 @each_kind
+@pytest.mark.slow
 def test_many_short_runs_after_a_long_one(sales, tmp_path, monkeypatch, kind):
     monkeypatch.setattr("zyre.eventlog.disk._MAX_FILES", 3)
     monkeypatch.setattr("zyre.eventlog.agreed.disk._MAX_FILES", 3)
@@ -217,6 +220,7 @@ def test_damage_to_an_open_log_raises_and_the_next_run_reads_the_rest(sales, tmp
             assert found == [*range(41), None, *range(42, 201)]
 
 
+@pytest.mark.slow
 def test_a_hole_between_pages_is_filled_and_stays_so(sales, tmp_path, monkeypatch):
     monkeypatch.setattr("zyre.eventlog.disk._MAX_FILES", 1)
     with sales("till") as till:
@@ -264,6 +268,7 @@ def test_a_full_disk_stops_append_and_loses_nothing(sales, monkeypatch, kind):
 
 
 @pytest.mark.parametrize("kind", [{}, {"order": "agreed"}], ids=["ordinary", "agreed"])
+@pytest.mark.slow
 def test_a_member_with_a_full_disk_fetches_the_records_later(sales, monkeypatch, kind):
     with sales(**(kind and AGREED)) as log, sales("till", **kind) as till:
         assert log.append("sale 0000").wait_stored(PATIENCE)
@@ -277,3 +282,20 @@ def test_a_member_with_a_full_disk_fetches_the_records_later(sales, monkeypatch,
             assert len(till._replica.history.batches) < 50
         till.disk.hurry()
         assert take(reading, 299) == list(range(1, 300))
+
+
+@pytest.mark.slow
+def test_a_leader_with_a_full_disk_lets_the_other_voters_go_on(sales, monkeypatch):
+    voter = {"order": "agreed", "size": 3}
+    with sales("ada", **voter) as ada, sales("bob", **voter) as bob, sales("cleo", **voter) as cleo:
+        write(ada, [0])
+        (leader,) = (log for log in (ada, bob, cleo) if log._replica.consensus.role is Role.LEADER)
+        writer = bob if leader is ada else ada
+        with monkeypatch.context() as full:
+            full.setattr(leader.disk, "_append", refuse)
+            write(writer, [1])
+            until(lambda: leader.disk.failure)
+            write(writer, range(2, 300))
+            assert len(leader._replica.history.batches) < 50
+        leader.disk.hurry()
+        assert take(leader.read(), 300) == list(range(300))

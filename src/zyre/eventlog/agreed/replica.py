@@ -18,6 +18,7 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
+from itertools import islice
 from typing import Final
 
 from zyre.core.timers import NEVER
@@ -495,7 +496,7 @@ class AgreedReplica(ReplicaProtocol):
             self._prepare_retransmission()
         if not target[0] or not self._pending or self._sent >= self._pending[-1].end:
             return
-        for batch in list(self._pending)[:_MAX_BATCHES_IN_FLIGHT]:
+        for batch in list(islice(self._pending, _MAX_BATCHES_IN_FLIGHT)):
             if batch.end <= self._sent:
                 continue
             self._sent = batch.end
