@@ -17,7 +17,6 @@ from collections.abc import Iterator
 from contextlib import suppress
 from typing import Any, Final
 
-from zyre.conversion.arrays.large_integers import has_long_number, warn_of_value
 from zyre.conversion.arrays.plain import plain_frames
 from zyre.errors import MessagesLost, NodeStopped, PayloadError, StoreError, UsageError
 from zyre.eventlog.agreed.log import AgreedReceipt, NoMajority
@@ -128,10 +127,7 @@ class LogStore(Store):
         if rank < self._node.clock.now() + _MAX_CLOCK_SETBACK:
             self._last_rank = max(self._last_rank, rank)
         times = {"time": record.time} if rank == record.time else {"time": record.time, "rank": rank}
-        self.index.put(item["id"], text := _encode({**item, **times}, record))
-        if has_long_number(text.encode()):
-            with suppress(RecursionError):
-                warn_of_value(json.loads(text).get("value"), self._node.uuid, f"the event log of {self._group!r}")
+        self.index.put(item["id"], _encode({**item, **times}, record))
         while len(self.index) > self._limits.records or self.index.size > self._limits.state:
             self._aged.add(str(self.index.forget_oldest()))
 
