@@ -240,3 +240,12 @@ def test_a_first_read_after_the_stop_is_right_or_raises(lan, kind, seconds):  # 
         lan.run_for(seconds)
     with suppress(zyre.Closed):
         assert kind.read(shared) == 23
+
+
+def test_a_loop_over_a_log_that_never_arrived_raises(lan):
+    lan.node("keeper").eventlog("SCORES").append("first")
+    lan.run_for(10)
+    with lan.node("newcomer") as node:
+        log = node.eventlog("SCORES")
+    with pytest.raises(zyre.Closed, match="stopped before it was fetched"):
+        list(log.read())

@@ -395,6 +395,7 @@ class EventLog(SharedData):
             self._readings = (*living, weakref.ref(reading))
         if self._runner.over:
             reading.close()
+            self._initial_sync.require_known()
         else:
             self.require_running()
         return reading
