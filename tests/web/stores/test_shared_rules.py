@@ -92,3 +92,16 @@ def test_records_that_a_page_skips_are_a_gap(browser, node, site):
     mia.run("mend()")
     mia.until("seen.at(-1) === 19")
     assert mia.run("seen") == [0, 1, 2, 3, 4, "CLASS", 17, 18, 19]
+
+
+def test_records_that_the_gateway_has_missed_are_a_gap(browser, node, site):
+    log, mia = node.eventlog("CLASS", keep=2), open_phone(browser, site.url)
+    mia.run("""room.log('CLASS').then((log) => {
+        window.seen = [];
+        log.subscribe((_, records) => seen.push(...records.map(({ value }) => value)));
+        room.on('gap', (gap) => gap.log && seen.push('gap'));
+    })""")
+    for number in range(1000):
+        log.append(number, codec="json")
+    mia.until("seen.at(-1) === 999")
+    assert "gap" in mia.run("seen")

@@ -6,10 +6,10 @@ import { checked, freeze } from "./zyre-values.js";
 /** @import { Context } from "./zyre-outbox.js" */
 /** @import { Write } from "./zyre-unsent.js" */
 /** @typedef {import("./zyre.js").LogRecord<unknown> & { rank?: number }} LogRecord */
-/** @typedef {LogRecord & { base64?: string }} Item */
+/** @typedef {LogRecord & { base64?: string, gap?: true }} Item */
 
 /** @type {(item: Item) => LogRecord} */
-const toRecord = ({ base64, ...record }) =>
+const toRecord = ({ base64, gap: _, ...record }) =>
   freeze(base64 === undefined ? record : { ...record, value: fromBase64(base64) });
 
 /** @type {(one: LogRecord, other: LogRecord) => number} */
@@ -48,7 +48,8 @@ export async function openLog(context, group, latest) {
   const apply = (items, isWhole) => {
     for (const { id } of items) hide(id); // a record arrives before its confirmation
     const known = new Map(records.map((record) => [record.id, record]));
-    const added = items.filter(({ id }) => !known.has(id)).map(toRecord);
+    const unknown = items.filter(({ id }) => !known.has(id));
+    const added = unknown.map(toRecord);
     const old = isWhole ? items.flatMap(({ id }) => known.get(id) ?? []) : records;
     if (!added.length && old.length === records.length) return;
     records = old.concat(added).sort(byTime).slice(-latest);
@@ -56,7 +57,8 @@ export async function openLog(context, group, latest) {
     const fresh = added.filter((record) => kept.has(record));
     // A snapshot without any known record may begin long after the last one that the listeners have got.
     const isCut = isWhole && !old.length && added.length > 0 && (known.size > 0 || added.length >= latest);
-    if (isLoaded && (isCut || fresh.length < added.length)) emit("gap", { missed: 0, group, log: true });
+    const hasGap = isCut || fresh.length < added.length || unknown.some(({ gap }) => gap);
+    if (isLoaded && hasGap) emit("gap", { missed: 0, group, log: true });
     touch(fresh);
   };
 

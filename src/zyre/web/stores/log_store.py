@@ -69,6 +69,8 @@ class LogStore(Store):
         """The ids of records that were appended, but are not in the index yet."""
         self._aged = AgedRecords()
         self._last_rank = 0.0
+        self._has_gap = False
+        """Whether this node has missed records since the last one in the index."""
 
     async def serve(self) -> None:
         """Pass the records of the log to the pages."""
@@ -81,10 +83,12 @@ class LogStore(Store):
             self._log = log
             self.publish()
             while True:
-                with suppress(MessagesLost):
+                try:
                     self._note(await reading.get_async())
-                for record in _kept_records(reading):
-                    self._note(record)
+                    for record in reading.at_hand():
+                        self._note(record)
+                except MessagesLost:
+                    self._has_gap = True
                 self.publish()
         finally:
             reading.close()
@@ -127,7 +131,9 @@ class LogStore(Store):
         if rank < self._node.clock.now() + _MAX_CLOCK_SETBACK:
             self._last_rank = max(self._last_rank, rank)
         times = {"time": record.time} if rank == record.time else {"time": record.time, "rank": rank}
-        self.index.put(item["id"], _encode({**item, **times}, record))
+        gap = {"gap": True} if self._has_gap else {}
+        self._has_gap = False
+        self.index.put(item["id"], _encode({**item, **times, **gap}, record))
         while len(self.index) > self._limits.records or self.index.size > self._limits.state:
             self._aged.add(str(self.index.forget_oldest()))
 
