@@ -395,7 +395,8 @@ class EventLog(SharedData):
             self._readings = (*living, weakref.ref(reading))
         if self._runner.over:
             reading.close()
-            self._initial_sync.require_known()
+            if not self._replica.history.records:
+                self._initial_sync.require_known()
         else:
             self.require_running()
         return reading
