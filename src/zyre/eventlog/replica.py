@@ -20,7 +20,7 @@ tree, without waiting for a FETCH. The causes of such a message are the records 
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Sequence
-from itertools import groupby, zip_longest
+from itertools import chain, groupby, zip_longest
 from typing import Final
 
 from zyre.core.timers import NEVER, Deadlines
@@ -62,6 +62,9 @@ _DISCOVERY_PERIOD: Final = 1.0
 #: If members have advertised records but don't send them, we stop asking. This many seconds later, we send these
 #: members our DIGEST, which starts a new comparison and a new attempt.
 _RECOMPARE_DELAY: Final = 5.0
+#: A tree can change its shape while a neighbour is sending records. Readers then wait up to this many seconds for a new
+#: neighbour to send the rest.
+_NEW_NEIGHBOUR_TIMEOUT: Final = 10.0
 #: Shortest time in seconds between two removals of records that are too old, so that many are removed together.
 _TRIM_INTERVAL: Final = 5.0
 #: If a record arrives that is this many seconds older than our limit, its sender keeps records for longer than we do.
@@ -193,6 +196,9 @@ class Replica(ReplicaProtocol):
         """The peers that have a log of this group with ``order="agreed"``. They exchange no records with this log."""
         self._searches: dict[StreamKey, _Search] = {}
         self._lacking: set[StreamKey] = set()
+        self._awaited: dict[StreamKey, int] = {}
+        """The last numbers of the missing records that only former tree neighbours have advertised."""
+        self._awaited_until = NEVER
         self._is_unpacking = False
         """Whether a SEVERAL is being processed. Its later batches may be causes of its earlier ones."""
         self._grown: dict[StreamKey, int] = {}
@@ -222,13 +228,15 @@ class Replica(ReplicaProtocol):
     @property
     def next_timeout(self) -> float:
         """The time at which ``handle_timeout`` must be called."""
-        ask_at = min(self._compare_at, self.forwarder.due_at, self._probe_at)
+        ask_at = min(self._compare_at, self.forwarder.due_at, self._probe_at, self._awaited_until)
         return min(ask_at, self._ack_at, self._settle_at, self._retries.next_at, self._trim_at)
 
     def handle_timeout(self, now: float) -> None:
         """Called when the time of ``next_timeout`` has come."""
         if self._settle_at <= now:
             self._settle_at = NEVER
+        if self._awaited_until <= now:
+            self._awaited, self._awaited_until = {}, NEVER
         if self._ack_at <= now:
             self._ack_at = NEVER
             for member in self._members.values():
@@ -264,7 +272,7 @@ class Replica(ReplicaProtocol):
     @property
     def lacking(self) -> int:
         """Number of streams with records that other members have, and that have not arrived yet."""
-        return len(self._lacking) or self._is_unpacking
+        return len(self._lacking) + len(self._awaited) or self._is_unpacking
 
     @property
     def horizon(self) -> float:
@@ -274,7 +282,7 @@ class Replica(ReplicaProtocol):
         its stream that has arrived. The caller must hold the lock of the state machine.
         """
         horizon = NEVER
-        for key in self._lacking:
+        for key in chain(self._lacking, self._awaited):
             stream = self.history.streams.get(key)
             if stream is None or not stream.time:
                 return -NEVER
@@ -385,7 +393,9 @@ class Replica(ReplicaProtocol):
         self._last_gone = peer
         self._taken = max(self._taken, member.next.get(self.own, 0) - 1)
         for key, search in list(self._searches.items()):
-            search.sources.pop(peer, None)
+            span = search.sources.pop(peer, None)
+            if self.routes.is_tree and span is not None and span.last > max(self._last(key), self._awaited.get(key, 0)):
+                self._awaited[key], self._awaited_until = span.last, now + _NEW_NEIGHBOUR_TIMEOUT
             if not search.sources:
                 self._lacking.discard(key)
             if search.asked == peer:
@@ -500,6 +510,8 @@ class Replica(ReplicaProtocol):
             if len(self._grown) > wire.MAX_STREAMS:
                 del self._grown[next(iter(self._grown))]
         self.history.add(batch)
+        if self._awaited and self._awaited.get(batch.key, NEVER) <= batch.end:
+            del self._awaited[batch.key]
         if self._trim_at == NEVER:
             self._trim_at = now + _TRIM_INTERVAL
         if self._on_added is not None:
@@ -583,7 +595,7 @@ class Replica(ReplicaProtocol):
     def _promise(self, member: _Member) -> list[Span]:
         """Return the records that a branch will get from us later, except those that it has already heard of: the ones
         that are queued for it, and the ones that we still lack ourselves."""
-        pending = {key: last for key in member.ready if member.next[key] <= (last := self._last(key))}
+        pending = {key: last for key in member.ready if member.next[key] <= (last := self._last(key))} | self._awaited
         for key in sorted(self._lacking):
             sources = self._searches[key].sources
             if sources and member.peer not in sources:
