@@ -158,6 +158,15 @@ def typed_questions(folder, texts=()):
     return questions.by_id
 
 
+def chat(folder, texts=()):
+    from zyre.web.pages.chat.history import History
+
+    history = History(folder / "last.messages", "key", "CHAT")
+    history.messages.extend({"text": text} for text in texts)
+    history.save()
+    return {message["text"]: message for message in history.messages}
+
+
 def household(folder):
     from zyre.web.site.household.authority import Authority
 
@@ -192,6 +201,7 @@ FORMATS = [
     ReadyPage(write_notes, read_notes, ("notes.base",), part="notes"),
     ReadyPage(partial(last_round, is_new=True), last_round, ("last.round",), part="round"),
     ReadyPage(partial(typed_questions, texts="ABC"), typed_questions, ("*.questions",), touched(100), part="talk"),
+    ReadyPage(partial(chat, texts="ABC"), chat, ("last.messages",), part="chat"),
     Household(household, household, ("authority.pem",)),
     Household(upgrade_household, household, ("authority.pem",), part="earlier"),
 ]

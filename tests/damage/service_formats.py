@@ -10,6 +10,7 @@ import zyre
 from tests.damage.frame import Format, touched
 from tests.support.log_entries import kept_records
 from tests.support.nodes import PATIENCE, meeting
+from zyre.devices.state_folder import StateFolder
 from zyre.errors import DecodeError
 from zyre.files.partial import PartialFile
 from zyre.files.pieces import PIECE
@@ -113,6 +114,13 @@ def read_disks(folder):
     return Elsewhere(str(folder), folder / "elsewhere").missing(["usb/photo.jpg"], [], {}, [])
 
 
+def states_of_devices(folder, groups=()):
+    states = StateFolder(folder)
+    for group in groups:
+        states.file_for(group)
+    return dict.fromkeys(states.groups)
+
+
 def write_half_a_film(folder):
     film = random.Random(1).randbytes(3 * PIECE)
     (folder / "film").write_bytes(film)
@@ -183,6 +191,7 @@ FORMATS = [
     Log(partial(agreed_log, added=TEXTS), agreed_log, ("*/*/*.agreed",), touched(60), part="agreed"),
     SharedFolder(write_index, read_index, ("index", "closed"), touched(200)),
     SharedFolder(write_disks, read_disks, ("elsewhere",), part="disks"),
+    Format("states of devices", partial(states_of_devices, groups=TEXTS), states_of_devices, ("groups",), touched(40)),
     Format("partial files", write_half_a_film, receive_the_rest, ("inbox/*.part", "inbox/*.json"), is_secret=False),
     Format("journal", write_journal, replay_and_start, ("desk.journal",), may_refuse=True, report=""),
     Format(
