@@ -17,6 +17,7 @@ TESTS = {
     "- **A backup of the issuer's store": (_HERE, "test_no_job"),
     "| never skipped": (_HERE, "test_reliable"),
     "| the last frame": (_HERE, "test_reliable"),
+    "- If two guests write the same key": ("web/stores/test_shared_rules.py", "test_a_lost_update_is_reported"),
     "If the server is down": ("bridge/nats/test_bridge.py", "test_messages_wait_for_a_server_that_restarts"),
     "Other nodes can restrict": ("share/programs/test_subfolders_and_modes.py", "test_a_key_is_never_more_open"),
     "A copy is never more open": ("files/test_copies.py", "test_copies_are_as_closed"),
