@@ -132,6 +132,22 @@ def test_real_nodes_draw_each_number_once(kind, tmp_path):
 
 
 @pytest.mark.lan
+def test_one_lock_protects_several_kinds_of_data():
+    def work(node, data):
+        for _ in range(30):
+            with node.group("TILLS").lock("till", lease=LEASE, size=2):
+                sales.append({one.count() for one in data})
+                for one in data:
+                    one.add()
+
+    sales = []
+    with voters("a", "b", groups=["TILLS"]) as nodes:
+        data = [[kind(node) for kind in (State, Log, Document)] for node in nodes]
+        in_threads(*(lambda one=one: work(*one) for one in zip(nodes, data, strict=True)))
+    assert sales == [{number} for number in range(60)]
+
+
+@pytest.mark.lan
 def test_tasks_draw_each_number_once(port):
     async def work(node, data):
         for _ in range(30):

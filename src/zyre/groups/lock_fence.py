@@ -59,7 +59,7 @@ class FenceWait:
         poll_at, explain_at = host.now() + _POLL_INTERVAL, host.now() + SILENCE
         while True:
             parker = new_parker()
-            self.fence.wake = parker.wake
+            self.fence.wakers = [parker.wake]
             if self.is_done:
                 return True
             if (now := host.now()) >= deadline or self._token is None or self._turn.queue.token != self._token:
@@ -77,4 +77,4 @@ class FenceWait:
             await parker.park(min(poll_at, deadline) - now)
 
     def end(self) -> None:
-        self.fence.is_over, self.fence.wake = True, bool
+        self.fence.is_over, self.fence.wakers = True, []

@@ -11,6 +11,7 @@ holder's pull finds the last holder's push, even if that holder has crashed or w
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence, Set
+from contextlib import suppress
 from typing import TypeAlias
 
 from zyre.core.host import Host
@@ -37,11 +38,16 @@ class Fence:
         """The marks with which the objects have passed."""
         self.members: Set[PeerId] = frozenset()
         """The other members of the lock that are present."""
-        self.wake: Callable[[], object] = bool
+        self.wakers: list[Callable[[], object]] = []
         self.is_over = False
         """Whether the lock has stopped waiting."""
         self.awaited: dict[int, Sequence[str]] = {}
         """For each service, the objects that have not passed yet. The services' threads update this."""
+
+    def wake(self) -> None:
+        """Wake the holder. The threads of several services call this, but a waker may be called only once."""
+        with suppress(IndexError):
+            self.wakers.pop()()
 
     def is_majority(self, peers: Set[PeerId]) -> bool:
         """Whether this node and ``peers`` are a majority of the lock's members."""
