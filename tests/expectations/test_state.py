@@ -7,6 +7,7 @@ import inspect
 import json
 import operator
 import pickle
+import sys
 import threading
 from collections.abc import Mapping
 from contextlib import nullcontext, suppress
@@ -343,3 +344,30 @@ def test_a_member_with_a_wrong_clock_is_named_once(lan, caplog):
     ours["scene"] = theirs["level"] = 1
     lan.run_for(60)
     assert sum("no state is exchanged with board" in message for message in caplog.messages) == 1
+
+
+def test_keys_keep_their_order_as_in_a_dict(lan):
+    results = []
+    for mapping in ({}, lan.node("desk").state("FARM")):
+        mapping |= {"a": 1, "b": 2, "c": 3}
+        mapping["a"] = 4
+        results.append((mapping.popitem(), list(mapping.items())))
+    assert results[0] == results[1]
+
+
+def test_a_key_that_is_being_replaced_is_never_missing_for_another_thread(lan):
+    state, seen = lan.node("desk").state("FARM"), set()
+    state["hens"] = 1
+    replica = state._content._sync.replica
+
+    def look(frame, event, argument):
+        seen.add(replica.get(("", "hens")) is not None)
+        return look
+
+    earlier = sys.gettrace()
+    sys.settrace(look)
+    try:
+        state["hens"] = 2
+    finally:
+        sys.settrace(earlier)
+    assert seen == {True}

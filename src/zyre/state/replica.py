@@ -218,7 +218,11 @@ class Replica:
 
     def _put(self, slot: Slot, item: Item, lost: bytes | None = None) -> Item | None:
         """Store an item or a deletion, and return the one that it replaces."""
-        before = self._remove(slot) or self.tombstones.pop(slot, None)
+        # Other threads read without the lock, so a key that gets a new value must never be missing.
+        if item.value is not None and (before := self.get(slot)) is not None:
+            self._uncount(slot, before)
+        else:
+            before = self._remove(slot) or self.tombstones.pop(slot, None)
         if item.value is None:
             # Tombstones are kept in the order of their arrival, and the oldest is discarded first.
             self.tombstones[slot] = item
@@ -275,14 +279,18 @@ class Replica:
         item = None if section is None else section.pop(slot[1], None)
         if section is None or item is None:
             return None
+        self._uncount(slot, item)
+        if not section:
+            del self.sections[slot[0]], self.time_sums[slot[0]]
+        return item
+
+    def _uncount(self, slot: Slot, item: Item) -> None:
+        """Take an item out of the sums and the digest."""
         self.time_sums[slot[0]] -= item.time
         self.size -= 1
         self.bytes -= len(slot[1]) + len(item.value or b"")
         if self._unhashed.pop(slot, None) is None:
             self._digest ^= digest_of(slot, item)
-        if not section:
-            del self.sections[slot[0]], self.time_sums[slot[0]]
-        return item
 
     def reset_future_writes(self, writer_id: int, now: int, max_ahead: int) -> None:
         """Repair writes that were made while the clock was ahead. Items with a timestamp beyond ``now + max_ahead`` are

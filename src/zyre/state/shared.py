@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, ItemsView, Iterable, Iterator, KeysView, Mapping, MutableMapping, ValuesView
 from contextlib import AbstractContextManager, suppress
 from functools import partial
-from typing import Any, Final, cast
+from typing import Any, Final, Self, cast
 
 from zyre.errors import NodeStopped, RecvTimeout
 from zyre.services.feed import Feed
@@ -148,6 +148,10 @@ class _Section(MutableMapping[str, Any]):
         }
         self._content.write(encoded)
 
+    def __ior__(self, other: Mapping[str, Any] | Iterable[tuple[str, Any]]) -> Self:
+        self.update(other)
+        return self
+
     def setdefault(self, key: str, default: Any = None) -> Any:
         """Return the value of a key. If there is none, write ``default``. A default never replaces a value that another
         member has written, even if that value arrives later.
@@ -180,9 +184,9 @@ class _Section(MutableMapping[str, Any]):
         return default
 
     def popitem(self) -> tuple[str, Any]:
-        """Delete a key, and return it with its value. Raises KeyError if there is none."""
-        while keys := self.keys():
-            for key in keys:
+        """Delete the last key, and return it with its value. Raises KeyError if there is none."""
+        while keys := list(self):
+            for key in reversed(keys):
                 with suppress(KeyError):  # another thread or node has deleted it
                     return key, self.pop(key)
         raise KeyError("popitem(): there are no keys")
