@@ -83,3 +83,11 @@ def test_a_member_with_the_default_age_keeps_older_records_that_another_one_has(
     assert [record.text for record in log.read().at_hand()] == kept
     log._replica.trim(log._bell.host.unadjusted_time() + 86400)
     assert not log._replica.history.records
+
+
+def test_records_at_hand_include_all_that_the_node_has_appended(lan):
+    log = lan.node("alice").eventlog("SCORES")
+    reading = log.read()
+    for _ in range(3):
+        append(log, 100)
+        assert len(list(reading.at_hand())) == 100

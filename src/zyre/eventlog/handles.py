@@ -11,7 +11,8 @@ __all__ = ["LogHandle"]
 
 class LogHandle(Handle, EventLog):
     def _attach(self, reading: Reading) -> Reading:
-        return Handle.of(super()._attach(reading), self._bell.host)
+        attached: Reading = self._original._attach(reading)  # the reading refers to the log that attaches it
+        return Handle.of(attached, self._bell.host)
 
     @property
     def confirmed(self) -> list[int]:

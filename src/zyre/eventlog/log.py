@@ -389,7 +389,7 @@ class EventLog(SharedData):
     def _attach(self, reading: Reading) -> Reading:
         """Register a reader, so that new records wake it. The caller flushes this node's unsent records before it
         creates the reader, because they can push the oldest records out of the log."""
-        reading.before_read = self._initial_sync.before_read
+        reading.before_read = self._before_read
         with self._mutex:
             living = (known for known in self._readings if known() is not None)
             self._readings = (*living, weakref.ref(reading))
@@ -400,6 +400,10 @@ class EventLog(SharedData):
         else:
             self.require_running()
         return reading
+
+    def _before_read(self) -> bool:
+        self._flush_now()
+        return self._initial_sync.before_read()
 
     def wait_complete(self, timeout: float | None = None) -> bool:
         """Wait until this node has all records that the connected members have. Returns False after ``timeout``
