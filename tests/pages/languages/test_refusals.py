@@ -24,6 +24,7 @@ EXEMPT = {
     "only the console shows it": ("skips a message", "zyre-elements.js"),
     "the answer has begun, so it just breaks off": ("it has changed while it was sent",),
     "the page says it in its own words": ("has no link for guests", "not the address of a page"),
+    "a page gets false, and only a device gets the text": ("was changed by another writer",),
     "it is for an app or a script, not for a page": ("no WebSocket at this path", "inbox/dav.py", "inbox/logins.py"),
     "it is part of a translated sentence": (
         *("a page in a crowd reaches", "the disk of the host cannot be written (", "it must be converted, and"),
