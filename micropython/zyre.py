@@ -368,6 +368,7 @@ class State:
         self._device, self.group, self.longest = device, group, longest
         self._values = dict.fromkeys(keys)  # JSON as text, which is smaller than its objects; bytes; or None
         self._versions, self._reads = {}, {}  # a read is the version that the program got, and the time
+        self._lent = {}  # for each key, the list or dict that the program has: [object, its JSON, source, version]
         self._untold = []  # the keys that have arrived so far; None when all have
         self._function = None
 
@@ -385,7 +386,22 @@ class State:
             self._load()
         if key in self._values and (self._untold is None or key in self._versions):
             self._reads[key] = self._versions.get(key, 0), time.ticks_ms()
-        return self._decode(key, default)
+        self._save()
+        source, lent = self._values.get(key), self._lent.get(key)
+        if lent and lent[2] == source:
+            return lent[0]
+        value = self._decode(key, default)
+        if source is not None and isinstance(value, (list, dict)):
+            self._lent[key] = [value, _to_json(value), source, self._versions.get(key, 0)]
+        return value
+
+    def _save(self) -> None:
+        """Write the lists and dicts that the program has changed in place."""
+        for key, lent in list(self._lent.items()) if self._lent else ():
+            if (text := _to_json(lent[0])) != lent[1]:
+                lent[1] = lent[2] = text
+                self._reads[key] = lent[3], time.ticks_ms()
+                self._send(key, (text,))
 
     def _decode(self, key: str, default: object) -> object:
         value = self._values.get(key)
@@ -410,9 +426,11 @@ class State:
         return value
 
     def __setitem__(self, key: str, value: object) -> None:
+        self._lent.pop(key, None)
         self._send(key, (bytes(value) if isinstance(value, (bytes, bytearray)) else _to_json(value),))
 
     def __delitem__(self, key: str) -> None:
+        self._lent.pop(key, None)
         self._send(key, ())
 
     def _send(self, key: str, frames: tuple) -> None:
@@ -445,6 +463,8 @@ class State:
             return
         value = (content[0] if head["bytes"] else content[0].decode()) if content else None
         self._versions[key] = head["version"]
+        if (lent := self._lent.get(key)) and lent[2] == value:
+            lent[3] = head["version"]
         if untold is not None and value != self._values[key]:
             self._values[key] = value
             if key not in untold:
@@ -572,6 +592,7 @@ class Device:
     def sync(self, timeout: float = 15) -> bool:
         """Wait until a host has all that was sent, and waiting messages and values are here. False at the timeout."""
         session = self._session
+        self._save()
         session.post({"type": "sync"}, (), _MARK)
         for _ in _steps(timeout * 1000):
             self.run(0)
@@ -588,6 +609,7 @@ class Device:
     def close(self, seconds: float = 0) -> None:
         """Disconnect until the next call. The device leaves the cluster, unless it returns within ``seconds``."""
         session = self._session
+        self._save()
         session.post({"type": "sleep", "seconds": seconds, "seen": self._delivered}, (), _MARK)
         self._flush(True)
         session.remove(_MARK)
@@ -672,6 +694,10 @@ class Device:
             self._tasks -= 1
             steps.close()
 
+    def _save(self) -> None:
+        for _, state in self._states.items():
+            state._save()
+
     def _advance(self) -> None:
         session = self._session
         if not self._running:
@@ -694,6 +720,7 @@ class Device:
         """Deliver the next message, or wait for one. The functions of the last one must have ended, which bounds the
         memory."""
         session = self._session
+        self._save()
         self._advance()
         head = session.delivery
         if self._running or not head:

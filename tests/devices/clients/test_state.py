@@ -95,6 +95,27 @@ def test_a_board_hears_of_its_first_values_when_it_has_all(host, laptop, board):
     assert sorted(bulb.lines) == ["level True 7 None", "light True 7 None"]
 
 
+def test_a_board_writes_a_list_that_it_has_changed_in_place(host, laptop, board):
+    home = laptop.state("HOME")
+    home["todo"] = ["tea"]
+    bulb = board("""
+        home = bulb.state("HOME", keys=["todo"])
+        home["todo"].append("milk")
+        todo = home["todo"]
+        bulb.run(0.5)
+        todo.append("eggs")
+        bulb.sync()
+        while len(home["todo"]) < 4:
+            bulb.run(0.1)
+        home["todo"].remove("tea")
+        bulb.close()
+    """)
+    until(lambda: home.copy() == {"todo": ["tea", "milk", "eggs"]})
+    home["todo"] = ["tea", "milk", "eggs", "jam"]
+    until(lambda: home.copy() == {"todo": ["milk", "eggs", "jam"]})
+    assert not bulb.lines
+
+
 def test_the_command_keeps_a_state_when_all_nodes_restart(running, node, port):
     def start():
         process = running(start_host("--open", "--port", port, "--interface", "lo", "--json"))
