@@ -278,6 +278,13 @@ def test_any_chunks_are_read_or_refused(noise):
         pass
 
 
+def test_a_pasted_pin_admits_who_types_it():
+    guard = PinGuard("\N{LEFT-TO-RIGHT MARK}12\N{NO-BREAK SPACE}34")
+    guard.check("a", "12 34", 0)
+    with pytest.raises(Refusal, match="wrong"):
+        guard.check("a", "12 35", 0)
+
+
 def test_pins_cannot_be_guessed():
     guard = PinGuard("1234")
 

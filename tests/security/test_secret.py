@@ -3,7 +3,7 @@ import pickle
 import pytest
 
 from zyre.errors import InvalidConfig
-from zyre.security.secret import cluster_keys
+from zyre.security.secret import cluster_keys, keys_of_all
 
 SECRET = "correct horse battery staple"
 
@@ -48,3 +48,24 @@ def test_nothing_shows_it():
         assert text == "<ClusterKeys>"
     with pytest.raises(TypeError):
         pickle.dumps(keys)
+
+
+@pytest.mark.parametrize(
+    "pasted",
+    [
+        'Ann\'s\N{NO-BREAK SPACE}"green"\N{NARROW NO-BREAK SPACE}horse-7...',
+        '\N{LEFT-TO-RIGHT EMBEDDING} Ann\'s "green" hor\N{SOFT HYPHEN}se-7...\N{ZERO WIDTH SPACE}',
+        "Ann\u2019s \u201cgreen\u201d horse\N{EN DASH}7\N{HORIZONTAL ELLIPSIS}",
+        "Ann's \u201egreen\u201c horse\N{NON-BREAKING HYPHEN}7\N{VARIATION SELECTOR-16}...",
+    ],
+    ids=["spaces", "invisible", "english", "german"],
+)
+def test_a_pasted_secret_is_the_typed_one_and_its_old_keys_stay_valid(pasted):
+    typed = 'Ann\'s "green" horse-7...'
+    assert keys_of_all([typed]) == (cluster_keys(typed),)
+    assert keys_of_all([pasted]) == (cluster_keys(typed), cluster_keys(pasted))
+
+
+def test_a_secret_of_invisible_characters_is_empty():
+    with pytest.raises(InvalidConfig, match="empty"):
+        keys_of_all(["\N{ZERO WIDTH SPACE}"])

@@ -14,7 +14,7 @@ from typing import Any, Final
 from zyre.compute.announcements import missing_extra
 from zyre.engine.security.arguments_and_environment import SecretFile, secret_of_environment
 from zyre.errors import InvalidConfig
-from zyre.security.secret import cluster_keys
+from zyre.security.secret import keys_of_all
 from zyre.services.own_certificate import FIRST_DAY, LAST_DAY
 from zyre.support.environment import from_environment
 
@@ -49,7 +49,7 @@ class Authority:
     @classmethod
     def of_secrets(cls, secrets: Sequence[str]) -> Authority:
         """The authority that all nodes with these secrets derive. Raises InvalidConfig."""
-        return cls(*(cluster_keys(secret).compute for secret in secrets))
+        return cls(*(keys.compute for keys in keys_of_all(secrets)))
 
     @cached_property
     def certificates(self) -> str:

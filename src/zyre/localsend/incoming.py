@@ -27,6 +27,7 @@ from zyre.files.outside_changes import Disturbed, WriteDetector
 from zyre.files.values import Begun, Tracked
 from zyre.localsend.http_server import Body, Refusal
 from zyre.localsend.wire import File, RemoteDevice
+from zyre.security.pasted_text import as_typed
 from zyre.support.disk.busy_files import remove_file
 from zyre.support.disk.drives import DriveFolder
 from zyre.support.disk.free_space import disk_space
@@ -100,7 +101,7 @@ class PinGuard:
                 tries = 0
             if tries >= _MAX_WRONG_PINS:
                 raise Refusal(429, "too many wrong PINs: try again in a minute")
-            if hmac.compare_digest(pin.encode(), self._pin.encode()):
+            if pin and hmac.compare_digest(as_typed(pin).encode(), as_typed(self._pin).encode()):
                 self._wrong.pop(address, None)
                 return
             if pin:  # a request without a PIN only asks whether one is needed

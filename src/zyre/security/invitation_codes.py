@@ -11,6 +11,7 @@ from collections.abc import Collection
 from typing import Final
 
 from zyre.errors import InvalidConfig
+from zyre.security.pasted_text import as_typed
 
 __all__ = ["MAX_INVITATION_NUMBER", "WORDS", "make_code", "read_code"]
 
@@ -62,7 +63,7 @@ def read_code(text: str) -> tuple[int, str]:
 
     Raises InvalidConfig. The code is never in the message.
     """
-    typed = re.findall(r"[^\W_]+", text.lower())
+    typed = re.findall(r"[^\W_]+", as_typed(text).lower())
     number, *words = (typed[1:] if typed[:1] == ["code"] else typed) or [""]
     if not (number.isascii() and number.isdigit() and 1 <= int(number) <= MAX_INVITATION_NUMBER and len(words) == 2):
         raise InvalidConfig("an invitation code is a number and two words, such as 7-walnut-copper")

@@ -8,12 +8,14 @@ from __future__ import annotations
 
 import hashlib
 import unicodedata
+from collections.abc import Iterable
 from functools import lru_cache
 from typing import Final
 
 from zyre.errors import InvalidConfig
+from zyre.security.pasted_text import as_typed
 
-__all__ = ["ClusterKeys", "cluster_keys"]
+__all__ = ["ClusterKeys", "cluster_keys", "keys_of_all"]
 
 #: Parameters of scrypt: each guess takes 32 MiB and about 0.1 seconds, and so does the first use of a secret in a
 #: process. RFC 7914 recommends r = 8 and p = 1. The salt is constant, because all nodes must derive equal keys before
@@ -67,6 +69,21 @@ class ClusterKeys:
 
     def __reduce__(self) -> str:
         raise TypeError("the keys of a cluster cannot be pickled")
+
+
+def keys_of_all(secrets: Iterable[object]) -> tuple[ClusterKeys, ...]:
+    """The keys for the secrets of a node, beginning with the one that it uses. Raises InvalidConfig.
+
+    A pasted secret counts as it would be typed. Its literal form is accepted, too, because the keys of devices may have
+    been derived from that.
+    """
+    given = list(secrets)
+    typed = [as_typed(secret) if isinstance(secret, str) else secret for secret in given]
+    return tuple(map(cluster_keys, typed + [secret for secret in given if _is_pasted(secret)]))
+
+
+def _is_pasted(secret: object) -> bool:
+    return isinstance(secret, str) and as_typed(secret) != unicodedata.normalize("NFC", secret).strip()
 
 
 def cluster_keys(secret: object) -> ClusterKeys:

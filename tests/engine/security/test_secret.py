@@ -103,6 +103,10 @@ def test_the_secret_may_come_from_the_environment(nodes, tmp_path, monkeypatch):
         zyre.Node(interface="va")
 
 
+def test_a_pasted_secret_meets_the_typed_one(nodes):
+    meet(nodes("typed"), nodes("pasted", secret=SECRET.replace(" ", "\N{NO-BREAK SPACE}")))
+
+
 def test_a_chosen_port_needs_no_key(nodes):
     place = unused_port()
     one = nodes("one", port=0, config=zyre.NodeConfig(timing=SOON, peer_port=place))

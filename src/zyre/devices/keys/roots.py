@@ -13,7 +13,7 @@ from zyre.engine.security.arguments_and_environment import SecretFile
 from zyre.engine.security.curve_protection import Protection
 from zyre.engine.security.secret import SecretProtection
 from zyre.errors import InvalidConfig
-from zyre.security.secret import ClusterKeys, cluster_keys
+from zyre.security.secret import ClusterKeys, keys_of_all
 from zyre.support.environment import from_environment
 
 __all__ = ["DEVICE_SECRET_VARIABLE", "Root", "Roots"]
@@ -80,4 +80,4 @@ class Roots:
             if str(error) != self._complaint:
                 _log.warning("devices: the former secrets stay in use: %s", error)
             has_changed, self._complaint = False, str(error)
-        return tuple(map(cluster_keys, file.secrets)) if has_changed or not self._secrets else self._secrets
+        return keys_of_all(file.secrets) if has_changed or not self._secrets else self._secrets

@@ -13,7 +13,7 @@ from zyre.engine.security.secret import SecretProtection
 from zyre.errors import InvalidConfig, InvalidKey
 from zyre.security.access_rules import Access
 from zyre.security.certificate import Certificate
-from zyre.security.secret import ClusterKeys, cluster_keys
+from zyre.security.secret import ClusterKeys, keys_of_all
 from zyre.support.disk.textfiles import user_path
 from zyre.wire.discovery.envelope import envelope_of
 
@@ -73,7 +73,7 @@ def _make_secrets(given: object) -> tuple[ClusterKeys, ...]:
     several = (given,) if isinstance(given, str) or not isinstance(given, Iterable) else tuple(given)
     if not several:
         raise InvalidConfig("secret= is empty: give one secret, or several with the one to use first")
-    return tuple(map(cluster_keys, several))
+    return keys_of_all(several)
 
 
 def _make_certificate(given: object) -> Certificate:

@@ -34,7 +34,7 @@ from zyre.refusals import RefusalCode
 from zyre.roster import Peer
 from zyre.security.beacon_seal import BeaconSeal, SecretProof
 from zyre.security.keys import KeyPair, public_key_text, same
-from zyre.security.secret import ClusterKeys, cluster_keys
+from zyre.security.secret import ClusterKeys, keys_of_all
 from zyre.wire.discovery.envelope import ENVELOPE_SIZE, open_envelope
 from zyre.wire.discovery.sealed_beacon import MAX_SEALED, sealed_time
 from zyre.wire.zre import identity_frame
@@ -195,7 +195,7 @@ class SecretProtection(Protection):
         try:
             secrets_now = self.file.changed()
             if secrets_now:
-                self.use(tuple(map(cluster_keys, secrets_now)))
+                self.use(keys_of_all(secrets_now))
             self._file_error = ""
         except InvalidConfig as error:
             if str(error) != self._file_error:

@@ -156,7 +156,10 @@ def _check_password(password: str) -> None:
     if not (8 <= len(password.encode("utf-8", "replace")) < 64 or re.fullmatch("[0-9a-fA-F]{64}", password)):
         raise NetworkError("the password of a hotspot needs 8 to 63 characters; choose another --wifi-password")
     if not password.isprintable() or password != password.strip():
-        raise NetworkError("the password of a hotspot may have no control characters, and no spaces at its ends")
+        raise NetworkError(
+            "the password of a hotspot may have no control characters, no invisible ones, no special spaces, and no "
+            "spaces at its ends; if you have pasted it, type it instead"
+        )
 
 
 def _start(device: str, name: str, password: str) -> None:
