@@ -123,7 +123,7 @@ def test_a_backup_without_the_control_folder_deletes_and_replaces_nothing(root, 
     assert {version.size for version in keeper.replica.records["edited"].versions} == {len(b"old"), len(b"newer")}
 
 
-def test_one_file_that_is_put_back_is_a_change_like_any_other(root):
+def test_one_file_that_is_put_back_wins_a_conflict_with_the_newer_one(root):
     fill(root, {"other": b"3", "edited": b"newer"})
     shared(root).close()
     (root / "missing").unlink()
@@ -131,4 +131,4 @@ def test_one_file_that_is_put_back_is_a_change_like_any_other(root):
     fill(root, {"edited": b"old"}, time=1_700_000_000)
     keeper = shared(root)
     assert deleted(keeper) == {"missing"}
-    assert [version.size for version in keeper.replica.records["edited"].versions] == [len(b"old")]
+    assert [version.size for version in keeper.replica.records["edited"].versions] == [len(b"newer"), len(b"old")]

@@ -60,9 +60,8 @@ def test_a_later_change_wins_although_its_clock_is_hours_behind(hall, tmp_path):
     fill(tmp_path / "a", {"plan": b"from the future"}, time.time() + 5 * 3600)
     a, b = hall.share("a"), hall.share("b")
     hall.until(lambda: content(b))
-    fill(b, {"plan": b"changed later"}, time.time() - 4 * 3600)
-    hall.until(lambda: content(a) == {"plan": b"changed later"})
-    assert content(b) == content(a)
+    fill(b, {"plan": b"changed later"}, time.time() - 4 * 3600)  # also looks restored, so the other one is kept
+    hall.until(lambda: content(a).get("plan") == b"changed later" and content(b) == content(a))
 
 
 def test_editors_that_replace_a_file_by_rename_cause_no_conflict(hall):

@@ -13,6 +13,7 @@ from collections.abc import Mapping
 from typing import Final, NamedTuple
 
 from zyre.share.versions import Present
+from zyre.support.folders.changes import change_time_in
 from zyre.support.folders.settling import Settling
 
 __all__ = [
@@ -20,6 +21,7 @@ __all__ = [
     "FileStat",
     "ChangeDebouncer",
     "has_old_fingerprint",
+    "is_put_back",
     "is_same",
     "older_files",
     "were_put_back",
@@ -128,6 +130,16 @@ def were_put_back(known: Mapping[str, Present], seen: Mapping[str, FileStat]) ->
         for file, file_stat in alike
     )
     return 2 * rewritten > len(alike)
+
+
+def is_put_back(before: Present, file: Present) -> bool:
+    """Whether an older file has taken the place of a newer one.
+
+    The time of a received file is from another computer's clock, which may be ahead. So an edit here may have an
+    earlier time, but never one from before the file was put on this disk.
+    """
+    placed_at = change_time_in(before.fingerprint) or before.mtime_ns
+    return file.digest != before.digest and file.mtime_ns < min(before.mtime_ns, placed_at)
 
 
 def older_files(known: Mapping[str, Present], seen: Mapping[str, FileStat]) -> list[str]:

@@ -17,6 +17,7 @@ from collections.abc import Callable, Container, Iterator, Mapping
 from hashlib import blake2b
 from typing import NamedTuple
 
+from zyre.share.changed_files import is_put_back
 from zyre.share.mass_deletion import is_mass_deletion
 from zyre.share.programs import git_paths
 from zyre.share.subfolders import is_marker
@@ -120,7 +121,7 @@ class Replica:
             self.held = f"{lost} of {len(self.present)} files vanished at once"
             return []
         self.held = ""
-        return [path for path, file in changes.items() if self._found(path, file, now)]
+        return [path for path, file in changes.items() if self._found(path, file, now, arrived)]
 
     def _is_routine_loss(self, path: str, gone: Container[str]) -> bool:
         """Whether a missing file should not count towards a mass deletion: it is only a folder's marker, or a git
@@ -129,7 +130,7 @@ class Replica:
         head = f"{git_paths.repository_of(path)}/HEAD"
         return is_marker(path) or (git_paths.is_object(path) and head in self.present and head not in gone)
 
-    def _found(self, path: str, file: Present | None, now: float) -> bool:
+    def _found(self, path: str, file: Present | None, now: float, arrived: Container[str]) -> bool:
         before, record = self.present.get(path), self.records.get(path, NOTHING)
         self._place(path, file)
         has_new_mode = self._sends and _has_new_mode(before, file, record)
@@ -147,6 +148,10 @@ class Replica:
             )
         )
         mode = 0 if file is None else _mode_to_share(before, file, record)
+        if file and before and path not in self.restored and is_put_back(before, file):
+            is_kept = before.digest in arrived or self.where(before.digest)
+            if not is_kept and any(version.digest == before.digest for version in record.versions):
+                return self._learn(path, merge(record, self._rival_change(path, file, mode, now)))
         if before is not None and (file is None or file.digest != before.digest or not known):
             # The user has edited or deleted the previous content, so remove its version from the record. Otherwise it
             # would count as a conflict with the new change.
@@ -169,6 +174,15 @@ class Replica:
         writer, mtime_ns = with_mode(self.writer, mode), git_paths.time_of_version(path, file, self.present)
         version = Version(file.digest, file.size, mtime_ns, file.executable, self.name, writer, self.clock)
         return Record({writer: self.clock}, (version,))
+
+    def _rival_change(self, path: str, file: Present, mode: int, now: float) -> Record:
+        """Return a change that wins a conflict with the known versions of a file, instead of superseding them. Peers
+        then keep those as conflict copies. It has a writer id of its own, because ours would cover our earlier changes.
+        """
+        [version] = self._new_change(path, file, mode, now).versions
+        writer = with_mode(f"{self.writer}+{version.number:x}", mode)
+        latest = max(known.mtime_ns for known in self.records[path].versions)
+        return Record({writer: version.number}, (version._replace(writer=writer, mtime_ns=latest + 1),))
 
     def _catch_up(self, record: Record) -> None:
         """Advance ``clock`` past all of this node's change numbers in ``record``, so that no number is used twice."""

@@ -8,7 +8,17 @@ import sys
 from contextlib import suppress
 from typing import Final, TypeAlias
 
-__all__ = ["Changed", "State", "change_time", "file_state", "is_unchanged", "read_part", "stat_by_name", "state_of"]
+__all__ = [
+    "Changed",
+    "State",
+    "change_time",
+    "change_time_in",
+    "file_state",
+    "is_unchanged",
+    "read_part",
+    "stat_by_name",
+    "state_of",
+]
 
 #: What we compare to detect a change of a file: its size, its modification time in nanoseconds, and a stamp. The
 #: modification time alone is not enough, because npm, Nix, VeraCrypt and others reset it after a write. The stamp
@@ -37,6 +47,12 @@ def state_of(about: os.stat_result, *, with_inode: bool = False) -> State:
     """
     stamp = about.st_ino << 64 | about.st_ctime_ns & _TIME if with_inode else about.st_ctime_ns
     return about.st_size, about.st_mtime_ns, stamp
+
+
+def change_time_in(stamp: int) -> int:
+    """Return the change time in a stamp with an inode number. Return 0 for any other stamp, and on Windows, where a
+    stamp has the creation time."""
+    return stamp & _TIME if stamp > _TIME and sys.platform != "win32" else 0
 
 
 def file_state(path: str | os.PathLike[str]) -> tuple[int, ...]:
