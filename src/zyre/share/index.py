@@ -10,7 +10,7 @@ snapshot, or if the folder is copied to a USB stick. So each run takes a new wri
 ``closed``, proves that the index is exactly as the last run left it.
 
 ``closed`` is written after each change of the index. It records the index's change time and its own inode, which a copy
-does not preserve. At a clean shutdown, it also records the computer's boot id.
+does not preserve, and a hash of the index's place. At a clean shutdown, it also records the computer's boot id.
 
 Damaged lines are skipped, and the damaged index is kept under another name. No file is deleted as a result, but files
 that other nodes have deleted can come back. If the index is rolled back while the folder is shared, sharing pauses.
@@ -37,6 +37,7 @@ from zyre.share.wire import decode_record, encode_record
 from zyre.support.disk.busy_files import replace_file
 from zyre.support.disk.checked_format import checksum_of
 from zyre.support.disk.damage import keep_copy, report_damage
+from zyre.support.disk.free_space import disk_space
 from zyre.support.disk.modes import mode_of, narrow
 from zyre.support.disk.syncing import sync
 from zyre.support.folders.changes import change_time
@@ -82,6 +83,10 @@ class Index:
         never have been copied, so they must not count as deleted. On disks without stable inodes, such as FAT, the
         index always looks like a copy. ``rewrite`` stores this flag.
         """
+        self.is_at_home = False
+        """Whether the index has the path and the modification time with which the last run left it, on a disk of the
+        same size. On FAT, nothing else tells it from a copy.
+        """
         self.written = 0.0
         """Time at which the last run has written the index, by the clock of the computer; 0 if there was none."""
         self._lines = 0
@@ -119,6 +124,7 @@ class Index:
             or _has_other_inode(self.path, about)
             or _has_other_inode(self._closed_path, closed)
         )
+        self.is_at_home = not why and closed.get("home") == self._home()
         self._age = max(1, _number(about.get("age")), _number(closed.get("age")))
         if why:
             self._report(why)
@@ -157,6 +163,10 @@ class Index:
     def _closed_fields(self, writer: str) -> dict[str, Any]:
         return {"writer": writer, "changed": change_time(self.path)}
 
+    def _home(self) -> str:
+        space = disk_space(self.path.parent)
+        return checksum_of(ascii((os.path.realpath(self.path), self.path.stat().st_mtime_ns, space and space.total)))
+
     def _write_closed_file(self, **ending: object) -> None:
         """Record the index's change time in the file ``closed``, so that the next run can tell the original index from
         a restored copy.
@@ -168,6 +178,8 @@ class Index:
         with suppress(OSError):
             with open(fresh, "wb", buffering=0) as file:
                 fields = self._closed_fields(self.writer) | {"inode": os.fstat(file.fileno()).st_ino} | ending
+                if self.is_at_home or not self.is_copy:
+                    fields["home"] = self._home()
                 write_at(file, 0, _format_object(fields).encode())
                 if ending:
                     sync(file.fileno())

@@ -34,6 +34,7 @@ from zyre.share.postponed_records import PostponedRecords
 from zyre.share.programs import git_paths
 from zyre.share.programs.git_deletions import deletes_all, harmful_deletions
 from zyre.share.replica import Replica, Task
+from zyre.share.rereading import Rereading, hides_changes
 from zyre.share.subfolders import is_marker
 from zyre.share.together.receiving import Staging, divide, must_wait, needed_digest
 from zyre.share.together.sending import Found, SnapshotScheduler
@@ -147,6 +148,7 @@ class Keeper:
         self._on_change = on_change
         self._guard = threading.RLock()
         self._debouncer = ChangeDebouncer()
+        self._rereading = Rereading(disk, replica.present) if hides_changes(disk) else None
         self._snapshot_scheduler = SnapshotScheduler(disk)
         self._staging = Staging(disk)
         self._leaving: set[str] = set()
@@ -298,6 +300,9 @@ class Keeper:
         self._take(self._snapshot_scheduler.choose(stable, self._debouncer.since, known, seen, now), known)
         self.disk.snapshots.prune(self.replica.present, self._snapshot_scheduler.is_restless)
         is_moving |= self._snapshot_scheduler.is_waiting
+        if self._rereading is not None and not self.held:
+            self._report({**self._rereading.changes()})
+            is_moving |= self._rereading.has_suspects
         with self._guard:
             if self._postponed.release(seen):
                 self.is_outdated = self.has_updates = True
@@ -339,14 +344,15 @@ class Keeper:
 
         If the folder is a copy, or its drive assigns new inodes when it is connected, files are matched by size and
         time alone. Files that a copy lacks may never have been copied, so they are fetched again instead of reported as
-        deleted.
+        deleted. A drive with FAT that was only connected again is no copy.
 
         The same applies if the files were restored from a backup while the index stayed. In addition, the backup's
         older files must then not replace newer versions on other nodes.
         """
         is_copy = self.index.is_copy
         is_restored = not is_copy and were_put_back(known, seen)
-        lacking = self._vanished(known, seen) if is_copy or is_restored else []
+        is_reconnected = self.index.is_at_home and not self.disk.has_inodes
+        lacking = self._vanished(known, seen) if (is_copy and not is_reconnected) or is_restored else []
         older = older_files(known, seen) if is_restored else []
         with self._guard:
             for path in (*lacking, *older):
@@ -764,6 +770,8 @@ class Keeper:
         self.is_outdated = True
 
     def _perform(self, task: Task, content: Path | None) -> bool:
+        if self._rereading and task.replaces and not self._rereading.is_intact(task.path, task.replaces):
+            return False
         with self._guard:
             return not (self.closed or self.held) and self._change(task, content)
 
