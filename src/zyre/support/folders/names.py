@@ -30,6 +30,8 @@ _NAMES: Final = re.compile(
     | ~\$.+ | ~WR[A-Z]\d+\.tmp | \.~lock\..+\#
     # open texts: Vim, Emacs
     | \.(.+\.)?sw[k-p] | \.?\#.+\# | \.\#.+
+    # Syncthing: its archive of old versions, the marker of its folder, and its partly received files
+    | \.stversions | \.stfolder(\.removed-.+)? | \.syncthing\..* | ~syncthing~.*
     # partly received files
     | \.zyre-.+
     """,
