@@ -166,7 +166,12 @@ OTHERS = {
         "web.pages.inbox.backup.disk",
     },
     "passes no file on, and says no if one is left out": {"web.pages.inbox.fingerprints"},
-    "passes no file on": {"share.ignoring.ignored_files", "share.ignoring.preview", "share.programs.git_branches"},
+    "passes no file on": {
+        "share.ignoring.ignored_files",
+        "share.ignoring.preview",
+        "share.ignoring.upgrade",
+        "share.programs.git_branches",
+    },
     "tested below": {"engine.security.certificate_files", "web.pages.films.posters", "web.pages.films.subtitles"},
     "reads only its own files": {
         "cli.watch_and_test.dir_files",

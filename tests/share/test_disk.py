@@ -156,7 +156,7 @@ def test_two_unicode_forms_of_a_name_are_one_file(tmp_path, disk):
     assert disk.clashes == {"é": "has the same name as 'e\u0301', in another Unicode form"}
 
 
-@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "utf-16-le", "cp1252"])
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "utf-16-le"])
 def test_ignore_patterns_work_in_the_encodings_of_editors(tmp_path, disk, encoding):
     (tmp_path / IGNORE_FILE).write_bytes("# große\r\n*.tmp\r\n/übung/\r\n!keep.tmp\r\n".encode(encoding))
     fill(tmp_path, dict.fromkeys(("a.tmp", "keep.tmp", "b/c.tmp", "übung/d", "b/übung/e", "Thumbs.db"), b""))

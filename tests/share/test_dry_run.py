@@ -40,10 +40,10 @@ def test_programs_get_each_file(tmp_path, direction, sent):
     ("name", "patterns", "warning"),
     [
         (".stignore", b"secret*", "'.stignore' keeps files back"),
-        (".zyreignore", b"secret*\n!*.txt", "line 2 cancels it, so 'secret.txt' is not shared"),
+        (".zyreignore", b"Secret*", "also keeps 'secret.txt' from being shared"),
     ],
 )
-def test_a_file_that_syncthing_would_keep_back_is_not_sent(tmp_path, name, patterns, warning):
+def test_an_unexpected_exclusion_is_explained(tmp_path, name, patterns, warning):
     root = fill(tmp_path / "a", {name: patterns, "secret.txt": b"1"})
     *entries, summary = map(json.loads, run("share", root, "photos", "--dry-run", "--json")[1])
     assert "secret.txt" in [entry["path"] for entry in entries if entry["type"] == "left out"]

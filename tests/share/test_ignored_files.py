@@ -1,4 +1,4 @@
-"""Files that are not shared: a line in ``.zyreignore`` that matches nothing must not share private files."""
+"""Files that are not shared: a line in ``.zyreignore`` is taken literally, or it pauses sharing."""
 
 import unicodedata
 
@@ -25,66 +25,82 @@ def left_out(root, text, files=FILES):
     return ignored, rules.problem
 
 
+MISTAKES = {
+    "backslash": ["private\\*", "private\\", ".\\private\\diary.txt", "\\private", "!a\\", "private\\.env"],
+    "absolute path": [
+        *("{root}/private/", "C:\\Users\\Anna\\private", "file:///home/anna/private/", "~/Pictures/private"),
+        *("/home/anna/private/", "%USERPROFILE%\\private", "$HOME/private"),
+    ],
+    "as the name of a folder": ["./private/", "/./private/", "../private", "private//diary.txt", "!./a", "/", "!"],
+    "in quotes": ['"private/"', "\u201cprivate\u201d", "'private'"],
+    "comment": ["private/  # mine", "private // mine", "private ; mine", "private/#mine", "private REM mine"],
+    "begins with a space": ["  private/", "\u00a0private"],
+    "prefix of Syncthing": ["(?i)private", "(?d)(?i)/private"],
+    "braces": ["*.{jpg,png}"],
+    "bullet or a keyword": ["- private/", "\u2022 private", "* private", "--exclude=private"],
+    "several patterns": ["private/ taxes/", "private, taxes", "private;taxes", "private\ttaxes", "*.jpg *.png"],
+    "regular expression": ["^private/", ".*\\.pdf$"],
+    "invisible character U+": ["\u200bprivate", "private\x1a", "private\rtaxes"],
+    "brackets": ["[my diary", "[[:upper:]]*", "[z-a]", "[a/b]", "[a&&b]"],
+    "versions of git": ["private**/diary.txt"],
+}
+
+
+@pytest.mark.parametrize(("cause", "line"), [(cause, line) for cause, lines in MISTAKES.items() for line in lines])
+def test_a_line_that_cannot_be_taken_literally_names_itself_and_its_cause(tmp_path, cause, line):
+    line = line.replace("{root}", tmp_path.as_posix())
+    with pytest.raises(InvalidConfig) as raised:
+        left_out(tmp_path, f"# mine\n*.log\n{line}\n")
+    assert cause in str(raised.value).partition(f"{IGNORE_FILE} cannot be used: line 3, {line!r}, ")[2]
+
+
 @pytest.mark.parametrize(
-    "line",
+    ("line", "name"),
     [
-        "private\\*",
-        "private\\",
-        ".\\private\\diary.txt",
-        "./private/",
-        "/./private/",
-        '"private/"',
-        "\u201cprivate\u201d",
-        "private/  # mine",
-        "  private/",
-        "{root}/private/",
-        "{root}\\private\\",
-        "C:\\Users\\Anna\\Pictures\\private\\",
-        "file:///home/anna/Pictures/private/",
-        "~/Pictures/private",
-        "../Pictures/private",
-        "/home/anna/private/",
-        "Private/",
-        "private//diary.txt",
-        "PRIVATE/*.TXT",
+        *(("Smith\\, John", "Smith, John"), ("Smith, John/", "Smith, John"), ("\\ a", " a"), ("\\- a", "- a")),
+        *(("\\[my\\] diary", "[my] diary"), ("a \\# b", "a # b"), ("Invoice #12", "Invoice #12"), ("a[*]", "a*")),
+        *(("\\{a\\,b\\}", "{a,b}"), ("Notes (old)", "Notes (old)"), ("1. Intro", "1. Intro")),
+        ("\u30e1\u30e2\uff3b", "\u30e1\u30e2\uff3b"),
     ],
 )
-def test_a_line_that_matches_nothing_is_read_as_it_was_meant(tmp_path, line):
-    """The diary was sent to all computers, without a word."""
-    ignored, problem = left_out(tmp_path, line.format(root=tmp_path) + "\n")
-    assert ignored == {"private/diary.txt"}
-    assert problem.startswith("line 1, ")
-    assert problem.endswith("was probably meant, and is not shared")
+def test_an_odd_name_can_be_written(tmp_path, line, name):
+    assert left_out(tmp_path, f"{line}\n", (f"{name}/1", "letter.txt")) == ({f"{name}/1"}, "")
 
 
-@pytest.mark.parametrize("line", ["private/", "private/ ", "private/\t", "/private", "*/diary.*", "\ufeffprivate/\r"])
+def test_a_tab_at_the_end_of_a_line_hides_no_pattern(tmp_path):
+    assert left_out(tmp_path, "private/\t\n")[0] == {"private/diary.txt"}
+
+
+def test_exceptions_alone_pause_sharing(tmp_path):
+    """Their author may take "!" for "do not share"."""
+    with pytest.raises(InvalidConfig, match="line 1, '!private', is an exception, but its file excludes nothing"):
+        left_out(tmp_path, "!private\n!taxes\n")
+
+
+def test_no_line_excludes_what_it_does_not_say(tmp_path):
+    files = ("prod.env", "passport.pdf", "Old/1", "a/b/c")
+    assert left_out(tmp_path, ".env\npassport\nOld Photos\nb/c\n", files) == (set(), "")
+
+
+@pytest.mark.parametrize("line", ["private/", "private/ ", "/private", "*/diary.*", "\ufeffprivate/\r"])
 def test_a_line_that_matches_is_no_problem(tmp_path, line):
     assert left_out(tmp_path, line + "\n") == ({"private/diary.txt"}, "")
 
 
 def test_usual_patterns_that_match_nothing_yet_are_no_problem(tmp_path):
     lines = "# Python\n\n__pycache__/\n*.py[cod]\n/build/\n.env\n!keep.env\n*~\nnode_modules\n/a b/\n"
+    lines += "*,cover\n~$*\n$RECYCLE.BIN/\n\\#*\\#\n.#*\n[Bb]in/\n[._]*.s[a-v][a-z]\n/media/\n*$py.class\n  # C\n"
     assert left_out(tmp_path, lines) == (set(), "")
-
-
-def test_a_line_that_can_match_nothing_is_reported_before_its_files_exist(tmp_path):
-    ignored, problem = left_out(tmp_path, "./secret/\nletter.txt\n")
-    assert ignored == {"letter.txt"}
-    assert problem == "line 1, './secret/', matches nothing as it is written: write '/secret/'"
-
-
-def test_a_wrong_guess_shares_no_more_files(tmp_path):
-    files = ("a/1", "a/2")
-    assert left_out(tmp_path, "a/*\n!./a/2\n", files)[0] == set(files)
 
 
 @pytest.mark.parametrize(
     ("name", "encoding"),
     [("Entwürfe", "cp1252"), ("Příběhy", "cp1250"), ("Личное", "cp1251"), ("日記", "cp932"), ("Entwürfe", "mac-roman")],
 )
-def test_the_encoding_of_an_old_editor_hides_no_pattern(tmp_path, name, encoding):
-    files = (f"{name}/1", "letter.txt", "music/2")
-    assert left_out(tmp_path, f"{name}/\r\n".encode(encoding), files)[0] == {f"{name}/1"}
+def test_a_legacy_encoding_pauses_sharing_unless_it_is_in_a_comment(tmp_path, name, encoding):
+    with pytest.raises(InvalidConfig, match=r"line 1, .* is not in UTF-8; save the file as UTF-8"):
+        left_out(tmp_path, f"{name}/\r\n".encode(encoding))
+    assert left_out(tmp_path, f"# {name}\r\nprivate/\r\n".encode(encoding)) == ({"private/diary.txt"}, "")
 
 
 def test_an_ignore_file_with_a_hidden_extension_counts(tmp_path):
@@ -110,19 +126,13 @@ def test_accents_match_in_both_unicode_forms(tmp_path, form):
     assert left_out(tmp_path, line, files) == ({"Entwürfe/1"}, "")
 
 
-def test_a_name_with_brackets_matches_itself(tmp_path):
-    files = ("[my] diary/1", "letter.txt")
-    assert left_out(tmp_path, "[my] diary/\n", files)[0] == {"[my] diary/1"}
-    assert left_out(tmp_path, "[my diary\n", ("[my diary", "letter.txt"))[0] == {"[my diary"}
-    assert left_out(tmp_path, "!a\\\n") == (set(), "line 1, '!a\\\\', is no valid pattern")
-
-
 @pytest.mark.parametrize(
     "name",
     [
         *(".Trash-1000", ".Trashes", "$RECYCLE.BIN", ".DS_Store", "thumbs.db", "Desktop.ini", "lost+found"),
         *("._plan.docx", "~$plan.docx", ".~lock.plan.odt#", ".plan.txt.swp", "#plan.txt#", ".#plan.txt"),
         *(".fseventsd", ".Spotlight-V100", "System Volume Information", ".zyre-share", ".nfs000000000012ab34"),
+        *(".stversions", ".stfolder", ".syncthing.plan.docx.tmp", "~syncthing~plan.docx.tmp"),
     ],
 )
 def test_files_of_systems_and_open_documents_are_not_shared(name):

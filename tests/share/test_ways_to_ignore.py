@@ -6,7 +6,7 @@ import unicodedata
 
 import pytest
 
-from tests.share.hall import fill, overwrite
+from tests.share.hall import content, fill, fill_at_once, overwrite
 from tests.support.disk import needs_links
 from tests.support.saved_files import DOCUMENTS, MIXED
 from tests.systems.left_out import not_on_windows
@@ -46,45 +46,20 @@ def shared(root, ignore_files, files=PRIVATE + OTHERS):
     return seen - ignore_files.keys(), disk.rules.problem
 
 
-WRITTEN = {
-    "other case": "PRIVATE/\nTaxes",
-    "backslashes": "\\private\\\ntaxes\\*.pdf",
-    "prefixes of Syncthing": "(?i)Private\n(?d)(?i)/taxes",
-    "braces": "{private,taxes}/",
-    "remarks of C": "// my letter.txt, music\nprivate/ // music\ntaxes/ /* music */",
-    "remarks of INI": "; letter.txt, music\nprivate/ ; mine\ntaxes ;ours",
-    "remarks of cmd": "REM music\n:: music\nprivate\\ REM music\ntaxes :: music",
-    "remarks of SQL": "-- music\nprivate -- music\ntaxes/#music",
-    "remarks in brackets": "private (mine)\ntaxes/ - ours",
-    "spaces between folders": "private/ taxes/",
-    "spaces between words": "private taxes",
-    "spaces before a wildcard": "private *.pdf",
-    "commas": "absent, private, taxes",
-    "semicolons": "private;taxes",
-    "tabs": "private\ttaxes",
-    "a list of Python": '["private", "taxes"]',
-    "line breaks of echo": "private/\\ntaxes/",
-    "bullets": "\u2022 private\n* taxes",
-    "numbers": "1. private\n2) taxes",
-    "rsync": "- private/\n--exclude=taxes",
-    "regular expressions": "^private/\n.*\\.pdf$",
-    "an ending without a star": "private\n.pdf",
-    "a hidden ending": "private\ntaxes/2026",
-    "the folder's own name": "Photos/private\nPhotos\\taxes",
-    "variables": "%USERPROFILE%\\Pictures\\private\\*\n$HOME/Pictures/taxes",
-    "an address": "file:///home/ann/My%20Pictures/priv%61te\ntaxes",
-    "invisible characters": "\u200bprivate\u00a0\n\ufefftaxes\x1a",
-    "quotes of cmd": '"private/" \r\n"taxes/" ',
-    "an exclamation mark for 'not'": "!private\n!taxes",
-    "ASCII after UTF-16": "private/\r\n".encode("utf-16") + b"taxes/",
-}
-
-
-@pytest.mark.parametrize("way", WRITTEN)
-def test_lines_are_read_as_they_were_meant_and_reported(tmp_path, way):
-    files, problem = shared(tmp_path / "Photos", {IGNORE_FILE: WRITTEN[way]})
+def test_a_line_also_excludes_another_case_and_says_so(tmp_path):
+    files, problem = shared(tmp_path, {IGNORE_FILE: "PRIVATE/\nTaxes"})
     assert files == set(OTHERS)
-    assert problem.startswith("line ")
+    assert problem.startswith("line 1, 'PRIVATE/', also keeps 'private/' from being shared")
+
+
+@pytest.mark.lan
+def test_a_mistaken_line_pauses_the_folder_until_it_is_corrected(hall):
+    a = hall.share("a", {IGNORE_FILE: b"*.log\n./private\n", "private/diary": b"1", "letter.txt": b"2"})
+    b = hall.share("b")
+    hall.until(lambda: "line 2, './private', has '.'" in hall.folders[0].status.held)
+    assert not content(b)
+    fill_at_once(a, {IGNORE_FILE: b"*.log\n/private\n"})
+    hall.until(lambda: content(b).keys() == {IGNORE_FILE, "letter.txt"})
 
 
 @pytest.mark.parametrize("names", [("Mum's", "Mum\u2019s"), ("a - b", "a \u2013 b"), ('a "b"', "a \u201cb\u201d")])
@@ -137,7 +112,11 @@ def test_a_file_that_is_not_plain_text_pauses_sharing_until_it_is_mended(tmp_pat
 
 @pytest.mark.parametrize(
     ("text", "cause"),
-    [("a\n#include more.txt", "line 2 includes 'more.txt'"), ("\0" * 9, "zero bytes"), ("{a,b}" * 30, "too many")],
+    [
+        ("a\n#include more.txt", "line 2, '#include more.txt', includes a file"),
+        ("\0" * 9, "zero bytes"),
+        ("private/\r\n".encode("utf-16") + b"taxes/", "line 2, .* may mix UTF-16"),
+    ],
 )
 def test_patterns_that_cannot_be_known_pause_sharing(tmp_path, text, cause):
     with pytest.raises(InvalidConfig, match=cause):
@@ -152,7 +131,7 @@ def test_a_line_that_matches_one_file_also_holds_another_spelling(tmp_path):
 
 
 @pytest.mark.parametrize(
-    "line", ["Old music", "music old/", "music 2020", "music\\ old", "[A-Z]*", "#include the music later", "// music"]
+    "line", ["Old music", "music old/", "music 2020", "music\\ old", "[A-Z]*", "#include the music later"]
 )
 def test_right_lines_hold_no_other_files(tmp_path, line):
     """On the other computers, a right line matches nothing, because its files never arrive there."""
@@ -161,12 +140,6 @@ def test_right_lines_hold_no_other_files(tmp_path, line):
 
 def test_a_name_with_spaces_that_exists_is_no_list(tmp_path):
     assert shared(tmp_path, {IGNORE_FILE: "music old"}, (*OTHERS, "music old/1")) == (set(OTHERS), "")
-
-
-def test_the_order_of_syncthing_shares_too_little_and_is_reported(tmp_path):
-    files, problem = shared(tmp_path, {IGNORE_FILE: "!/music\n*"})
-    assert not files
-    assert "line 1, '!/music', has no effect" in problem
 
 
 @pytest.mark.parametrize("form", ["NFC", "NFD"])
@@ -260,6 +233,40 @@ def test_a_new_ignore_file_in_a_subfolder_deletes_nothing(hall):
 def test_the_ignore_file_of_syncthing_is_obeyed_and_stays_here(tmp_path, ignore_files):
     assert shared(tmp_path, ignore_files)[0] == set(OTHERS)
     assert ".stignore" in preview(tmp_path, "photos").left_out
+
+
+@pytest.mark.parametrize(
+    ("text", "sent"),
+    [
+        ("/Docs/private\n!/Docs\n*", {"Docs/a.key", "Docs/work/a.pdf"}),
+        ("*.{key,pem}\n(?i)PRIVATE\n!/Docs\n*", {"Docs/work/a.pdf"}),
+        ("!/Docs/work\n*", {"Docs/work/a.pdf"}),
+        ("!*.pdf\n*", {"Docs/work/a.pdf", "Docs/private/a.pdf"}),
+        ("#recycle\nwork/*.pdf\n/Docs/**.key", {"Docs/private/a.pdf"}),
+        ("#escape=^\n^#recycle\nD**te", {"Docs/a.key", "Docs/work/a.pdf"}),
+    ],
+)
+def test_the_rules_of_syncthing_differ_from_those_of_git(tmp_path, text, sent):
+    files = ("Docs/a.key", "Docs/work/a.pdf", "Docs/private/a.pdf", "#recycle/a", ".stversions/a")
+    assert shared(tmp_path, {".stignore": text}, files)[0] == sent
+
+
+def test_a_folder_that_is_searched_for_exceptions_does_not_reveal_its_subfolders(tmp_path):
+    disk = disk_with(tmp_path, {".stignore": "!*.pdf\n*"})
+    (tmp_path / "private" / "empty").mkdir()
+    assert scan(disk) == {"taxes/2026.pdf"}
+
+
+@pytest.mark.parametrize("line", ["[a", "{a,b", "[a-z0-9]", "(?i)", "#include missing", "#escape=|"])
+def test_a_line_that_syncthing_cannot_use_pauses_sharing(tmp_path, line):
+    with pytest.raises(InvalidConfig) as raised:
+        scan(disk_with(tmp_path, {".stignore": "#include more", "more": f"private\n{line}"}))
+    assert f".stignore cannot be used: line 2 of 'more', {line!r}, " in str(raised.value)
+
+
+def test_an_exception_that_syncthing_overlooks_pauses_sharing(tmp_path):
+    with pytest.raises(InvalidConfig, match=r"line 1, .* follows a byte-order mark"):
+        scan(disk_with(tmp_path, {".stignore": "\ufeff!private\n*"}))
 
 
 def test_a_change_of_a_file_that_syncthing_includes_is_noticed(tmp_path):

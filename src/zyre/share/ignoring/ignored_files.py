@@ -14,8 +14,10 @@ from pathlib import Path
 from typing import Final, TypeAlias
 
 from zyre.errors import InvalidConfig
-from zyre.share.ignoring.ignore_file import OF_SYNCTHING, IgnoreFile, Line
+from zyre.share.ignoring.ignore_file import IgnoreFile
 from zyre.share.ignoring.kept_back import KEPT_BACK, read_kept_back, write_kept_back
+from zyre.share.ignoring.patterns import Pattern
+from zyre.share.ignoring.syncthing_syntax import OF_SYNCTHING
 from zyre.share.versions import folders_of
 from zyre.support.folders.names import composed, is_system_file
 from zyre.support.folders.walk import Walk
@@ -36,6 +38,7 @@ _NAMES: Final = re.compile(
 
 #: The ignore files of each folder that has some. A folder is "" for the top, or a path that ends with "/".
 _Files: TypeAlias = dict[str, tuple[IgnoreFile, ...]]
+_Match: TypeAlias = tuple[IgnoreFile, Pattern]
 
 
 def is_ignore_file(path: str) -> bool:
@@ -51,8 +54,10 @@ class Rules:
     would count as deleted.
     """
 
-    def __init__(self, root: Path) -> None:
+    def __init__(self, root: Path, also_kept_back: frozenset[str] = frozenset()) -> None:
         self._root = root
+        self._also_kept_back = also_kept_back
+        """Paths that count as kept back although they are not listed, because a preview writes nothing."""
         self.inner: set[str] = set()
         """Subfolders that are themselves shared under the same name as this folder. They are skipped, because each file
         would otherwise be copied into the subfolder again and again, one level deeper each time.
@@ -60,7 +65,7 @@ class Rules:
         self._has_new_files = False
         """Whether ``ignores_folder`` has found an ignore file since the last call of ``settle``."""
         self._kept_back: frozenset[str] = frozenset()
-        """Paths that were excluded until another computer changed an ignore file; see ``kept_back``."""
+        """Paths that were excluded until an upgrade or a change on another computer; see ``kept_back``."""
         self._changing = threading.Lock()
         """Keeps ``refresh`` from running during ``changed_by_peer``. It could otherwise read the peer's new ignore file
         together with the old list of kept-back paths, and the next scan would share private files.
@@ -71,7 +76,7 @@ class Rules:
         """Switch to new ignore files, with a fresh cache. The cache is bound to its files, so a thread that calls
         ``ignores`` at this moment cannot put an outdated result into the new cache.
         """
-        self._matches: Callable[[str], tuple[IgnoreFile, Line] | None] = lru_cache(100_000)(partial(_match, files))
+        self._matches: Callable[[str], _Match | None] = lru_cache(100_000)(partial(_match, files))
         self._files = files
 
     def refresh(self) -> bool:
@@ -80,10 +85,10 @@ class Rules:
         files: _Files = {}
         with self._changing:
             for folder in sorted({"", *self._files}):
-                is_ignored = any(_match(files, f"{above}/") for above in folders_of(folder))
+                is_ignored = any(_is_whole(_match(files, f"{above}/")) for above in folders_of(folder))
                 if not is_ignored and (found := self._files_in(folder)):
                     files[folder] = found
-            kept_back = read_kept_back(self._root)
+            kept_back = read_kept_back(self._root) | self._also_kept_back
             has_changed = (files, kept_back) != (self._files, self._kept_back)
             if has_changed:
                 # Kept-back paths stay private although no ignore file excludes them any more. Add the new ones before
@@ -117,7 +122,8 @@ class Rules:
         walk = Walk(_place_of(self._root, folder))
         for place, about in walk:
             path = folder + composed(place) + "/" * stat.S_ISDIR(about.st_mode)
-            if (found := self._matches(path)) and not found[0].error:
+            found = self._matches(path)
+            if found and not found[0].error and (_is_whole(found) or not path.endswith("/")):
                 walk.left_out[place] = ""  # the walk does not enter this folder
                 yield path
 
@@ -150,16 +156,10 @@ class Rules:
         return [path for path in paths if path.name.startswith(".") or not path.is_dir()]
 
     def settle(self) -> bool:
-        """Call this after a scan, so that each line that matched no file is also applied as its author probably meant
-        it.
-
-        Returns whether ``ignores`` may now exclude more files than during the scan. Raises InvalidConfig if the scan
-        has found an ignore file that cannot be used.
+        """Call this after a scan. Returns whether the scan has found new ignore files, so that ``ignores`` may now
+        exclude more files than at its start. Raises InvalidConfig if one cannot be used.
         """
-        changes = [file.settle() for file in self.files]
-        has_changed, self._has_new_files = self._has_new_files or any(changes), False
-        if has_changed:
-            self._use(self._files)
+        has_changed, self._has_new_files = self._has_new_files, False
         self._check()
         return has_changed
 
@@ -181,8 +181,8 @@ class Rules:
         if kept := sorted(path for path in self._kept_back if self._is_only_kept_back(path)):
             more = f" and {len(kept) - 1:,} more" if kept[1:] else ""
             sentences.append(
-                f"was changed on another computer, and no longer excludes {kept[0]!r}{more}, which this computer keeps "
-                f"back: to share that, delete {KEPT_BACK!r}"
+                f"no longer excludes {kept[0]!r}{more} since an upgrade or a change on another computer, but this "
+                f"computer keeps that back: to share it, delete {KEPT_BACK!r}"
             )
         if [file.path.name for file in self._files.get("", ())] == [OF_SYNCTHING]:
             sentences.append(
@@ -196,10 +196,10 @@ class Rules:
         return "; ".join(sentences)
 
     def _is_only_kept_back(self, path: str) -> bool:
-        return self.excluding(path) is None and os.path.lexists(_place_of(self._root, f"{path.rstrip('/')}/"))
+        return not self.excludes_all(path) and os.path.lexists(_place_of(self._root, f"{path.rstrip('/')}/"))
 
     def is_kept_back(self, path: str) -> bool:
-        """Whether a path, or one of its folders, was excluded until another computer changed an ignore file."""
+        """Whether a path, or one of its folders, stays private although no ignore file may exclude it."""
         kept = self._kept_back
         return bool(kept) and (path in kept or any(f"{folder}/" in kept for folder in folders_of(path)))
 
@@ -219,13 +219,18 @@ class Rules:
             return True
         return (bool(self._files) and self.excluding(path) is not None) or self.is_kept_back(path)
 
-    def excluding(self, path: str) -> tuple[IgnoreFile, Line] | None:
-        """Return the ignore file and the line that exclude a path, or one of its folders. The path of a folder ends
+    def excluding(self, path: str) -> _Match | None:
+        """Return the ignore file and the pattern that exclude a path, or one of its folders. The path of a folder ends
         with "/"."""
         for folder in reversed(list(folders_of(path))):
-            if found := self._matches(f"{folder}/"):
+            if (found := self._matches(f"{folder}/")) and _is_whole(found):
                 return found
         return self._matches(path)
+
+    def excludes_all(self, path: str) -> bool:
+        """Whether a line excludes a file, or a folder with everything in it."""
+        found = self.excluding(path)
+        return _is_whole(found) if path.endswith("/") else found is not None
 
     def ignores_folder(self, path: str) -> bool:
         """Whether a whole folder is ignored, so that a scan can skip it.
@@ -233,14 +238,22 @@ class Rules:
         If it is not, this loads the folder's own ignore files. A scan must therefore call it before it enters a folder.
         """
         folder = f"{path}/"
-        if is_system_file(path.rpartition("/")[2]) or (self._files and self._matches(folder)):
+        if is_system_file(path.rpartition("/")[2]) or (self._files and _is_whole(self._matches(folder))):
             return True
         if folder in self._kept_back:
             return True
+        self.load(folder)
+        return False
+
+    def load(self, folder: str) -> None:
+        """Read the ignore files of a folder, unless they are known. It is "" for the top, or ends with "/"."""
         if folder not in self._files and (found := self._files_in(folder)):
             self._use(self._files | {folder: found})
             self._has_new_files = True
-        return False
+
+    def files_above(self, path: str) -> list[tuple[IgnoreFile, str]]:
+        """Return the ignore files that apply to a path, each with the path as seen from its folder."""
+        return _files_above(self._files, path)
 
 
 def _not_excluded(root: Path, paths: frozenset[str]) -> list[str]:
@@ -250,18 +263,30 @@ def _not_excluded(root: Path, paths: frozenset[str]) -> list[str]:
     for folder in sorted({folder for path in paths for folder in folders_of(path)}):
         rules.ignores_folder(folder)
     rules._check()
-    return [path for path in paths if rules.excluding(path) is None]
+    return [path for path in paths if not rules.excludes_all(path)]
 
 
-def _match(files: _Files, path: str) -> tuple[IgnoreFile, Line] | None:
+def _files_above(files: _Files, path: str) -> list[tuple[IgnoreFile, str]]:
     folders = (*(f"{above}/" for above in folders_of(path.rstrip("/"))), "")
-    above = [(file, path[len(folder) :]) for folder in folders for file in files.get(folder, ())]
+    return [(file, path[len(folder) :]) for folder in folders for file in files.get(folder, ())]
+
+
+def _match(files: _Files, path: str) -> _Match | None:
+    above, partly = _files_above(files, path), None
     for position, (file, rest) in enumerate(above):
-        if line := file.find(rest):
+        pattern = file.find(rest)
+        if pattern and pattern.has_exceptions and path.endswith("/"):
+            partly = file, pattern  # another ignore file may still exclude the whole folder
+        elif pattern:
             for inner, inner_rest in above[:position]:
                 inner.note_overruled(inner_rest)
-            return file, line
-    return None
+            return file, pattern
+    return partly
+
+
+def _is_whole(match: _Match | None) -> bool:
+    """Whether the match of a folder excludes everything in it."""
+    return match is not None and not match[1].has_exceptions
 
 
 def _place_of(root: Path, folder: str) -> str:

@@ -3,6 +3,7 @@
 Ignore files are shared like any other file. If Ben deletes one, or renames its folder, Anna's computer does the same,
 and would then send Ben the files that Anna has excluded. So before a peer's change to an ignore file is applied, the
 paths that it excludes here are written to a list. These paths are not shared until a user deletes the list.
+The module ``upgrade`` adds the paths that version 1 has excluded by a guess.
 """
 
 from __future__ import annotations

@@ -9,6 +9,8 @@ from pathlib import Path
 
 from zyre.share.ignoring.ignored_files import Rules
 from zyre.share.ignoring.kept_back import KEPT_BACK
+from zyre.share.ignoring.syncthing_syntax import OWN_LINE
+from zyre.share.ignoring.upgrade import kept_by_version_1
 from zyre.share.programs import git_paths, sqlite
 from zyre.share.versions import folders_of
 from zyre.support.folders.names import composed, is_system_file
@@ -35,7 +37,7 @@ def preview(root: Path, name: str) -> Preview:
     """Report what a first scan would share if ``root`` were shared as ``name``. Raises OSError, and InvalidConfig if an
     ignore file cannot be used.
     """
-    rules, walk, result = Rules(root), Walk(root, mark=name), Preview()
+    rules, walk, result = Rules(root, kept_by_version_1(root)), Walk(root, mark=name), Preview()
     rules.refresh()
     entries: dict[str, os.stat_result] = {}
     for place, about in walk:
@@ -45,15 +47,13 @@ def preview(root: Path, name: str) -> Preview:
         entries.setdefault(path, about)
         if is_folder and rules.ignores_folder(path[:-1]):
             walk.left_out[place] = ""
-        elif not is_folder:
-            # Called only for its side effect: it records which lines of the ignore files match a file, which ``settle``
-            # needs below.
-            rules.ignores(path)
     rules.settle()
     inner = {composed(place) for mark, place in walk.marks if place and mark == name}
     for path, about in entries.items():
         if any(f"{folder}/" in result.left_out for folder in folders_of(path)):
             continue
+        if rules.excluding(path) and not (rules.excludes_all(path) or rules.is_kept_back(path) or path in inner):
+            continue  # an exception may share some files in this folder
         if why := (f"shared as {name!r} itself, or a copy of that" if path in inner else _reason(rules, root, path)):
             result.left_out[path] = why
         elif stat.S_ISREG(about.st_mode):
@@ -62,7 +62,7 @@ def preview(root: Path, name: str) -> Preview:
         if why and not rules.ignores(composed(place)):
             result.left_out[place] = f"cannot be read: {why}" if place in walk.unread else why
     for file in rules.files:
-        result.unmatched += [f"{rules.name_of(file)}, line {line.number}: {line.text}" for line in file.unmatched]
+        result.unmatched += [f"{rules.name_of(file)}, {line.place}: {line.text}" for line in file.unmatched]
     result.problem = rules.problem
     return result
 
@@ -76,10 +76,10 @@ def _reason(rules: Rules, root: Path, path: str) -> str:
     if is_system_file(path.rstrip("/").rpartition("/")[2]):
         return "named like a file of the system or an editor"
     if found := rules.excluding(path):
-        file, line = found
-        if line.number == 0:
+        file, line = found[0], found[1].line
+        if line == OWN_LINE:
             return "Syncthing's ignore file, which belongs to one computer"
-        return f"{rules.name_of(file)}, line {line.number}: {line.text.strip()}"
+        return f"{rules.name_of(file)}, {line.place}: {line.text.strip()}"
     if rules.is_kept_back(path):
-        return f"excluded until another computer changed an ignore file; listed in {KEPT_BACK}"
+        return f"excluded until an upgrade or a change on another computer; listed in {KEPT_BACK}"
     return ""
