@@ -24,6 +24,7 @@ from zyre.share.disk import Disk
 from zyre.share.fetching import Fetcher
 from zyre.share.folder_lock import FolderLock
 from zyre.share.ignoring.ignored_files import Rules
+from zyre.share.ignoring.upgrade import upgrade
 from zyre.share.index import Index
 from zyre.share.keeper import Keeper
 from zyre.share.local_names import Places
@@ -181,6 +182,7 @@ class SharedFolder(Closing):
         keeper = Keeper(disk, index, replica, self._put)
         try:
             label(self.path / CONTROL, self.name)
+            upgrade(self.path)
             keeper.load(entries)
         except OSError as error:
             raise InvalidConfig(f"the folder {self.path} cannot be shared: {error}") from None

@@ -42,7 +42,7 @@ from zyre.support.disk.modes import mode_of, narrow
 from zyre.support.disk.syncing import sync
 from zyre.support.folders.changes import change_time
 
-__all__ = ["Entry", "Index"]
+__all__ = ["Entry", "Index", "present_names"]
 
 _FORMAT: Final = "zyre shared folder"
 _VERSION: Final = 1
@@ -303,6 +303,13 @@ def _read_object(text: bytes) -> dict[str, Any]:
     except ValueError, TypeError:
         return {}
     return fields if fields.pop("checksum", None) in (None, checksum_of(json.dumps(fields))) else {}
+
+
+def present_names(path: Path) -> list[str]:
+    """Return the local names of the files that the index at ``path`` lists as present. Unlike ``Index.load``, this
+    changes nothing on the disk. Raises OSError.
+    """
+    return [entry.place or entry.path for entry in _read(path.read_bytes())[1] if entry.present]
 
 
 def _read(data: bytes) -> tuple[dict[str, Any], list[Entry], str]:
