@@ -3,6 +3,8 @@
 import os
 import sys
 
+from tests.share.other_programs import PROGRAMS
+
 #: Folders and files below ``tests``. The part "others" has all that are not named in this module.
 _LONG_TESTS = {
     "core": "core sim",
@@ -17,6 +19,7 @@ _LONG_TESTS = {
     "commands": "cli examples compute docs",
     "compatibility": "compatibility",
     "expectations": "expectations",
+    "folders": "share folders",
 }
 #: Its 96 real nodes need all processors to close their connections in time.
 ALONE = "tests/lan/test_large_cluster.py"
@@ -24,6 +27,7 @@ _ON_ARM = "tests/systems/arm/test_machines.py"
 _WITH_WINE = "tests/systems/wine"
 _ON_EVERY_SYSTEM = "tests/test_node.py", "tests/engine/direct", "tests/files/test_data_connection.py"
 _WINDOWS_PARTS = 4
+_WITH_OTHER_PROGRAMS = f"{PROGRAMS}{os.pathsep}{os.environ['PATH']}"
 _PARALLEL = "-n", os.environ.get("WORKERS", "5"), "--dist", "worksteal", "--durations=5"
 
 
@@ -44,9 +48,9 @@ def _paths(*parts):
     return [f"tests/{name}" for part in parts for name in _LONG_TESTS[part].split()]
 
 
-def _long_tests(paths, without=()):
+def _long_tests(paths, without=(), **variables):
     ignored = (f"--ignore={path}" for path in (ALONE, _ON_ARM, _WITH_WINE, *without))
-    return _pytest("-m", "full or hypothesis", "--hypothesis-profile=thorough", *paths, *ignored)
+    return _pytest("-m", "full or hypothesis", "--hypothesis-profile=thorough", *paths, *ignored, **variables)
 
 
 PARTS = {
@@ -55,6 +59,7 @@ PARTS = {
     "bridges": [_run("tests.bridge.mqtt.home_assistant_setup"), _long_tests(_paths("bridges"))],
     # Qt is too large for the extra ``test``.
     "expectations": [_run("pip", "install", "-q", "PySide6-Essentials"), _long_tests(_paths("expectations"))],
+    "folders": [_run("tests.share.other_programs"), _long_tests(_paths("folders"), PATH=_WITH_OTHER_PROGRAMS)],
     "pages-others": [_long_tests(["tests/pages"], without=_paths("pages-media"))],
     "others": [_long_tests(["tests"], without=["tests/pages", *_paths(*_LONG_TESTS)])],
     "large-cluster": [_run("pytest", ALONE)],

@@ -42,6 +42,8 @@ _MISTAKES: Final = {
     r"\[": "has brackets that are not closed or not supported; write a list such as '[a-z_]', or '\\['",
     r"^(?=.*/.)[^*?]*[^*?/]\*{2,}(/|$)": "has '**' at the end of a name, where versions of git differ; write '*'",
 }
+#: It looks like two patterns, but is one name, and stands in the usual .gitignore for Python.
+_OF_COVERAGE: Final = "*.py,cover"
 _COMPILED: Final = [(re.compile(expression), why) for expression, why in _MISTAKES.items()]
 
 
@@ -50,6 +52,8 @@ def mistake_in(line: str, folder: Path) -> str:
     return an empty string.
     """
     if line.lstrip(" \t").startswith("#"):  # git takes an indented comment for a pattern, which does no harm
+        return ""
+    if line.strip() == _OF_COVERAGE:
         return ""
     text = _BRACKETS.sub(_placeholder, _ESCAPED.sub("_", line.removeprefix("!"))).rstrip(" \t\r")
     if text.startswith((f"{folder.as_posix()}/", f"{os.path.realpath(folder)}/")):
