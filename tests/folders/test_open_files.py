@@ -53,8 +53,8 @@ def test_a_shared_file_follows_as_soon_as_it_is_closed(later, tmp_path, monkeypa
         with held_open(b / "plan"):
             (a / "plan").unlink()
             fill(a, later)
-            problems = {"plan": "cannot be written: another program has it open"}
-            hall.until(lambda: hall.folders[1].status.problems == problems)
+            why = "cannot be written: another program has it open, so the change waits until it is closed"
+            hall.until(lambda: hall.folders[1].status.problems == {"plan": why})
         hall.until(lambda: content(a) == content(b) == later and not hall.folders[1].status.problems)
 
 

@@ -29,6 +29,7 @@ MAY_LIST = {
     "share.disk": "its own control folder",
     "share.ignoring.ignored_files": "looks for ignore files by their names, before a scan enters a folder",
     "share.watching": "only tells when to list the folder",
+    "support.disk.descriptors": "/dev/fd",
     "support.disk.devices": "/sys",
     "support.disk.drives": "only asks whether a mount point is empty",
     "support.disk.file_attributes": "moves a folder to another disk as a whole, and fails if any entry does",

@@ -14,7 +14,6 @@ deleted, and if a new file has the same name, the old one is renamed with a numb
 from __future__ import annotations
 
 import errno
-import filecmp
 import hashlib
 import json
 import logging
@@ -28,7 +27,7 @@ from typing import Final, NamedTuple
 from zyre.errors import DecodeError, UsageError
 from zyre.files.names import forbids_characters, free_name, numbered, place
 from zyre.files.trash.trash_bin import TrashBin
-from zyre.support.disk.busy_files import is_busy, remove_file, rename_file, replace_file
+from zyre.support.disk.busy_files import remove_file, rename_file, replace_file
 from zyre.support.disk.checked_text import read_records, write_records
 from zyre.support.disk.damage import give_up
 from zyre.support.disk.drives import DriveFolder
@@ -36,6 +35,8 @@ from zyre.support.disk.filelock import lock
 from zyre.support.disk.holes import SparseFile
 from zyre.support.disk.modes import file_mode, limit_along, mode_of, narrow, prepare_copy
 from zyre.support.disk.syncing import replace_text
+from zyre.support.disk.user_files import have_same_content, open_user_file
+from zyre.support.folders.in_use import is_in_use, require_unused
 from zyre.support.folders.litter import remove_emptied
 from zyre.support.folders.marks import COPIED, marks_in, without_echo
 from zyre.support.folders.other_names import folded, is_other_name
@@ -60,13 +61,13 @@ _log = logging.getLogger("zyre")
 
 def _are_equal(one: Path, other: Path) -> bool:
     try:
-        return filecmp.cmp(one, other, shallow=False)
+        return have_same_content(one, other)
     except OSError:  # the other file does not exist, or cannot be read
         return False
 
 
 def _digest(path: Path) -> str:
-    with open(path, "rb") as file:
+    with open_user_file(path) as file:
         return hashlib.file_digest(file, "sha1").hexdigest().upper()
 
 
@@ -215,6 +216,7 @@ class Inbox:
             remove_file(part)
             narrow(path, limit_along(modes))
         else:
+            require_unused(path)
             prepare_copy(path, name, modes)
             self._keep_own(name, path, origin)
             with self.trash.replacing(path, self._server):
@@ -287,7 +289,7 @@ class Inbox:
         if self._is_of_other_server(name, origin):
             _log.warning("%s stays, because it came from another server or folder", path)
             return None
-        if is_busy(path):
+        if is_in_use(path):
             _log.warning("%s was deleted by the server, but stays as long as a program has it open", path)
             self._undeleted[name] = origin
             return None
@@ -319,7 +321,7 @@ class Inbox:
         closed = []
         for name in list(self._undeleted):
             with suppress(OSError, DecodeError):
-                if not is_busy(self._place(name)):
+                if not is_in_use(self._place(name)):
                     closed.append((name, self._undeleted.pop(name)))
         return closed
 

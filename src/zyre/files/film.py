@@ -11,6 +11,7 @@ from zyre.files.pieces import PIECE
 from zyre.files.play_server import PlayServer
 from zyre.files.wire import Entry, Message
 from zyre.support.closing import Closing
+from zyre.support.disk.user_files import UserFile
 
 if TYPE_CHECKING:
     from zyre.files.incoming import Incoming
@@ -89,7 +90,7 @@ class Film(Closing):
         length = min(PIECE, entry.size - number * PIECE)
         for path in incoming.paths:
             if path.name == entry.name.rpartition("/")[2] and path.stat().st_size == entry.size:
-                with open(path, "rb") as file:
+                with UserFile(path) as file:
                     file.seek(number * PIECE)
                     return file.read(length)
         message = Message("read", incoming.offer.transfer, first=self._number, offset=number * PIECE, length=length)

@@ -25,6 +25,8 @@ from zyre.files.wire import Entry
 from zyre.support.disk.busy_files import FileBusy, hard_link, remove_file, rename_to_new, replace_file
 from zyre.support.disk.modes import NO_LIMIT, file_mode, narrow_to_replaced
 from zyre.support.disk.syncing import fsync, sync, sync_folder
+from zyre.support.disk.user_files import have_same_content
+from zyre.support.folders.in_use import is_in_use
 from zyre.support.system.dates import set_file_time
 from zyre.support.system.wide_hash import wide_hash
 
@@ -39,8 +41,6 @@ _MAX_TIME_ROUNDING_NS: Final = 2 * 10**9
 _WINDOWS_TICK_NS: Final = 100
 #: Number of attempts to give a file its name, if another program replaces the file at the same moment.
 _MAX_LINK_ATTEMPTS: Final = 100
-#: Number of bytes that are compared at a time.
-_COMPARE_BLOCK_BYTES: Final = 1 << 18
 _NEW_FILE: Final = os.O_WRONLY | os.O_CREAT | os.O_EXCL | getattr(os, "O_BINARY", 0)
 #: Whether the time of a file can be set through its descriptor. Windows needs the file's name.
 _HAS_FUTIME: Final = os.utime in os.supports_fd
@@ -93,9 +93,10 @@ def take_name(part: str, path: str, entry: Entry | None = None, former: str = ""
     is taken by a different file, a number is added to the name. If the disk rejects the name, a similar one is used.
 
     If this transfer has already written an older copy of the file to ``path``, ``former`` is the hidden name that
-    this version had. It is replaced and goes into the trash of ``inbox``, unless a user has edited it. Raises OSError.
+    this version had. It is replaced and goes into the trash of ``inbox``, unless a user has edited it or a program
+    uses it. Raises OSError.
     """
-    if former and entry is not None and _is_version(path, former, entry):
+    if former and entry is not None and _is_version(path, former, entry) and not is_in_use(path):
         trash = TrashBin(inbox or Path(path).parent)
         try:
             narrow_to_replaced(part, path)
@@ -187,17 +188,9 @@ def _is_received(part: str, path: str, entry: Entry | None) -> bool:
         # only size and time.
         if not os.path.lexists(part):
             return is_here(path, about, entry)
-        return _are_equal(part, path)
+        return have_same_content(part, path)
     except OSError:
         return False
-
-
-def _are_equal(part: str, path: str) -> bool:
-    with open(part, "rb") as one, open(path, "rb") as other:
-        while block := one.read(_COMPARE_BLOCK_BYTES):
-            if block != other.read(_COMPARE_BLOCK_BYTES):
-                return False
-        return not other.read(1)
 
 
 def _raise(entry: Entry, error: OSError) -> None:

@@ -16,6 +16,7 @@ from zyre.files.landing import Landing, hidden_name
 from zyre.files.partial import PartialFile
 from zyre.files.pieces import PIECE, Pieces
 from zyre.files.wire import Entry
+from zyre.support.disk.user_files import UserFile
 
 __all__ = ["MAX_FILES_IN_PACK", "SMALL_FILE_BYTES", "InPieces", "PackedFiles", "Packs", "SmallFile", "is_small"]
 
@@ -143,7 +144,7 @@ def _read(file: SmallFile) -> bytes:
     # between the two attempts.
     for path in (hidden, file.path):
         try:
-            with open(path, "rb", buffering=0) as opened:
+            with UserFile(path) as opened:
                 return opened.read(SMALL_FILE_BYTES)
         except FileNotFoundError:
             continue

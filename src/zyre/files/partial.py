@@ -33,6 +33,7 @@ from zyre.support.disk.filelock import lock, unlock
 from zyre.support.disk.holes import occupied_bytes, write_at, write_sparse
 from zyre.support.disk.modes import NO_LIMIT, file_mode, narrow
 from zyre.support.disk.syncing import sync
+from zyre.support.disk.user_files import UserFile
 
 __all__ = ["PartialFile", "is_in_use", "open_part", "read_piece", "remove_forgotten", "write_at"]
 
@@ -371,6 +372,6 @@ def _land(part: Path, path: Path, entry: Entry, former: str, inbox: Path | None)
 
 def read_piece(path: str | Path, number: int, length: int) -> bytes:
     """Return a piece of the file at ``path``. Raises OSError."""
-    with open(path, "rb", buffering=0) as file:
+    with UserFile(path) as file:
         file.seek(number * PIECE)
         return file.read(length)

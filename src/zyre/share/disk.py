@@ -1,14 +1,13 @@
 """Scans, reads, replaces and deletes the files of a shared folder.
 
-A file is replaced only if it has not changed since the last scan. It is replaced atomically by a rename, so other
-programs see either the old content or the new one. The old content goes into the trash, unless it is kept as a conflict
-copy.
+A file is replaced only if it has not changed since the last scan, and no program uses it. It is replaced atomically by
+a rename, so other programs see either the old content or the new one. The old content goes into the trash, unless it is
+kept as a conflict copy.
 """
 
 from __future__ import annotations
 
 import errno
-import filecmp
 import json
 import os
 import stat
@@ -33,9 +32,7 @@ from zyre.share.together.snapshots import Snapshots
 from zyre.share.versions import Present, Version, folders_of, has_attributes, mode_of
 from zyre.share.wire import PIECE, digest_of, piece_digest
 from zyre.support.disk.busy_files import (
-    FileBusy,
     hard_link,
-    is_busy,
     remove_file,
     rename_file,
     rename_to_new,
@@ -43,7 +40,9 @@ from zyre.support.disk.busy_files import (
 )
 from zyre.support.disk.file_attributes import copy_file, if_supported
 from zyre.support.disk.holes import copy_content
+from zyre.support.disk.user_files import have_same_content
 from zyre.support.folders.changes import Changed, State, is_unchanged, read_part, state_of
+from zyre.support.folders.in_use import is_in_use, require_unused
 from zyre.support.folders.litter import remove_emptied, remove_if_empty
 from zyre.support.folders.marks import CONTROL, without_echo
 from zyre.support.folders.names import composed, is_system_file
@@ -402,12 +401,12 @@ class Disk:
             return
         self._require_whole(path, target := self.path(path), file)
         self._require(target, file)
-        if file is not None and self.is_busy(path):
-            raise FileBusy.at(path)
+        if file is not None:
+            require_unused(target)
 
     def is_busy(self, path: str) -> bool:
-        """Whether a file cannot be changed, because a program has it open."""
-        return is_busy(self.locate(path))
+        """Whether a file must not be replaced, renamed or deleted now, because a program uses it."""
+        return is_in_use(self.locate(path))
 
     def is_writable(self, path: str) -> bool:
         """Whether the permissions allow to create or replace a file."""
@@ -492,12 +491,12 @@ class Disk:
         self._require_whole(task.path, target, task.replaces)
         mode = self._require(target, task.replaces)
         self._written.add(task.path)
-        if task.keep is not None:
-            # Make sure that no program has the file open. The conflict copy is a hard link to the file, so that
-            # program's later writes would change the copy.
-            self.check(task.path, task.replaces)
-            self._keep(target, task.keep)
         version = task.version
+        is_only_mode = version is not None and content is None and task.keep is None
+        if task.replaces is not None and not is_only_mode:
+            require_unused(target)
+        if task.keep is not None:
+            self._keep(target, task.keep)
         if version is None:
             if task.keep is not None:
                 remove_file(target)
@@ -554,6 +553,7 @@ class Disk:
         if file is None or file.size % sqlite.MIN_PAGE_BYTES or path in self._with_sent_sidecars:
             return
         if any(os.path.exists(target + suffix) for suffix in sqlite.JOURNALS) and sqlite.is_database(target):
+            require_unused(target)  # SQLite would lock the database, and the program's next statement could fail
             sqlite.merge_journals(target)
 
     def _put(self, path: str, content: Path | str, target: str, *, is_new: bool) -> bool:
@@ -592,8 +592,7 @@ class Disk:
         if self.places.folds and folded(f"{new}/").startswith(folded(f"{path}/")):
             raise OSError(errno.ENOTSUP, "the names are equal here")
         source, target = self.path(path), self.path(new)
-        if is_busy(source):
-            raise FileBusy.at(path)
+        require_unused(source)
         self._require_whole(path, source, file)
         self._check(about := os.lstat(source), file)
         self._require(target, None)
@@ -639,6 +638,7 @@ class Disk:
         source, target = self.path(path), os.path.join(self._start, place)
         if os.path.lexists(target):
             raise Changed
+        require_unused(source)
         self._written.add(path)
         self.places.remember(path, place)
         try:
@@ -655,7 +655,7 @@ class Disk:
         os.makedirs(os.path.dirname(copy), exist_ok=True)
         if not os.path.exists(copy):
             _duplicate(target, copy)
-        elif not filecmp.cmp(target, copy, shallow=False):
+        elif not have_same_content(target, copy):
             raise Changed
         self.places.remember(path, self._place(copy))
 

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
+from zyre.support.folders.in_use import WAITS
+
 __all__ = ["Change", "Status"]
 
 
@@ -44,6 +46,11 @@ class Status(NamedTuple):
     """Bytes that have arrived since the node began to share the folder."""
 
     @property
+    def waiting(self) -> tuple[str, ...]:
+        """Files whose change or deletion waits until a program here closes them. They are also in ``problems``."""
+        return tuple(path for path, why in self.problems.items() if why.endswith(WAITS))
+
+    @property
     def in_step(self) -> bool:
         """Whether the folder has all files and changes of the connected nodes."""
-        return not self.coming and not self.held
+        return not self.coming and not self.held and not self.waiting

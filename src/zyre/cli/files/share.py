@@ -24,6 +24,7 @@ from zyre.share.folder import SharedFolder
 from zyre.share.own_node import GROUP
 from zyre.share.values import Change, Status
 from zyre.support.closing import Closing
+from zyre.support.disk.descriptors import without_own_locks
 from zyre.support.disk.textfiles import user_path
 from zyre.support.folders.left_out import LeftOut
 from zyre.support.plain_text import safe_join
@@ -87,6 +88,7 @@ def share(
         show_preview(folder, share_name, output, as_json=as_json, sends=direction != "receive")
         return
     with (
+        without_own_locks(),
         settings.node("share") as node,
         refusals_reported(node),
         _Bar(as_json) as bar,

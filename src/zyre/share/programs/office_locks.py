@@ -20,6 +20,7 @@ from zlib import crc32
 from zyre.share.wire import ShareRequest, is_valid_path
 from zyre.support.disk.busy_files import remove_file, rename_to_new
 from zyre.support.disk.file_attributes import if_supported
+from zyre.support.disk.user_files import open_user_file
 from zyre.support.system.dates import set_file_time
 
 if TYPE_CHECKING:
@@ -130,7 +131,7 @@ class OfficeLocks:
                 if (modified := _time_of(file)) == self._time_of_copies:
                     self._copies.setdefault(path, "")
                 elif modified not in _TIMES_OF_COPIES and len(own) < _MAX_LOCKS and self._is_shared(path):
-                    with file.open("rb") as lock:
+                    with open_user_file(file) as lock:
                         own[path] = lock.read(_MAX_LOCK_BYTES).decode("latin-1")
         return own
 

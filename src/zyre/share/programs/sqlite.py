@@ -11,7 +11,8 @@ import os
 from contextlib import closing
 from typing import Final
 
-from zyre.support.disk.busy_files import FileBusy
+from zyre.support.disk.user_files import open_user_file
+from zyre.support.folders.in_use import SQLITE_HEADER, must_wait
 
 __all__ = ["JOURNALS", "SIDECARS", "MIN_PAGE_BYTES", "database_of", "merge_journals", "is_database"]
 
@@ -19,7 +20,6 @@ __all__ = ["JOURNALS", "SIDECARS", "MIN_PAGE_BYTES", "database_of", "merge_journ
 JOURNALS: Final = ("-wal", "-journal")
 SIDECARS: Final = (*JOURNALS, "-shm")
 
-_DATABASE: Final = b"SQLite format 3\0"
 _WAL: Final = b"\x37\x7f\x06"
 _JOURNAL: Final = b"\xd9\xd5\x05\xf9\x20\xa1\x63\xd7"
 #: The size of a database is a multiple of this number of bytes; see https://www.sqlite.org/fileformat.html#pages.
@@ -35,16 +35,14 @@ def is_database(file: str) -> bool:
     """Whether a file is a database. An encrypted or a new one can be recognized only by its sidecars."""
     return any(
         _read(file + suffix, 0, len(magic)) == magic
-        for suffix, magic in (("", _DATABASE), ("-wal", _WAL), ("-journal", _JOURNAL))
+        for suffix, magic in (("", SQLITE_HEADER), ("-wal", _WAL), ("-journal", _JOURNAL))
     )
 
 
 def _read(file: str, offset: int, length: int) -> bytes:
     """Read a part of a file, or return empty bytes if that fails. A negative ``offset`` counts from the end."""
     try:
-        if not os.path.isfile(file):  # opening a pipe would wait for a writer
-            return b""
-        with open(file, "rb") as opened:
+        with open_user_file(file) as opened:
             opened.seek(offset, os.SEEK_END if offset < 0 else os.SEEK_SET)
             return opened.read(length)
     except OSError:
@@ -72,5 +70,5 @@ def merge_journals(file: str) -> None:
                 database.execute("pragma schema_version")
     except sqlite3.Error as error:
         if getattr(error, "sqlite_errorcode", 0) & 0xFF == sqlite3.SQLITE_BUSY:
-            raise FileBusy.at(file) from None
+            raise must_wait(file) from None
         raise OSError(errno.ENOTSUP, f"SQLite cannot open it ({error}), so it waits until its program ends") from None

@@ -25,6 +25,7 @@ from zyre.share.wire import PIECE, digest_of, piece_digest
 from zyre.support.disk.busy_files import remove_file
 from zyre.support.disk.free_space import disk_space
 from zyre.support.disk.holes import occupied_bytes, write_sparse
+from zyre.support.disk.user_files import UserFile
 from zyre.support.folders.changes import Changed, file_state, stat_by_name, state_of
 
 __all__ = ["ONLY_IN_SNAPSHOT", "Snapshot", "Snapshots"]
@@ -57,7 +58,7 @@ def _states_of(database: str) -> tuple[object, ...]:
 class _Copy:
     """Copies an open file up to its current size. Raises Changed, OSError."""
 
-    def __init__(self, source: FileIO, target: str, is_stopped: Callable[[], bool]) -> None:
+    def __init__(self, source: UserFile, target: str, is_stopped: Callable[[], bool]) -> None:
         self._source, self._target, self._is_stopped = source, target, is_stopped
         # Scans compare this state with ``os.stat``, which differs from ``os.fstat`` on Windows.
         self.about = stat_by_name(source.name, os.fstat(source.fileno()))
@@ -152,12 +153,14 @@ class Snapshots:
         """
         is_database = sqlite.is_database(source)
         with ExitStack() as files:
-            main, journals = _Copy(files.enter_context(FileIO(source)), target, self._is_stopped), []
+            main, journals = _Copy(files.enter_context(UserFile(source)), target, self._is_stopped), []
             # Journals may grow during the copy. SQLite only appends to a journal until it starts a new one, and ignores
             # an incomplete last entry by its checksum.
             for suffix in sqlite.JOURNALS if is_database else ():
                 with suppress(FileNotFoundError):
-                    journals.append(_Copy(files.enter_context(FileIO(source + suffix)), target + suffix, lambda: False))
+                    journals.append(
+                        _Copy(files.enter_context(UserFile(source + suffix)), target + suffix, lambda: False)
+                    )
             if not is_database:
                 time.sleep(_VERIFY_DELAY)
             main.require_unwritten(may_grow=not is_database)

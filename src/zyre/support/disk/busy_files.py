@@ -43,7 +43,7 @@ _RENAME_NOREPLACE: Final = 1
 
 
 class FileBusy(PermissionError):
-    """Windows refuses to change a file, because a program has it open."""
+    """A file cannot be changed now, because a program has it open."""
 
     @classmethod
     def at(cls, path: _Path) -> FileBusy:

@@ -15,6 +15,7 @@ from typing import Final
 
 from zyre.support.disk.busy_files import remove_file
 from zyre.support.disk.syncing import create_private
+from zyre.support.disk.user_files import UserFile
 
 __all__ = ["SparseFile", "append_sparse", "copy_content", "occupied_bytes", "write_at", "write_sparse"]
 
@@ -98,7 +99,7 @@ def copy_content(source: str | os.PathLike[str], target: str | os.PathLike[str])
     """
     if not stat.S_ISREG(os.stat(source).st_mode):  # opening a named pipe would wait for a writer
         raise OSError(errno.EINVAL, "it is not a regular file", os.fspath(source))
-    with FileIO(source) as original:
+    with UserFile(source) as original:
         remove_file(target)  # do not reuse an existing file: it would keep its mode, and another user may have it open
         with FileIO(create_private(target), "w") as copy:
             offset = 0
@@ -111,7 +112,7 @@ def copy_content(source: str | os.PathLike[str], target: str | os.PathLike[str])
             copy.truncate(offset)
 
 
-def _seek_data(file: FileIO, offset: int) -> int:
+def _seek_data(file: UserFile, offset: int) -> int:
     """Move the position of a file past the hole at ``offset``, if there is one. Returns the new position."""
     if sys.platform == "linux":  # Windows lacks SEEK_DATA, and on macOS it may skip data
         try:

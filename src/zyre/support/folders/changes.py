@@ -8,6 +8,9 @@ import sys
 from contextlib import suppress
 from typing import Final, TypeAlias
 
+from zyre.support.disk.descriptors import borrow, give_back
+from zyre.support.disk.user_files import read_at
+
 __all__ = [
     "Changed",
     "State",
@@ -27,9 +30,6 @@ State: TypeAlias = tuple[int, int, int]
 
 #: Mask for the ctime in a stamp. The higher bits may hold the inode number.
 _TIME: Final = (1 << 64) - 1
-#: The flags for opening a file to read it. Without O_NONBLOCK, the call would block if a named pipe has replaced the
-#: file.
-_READ: Final = os.O_RDONLY | getattr(os, "O_BINARY", 0) | getattr(os, "O_NONBLOCK", 0)
 #: Reads that are smaller than this many bytes skip the check for a hole in a sparse file, because the check would take
 #: as long as the read.
 _MIN_HOLE_CHECK_BYTES: Final = 1 << 16
@@ -92,17 +92,15 @@ def read_part(path: str | os.PathLike[str], state: State, offset: int, length: i
     """Return up to ``length`` bytes of a file that must still have this state. Raises Changed, OSError."""
     wanted = max(0, min(length, state[0] - offset))
     try:
-        descriptor = os.open(path, _READ)
+        descriptor = borrow(path)
     except FileNotFoundError, NotADirectoryError:
         raise Changed from None
     try:
-        data = bytes(wanted) if _is_hole(descriptor, offset, wanted) else b""
-        os.lseek(descriptor, offset, os.SEEK_SET)
-        while len(data) < wanted and (piece := os.read(descriptor, wanted - len(data))):
-            data += piece
-        opened = os.fstat(descriptor)  # check after reading, to detect a change during the read
+        number = descriptor.number
+        data = bytes(wanted) if _is_hole(number, offset, wanted) else read_at(number, offset, wanted)
+        opened = os.fstat(number)  # check after reading, to detect a change during the read
     finally:
-        os.close(descriptor)
+        give_back(descriptor)
     if len(data) == wanted and (is_unchanged(opened, *state) or is_unchanged(stat_by_name(path, opened), *state)):
         return data
     raise Changed

@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Final
 
 from zyre.support.disk.busy_files import remove_file
+from zyre.support.disk.user_files import open_user_file
 from zyre.support.folders.names import is_litter, is_system_file
 
 __all__ = ["remove_emptied", "remove_if_empty"]
@@ -69,5 +70,5 @@ def _is_useless(path: Path, deleted: Collection[Path]) -> bool:
         return False
     if not path.name.startswith("._") or path.parent / path.name[2:] in deleted:
         return True
-    with path.open("rb") as file:
+    with open_user_file(path) as file:
         return file.read(len(_APPLE_DOUBLE)) == _APPLE_DOUBLE

@@ -13,6 +13,7 @@ from html import unescape
 from typing import Final, NamedTuple
 from urllib.parse import unquote
 
+from zyre.support.disk.user_files import open_user_file
 from zyre.web.files.page_sources import is_page_group
 
 __all__ = ["AppMark", "app_groups", "is_unbuilt", "read_mark", "relocated"]
@@ -44,7 +45,7 @@ def read_mark(page: str) -> AppMark | None:
     if not os.path.isfile(page):
         return None
     try:
-        with open(page, "rb") as file:
+        with open_user_file(page) as file:
             found = _find_mark(file.read(_MAX_SEARCHED_BYTES))
     except OSError:
         return None

@@ -8,6 +8,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
+from zyre.support.disk.user_files import open_user_file
 from zyre.web.files.media.place_removal.any_file import Withheld, WithoutPlace
 
 __all__ = ["equal_file"]
@@ -29,7 +30,7 @@ def equal_file(upload: Path, others: Iterable[Path], *, hides_place: bool) -> Pa
 
 
 def _is_equal(upload: Path, other: Path, cleaned: WithoutPlace | None) -> bool:
-    with upload.open("rb") as new, other.open("rb") as old:
+    with open_user_file(upload) as new, open_user_file(other) as old:
         while block := new.read(_BLOCK_BYTES):
             position, stored = old.tell(), old.read(_BLOCK_BYTES)
             if block != (cleaned.piece(stored, position) if cleaned else stored):

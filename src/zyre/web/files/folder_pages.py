@@ -15,6 +15,7 @@ from starlette.requests import Request
 from starlette.responses import HTMLResponse, Response
 from starlette.types import Scope
 
+from zyre.support.disk.user_files import read_user_file
 from zyre.web.files.app_pages import AppMark, read_mark, relocated
 from zyre.web.files.folder_lock import FolderLock
 from zyre.web.files.module_scripts import MODULE_QUERY
@@ -122,7 +123,7 @@ class FolderPages(SiteFiles):
         if mark is None or depth < len(folder.parts):  # a folder without "/" is redirected first
             return None
         at_file = Request({**scope, "root_path": "", "path": f"/{(folder / _INDEX).as_posix()}"})
-        content = self.edit_page(page, at_file) if self.edit_page and _accepts_html(scope) else page.read_bytes()
+        content = self.edit_page(page, at_file) if self.edit_page and _accepts_html(scope) else read_user_file(page)
         headers = {"Cache-Control": "no-cache", "Content-Type": content_type(str(page))}
         return HTMLResponse(relocated(content, depth - len(folder.parts), depth), headers=headers)
 

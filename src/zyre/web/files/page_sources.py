@@ -17,6 +17,7 @@ from urllib.parse import unquote
 
 from zyre.errors import InvalidName
 from zyre.support.disk.textfiles import decode_text
+from zyre.support.disk.user_files import open_user_file
 from zyre.support.folders.changes import file_state
 from zyre.valid_names import check_group
 from zyre.web.access.invitation import EVERY_GROUP
@@ -96,7 +97,7 @@ class Sources:
                 return source
             if not path.is_file():
                 return None
-            with path.open("rb") as file:
+            with open_user_file(path) as file:
                 data = file.read(_MAX_SOURCE_BYTES)
         except OSError, ValueError:  # an editor replaces it at this moment, or no file can have this name
             return None

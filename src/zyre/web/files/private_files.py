@@ -8,6 +8,7 @@ import re
 from pathlib import Path
 from typing import Final
 
+from zyre.support.disk.user_files import open_user_file
 from zyre.support.folders.names import is_system_file
 
 __all__ = ["has_private_content", "has_private_name"]
@@ -55,5 +56,5 @@ def has_private_content(path: Path) -> bool:
     """Whether a file begins like a key or a store. Raises OSError."""
     if path.suffix.lower() in _PAGES:
         return False
-    with path.open("rb") as file:
+    with open_user_file(path) as file:
         return _CONTENT.search(file.read(_MAX_SEARCHED_BYTES)) is not None

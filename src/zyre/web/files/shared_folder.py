@@ -39,6 +39,7 @@ from zyre.files.names import numbered, place
 from zyre.support.disk.busy_files import remove_file
 from zyre.support.disk.holes import append_sparse
 from zyre.support.disk.textfiles import user_path
+from zyre.support.disk.user_files import open_user_file
 from zyre.support.folders.changes import State
 from zyre.support.folders.left_out import LeftOut, reason_of
 from zyre.support.folders.other_names import refuse_short_names
@@ -191,7 +192,7 @@ class SharedFolder:
 
     def _answer(self, path: Path) -> Response:
         # Fail now if the file is unreadable; once the response has begun, we cannot send an error.
-        path.open("rb").close()
+        open_user_file(path).close()
         return FileAnswer(path, WithoutPlace(path) if self._rules.hides_place_of(path.name) else None)
 
     def find(self, name: str) -> Path | None:

@@ -28,6 +28,7 @@ from zyre.web.files.private_files import has_private_content, has_private_name
 from zyre.web.files.shared_listing import LINE_BREAK, PRIVATE, is_among
 from zyre.web.http.compression import Compressor
 from zyre.web.http.media_types import content_type
+from zyre.web.http.user_file_response import UserFileResponse
 
 __all__ = ["LocalFiles", "SiteFiles"]
 
@@ -49,6 +50,13 @@ class LocalFiles(StaticFiles):
             return super().lookup_path(path)
         except ValueError:  # a link to another drive
             return "", None
+
+    def file_response(
+        self, full_path: str | os.PathLike[str], stat_result: os.stat_result, scope: Scope, status_code: int = 200
+    ) -> Response:
+        response = UserFileResponse(full_path, status_code, stat_result=stat_result)
+        is_cached = self.is_not_modified(response.headers, Headers(scope=scope))
+        return NotModifiedResponse(response.headers) if is_cached else response
 
 
 class SiteFiles(LocalFiles):

@@ -20,6 +20,8 @@ from starlette.datastructures import Headers
 from starlette.responses import FileResponse, Response
 from starlette.types import Receive, Scope, Send
 
+from zyre.support.disk.user_files import open_user_file
+
 __all__ = ["Compressor"]
 
 #: Endings of the parts of a page. Other files are compressed already, or are downloads, which browsers must resume.
@@ -90,7 +92,7 @@ class Compressor:
             self._cache = {file: entry for file, entry in self._cache.copy().items() if os.path.exists(file)}
         if self._is_full():
             return _Compressed(digest)
-        with path.open("rb") as file:
+        with open_user_file(path) as file:
             content = file.read(_MAX_CONTENT_BYTES + 1)
         if len(content) > _MAX_CONTENT_BYTES:  # it has grown since the request began
             return _Compressed(digest)
@@ -129,7 +131,7 @@ def _accepts_gzip(request: Headers) -> bool:
 
 
 def _digest_of(path: Path) -> bytes:
-    with path.open("rb") as file:
+    with open_user_file(path) as file:
         return hashlib.file_digest(file, "sha256").digest()
 
 

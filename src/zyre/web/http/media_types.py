@@ -8,6 +8,8 @@ import os
 from pathlib import Path
 from typing import Final
 
+from zyre.support.disk.user_files import open_user_file
+
 __all__ = ["content_type", "media_type"]
 
 #: Types without which browsers refuse a file. Python's module mimetypes reads others from the registry of Windows. Many
@@ -60,7 +62,7 @@ def content_type(path: str | os.PathLike[str]) -> str:
     kind = media_type(path)
     if not kind.startswith("text/"):
         return kind
-    with open(path, "rb") as file:
+    with open_user_file(path) as file:
         return f"{kind}; charset=utf-8" if _is_utf8(file.read(_MAX_SEARCHED_BYTES)) else kind
 
 

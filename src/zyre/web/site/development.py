@@ -24,6 +24,7 @@ from starlette.websockets import WebSocket, WebSocketDisconnect
 
 from zyre.errors import DecodeError
 from zyre.guests.fields import number_field, text_field
+from zyre.support.disk.user_files import read_user_file
 from zyre.support.markup import html
 from zyre.support.plain_text import safe_join
 from zyre.support.token_bucket import TokenBucket
@@ -70,7 +71,7 @@ class Development:
 
     def with_script(self, page: Path, request: Request) -> bytes:
         """Return a page with the script, or a part of one of its modules. Lines keep their numbers. Raises OSError."""
-        version, data = self._sources.version(page), page.read_bytes()
+        version, data = self._sources.version(page), read_user_file(page)
         encoding = text_encoding(data)
         errors = "surrogateescape" if encoding == "utf-8" else "replace"  # keeps the bytes of other encodings
         text = data.decode(encoding, errors)

@@ -31,6 +31,7 @@ from zyre.services.runtime import runtime_of
 from zyre.services.storage.file_names import file_name
 from zyre.support.disk.checked_entries import Damage, read_entries
 from zyre.support.disk.checked_text import read_or_give_up, write_checked
+from zyre.support.disk.user_files import open_user_file
 from zyre.support.system.identifiers import lasting_host_id
 
 __all__ = ["private_group"]
@@ -99,7 +100,7 @@ def _last_writes(group: str, states: Path, logs: str | None) -> dict[str, float]
         files += [(path.parent.name.removesuffix(".agreed"), path) for path in segments]
     found: dict[str, float] = {}
     for name, path in files:
-        with suppress(OSError), path.open("rb") as file:  # a file that cannot be read is of no use to the page
+        with suppress(OSError), open_user_file(path) as file:  # a file that cannot be read is of no use to the page
             file.readline(_HEAD_BYTES)
             second_line, content = file.readline(_HEAD_BYTES), file.read(_HEAD_BYTES)
             is_empty = not any(isinstance(entry, Damage) or any(entry) for entry in read_entries(content, 0))

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any, Final
 from zipfile import ZipFile, ZipInfo
 
+from zyre.support.disk.user_files import open_user_file
 from zyre.support.folders.left_out import reason_of
 from zyre.support.plain_text import safe
 from zyre.web.files.media.place_removal.any_file import Withheld, WithoutPlace
@@ -68,7 +69,7 @@ def _pack(path: Path, packed: ZipFile, pieces: _Pieces) -> Iterator[bytes]:
     cleaned, date = WithoutPlace(path), min(max(taken_at(path), _FIRST), _LAST)
     about = ZipInfo(path.name, date.timetuple()[:6])
     about.file_size, about.external_attr, position = path.stat().st_size, 0o644 << 16, 0
-    with path.open("rb") as file, packed.open(about, "w") as entry:
+    with open_user_file(path) as file, packed.open(about, "w") as entry:
         while piece := file.read(_CHUNK_BYTES):
             position += entry.write(cleaned.piece(piece, position))
             yield pieces.take()

@@ -9,11 +9,11 @@ from typing import Final
 
 from starlette.datastructures import Headers
 from starlette.requests import ClientDisconnect
-from starlette.responses import FileResponse
 from starlette.types import Message, Receive, Scope, Send
 
 from zyre.web.files.media.place_removal.any_file import WithoutPlace
 from zyre.web.http.media_types import media_type
+from zyre.web.http.user_file_response import UserFileResponse
 
 __all__ = ["FileAnswer"]
 
@@ -21,7 +21,7 @@ __all__ = ["FileAnswer"]
 _SHOWN: Final = re.compile(r"(image/(?!svg)|video/|audio/)")
 
 
-class FileAnswer(FileResponse):
+class FileAnswer(UserFileResponse):
     """A response with a user's file, which is sandboxed so that it cannot run scripts as part of the site. With
     ``cleaned``, its location data is removed while it is sent."""
 

@@ -7,6 +7,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any, Final
 
+from zyre.support.disk.user_files import open_user_file
+
 __all__ = ["is_whole_matroska", "stated_end"]
 
 #: The header of a Matroska file, and the ID of the segment behind it, which has all content (RFC 9559).
@@ -32,7 +34,7 @@ def _end(stream: dict[str, Any]) -> float:
 def is_whole_matroska(path: Path) -> bool:
     """Whether a Matroska file is complete: it is as long as its header says, and does not end with a block of zeros, as
     a preallocated, unfinished download would."""
-    with suppress(OSError), path.open("rb") as file:
+    with suppress(OSError), open_user_file(path) as file:
         if found := _SEGMENT.match(head := file.read(_BLOCK_BYTES)):
             width = 9 - head[found.end()].bit_length()
             start = found.end() + width

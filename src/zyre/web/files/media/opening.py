@@ -9,7 +9,6 @@ from __future__ import annotations
 import io
 import re
 import struct
-from pathlib import Path
 from typing import BinaryIO, Final
 
 from PIL import Image, UnidentifiedImageError
@@ -41,7 +40,7 @@ _MAX_HEADER_BYTES: Final = 64 << 20
 _SEQUENTIAL_FRAMES: Final = (b"\xc0", b"\xc1")
 
 
-def open_picture(source: Path | BinaryIO) -> Image.Image:
+def open_picture(source: BinaryIO) -> Image.Image:
     """Open a picture. Raises one of ``UNREADABLE``, or Unreadable if the package for its format is missing."""
     with without_warnings():  # Pillow warns about pictures above 90 megapixels, and about damaged metadata
         try:
@@ -52,17 +51,14 @@ def open_picture(source: Path | BinaryIO) -> Image.Image:
             return _open_heif(source)
 
 
-def _start_of(source: Path | BinaryIO) -> bytes:
-    if isinstance(source, Path):
-        with source.open("rb") as file:
-            return file.read(16)
+def _start_of(source: BinaryIO) -> bytes:
     source.seek(0)
     start = source.read(16)
     source.seek(0)
     return start
 
 
-def _open_heif(source: Path | BinaryIO) -> Image.Image:
+def _open_heif(source: BinaryIO) -> Image.Image:
     """Open a HEIF picture with the plugin's class. We do not register the plugin, because that would change
     ``Image.open`` for the whole process."""
     try:

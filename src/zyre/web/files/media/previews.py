@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from zyre.support.disk.busy_files import remove_file, replace_file
+from zyre.support.disk.user_files import open_user_file
 from zyre.support.folders.changes import file_state
 from zyre.support.folders.walk import files_in
 from zyre.support.installation import missing_module
@@ -51,7 +52,7 @@ _CACHE_VERSION: Final = 5
 
 def taken_at(path: Path) -> datetime:
     """Return the local time at which a photo was taken, or else the time of its file. Raises OSError."""
-    with suppress(Unreadable, *UNREADABLE), open_picture(path) as picture:
+    with suppress(Unreadable, *UNREADABLE), open_user_file(path) as file, open_picture(file) as picture:
         return datetime.strptime(str(picture.getexif().get_ifd(0x8769).get(0x9003))[:19], "%Y:%m:%d %H:%M:%S")
     seconds = min(max(0.0, path.stat().st_mtime), 2**32)  # a damaged disk can have any year
     return local_time(seconds).replace(tzinfo=None)

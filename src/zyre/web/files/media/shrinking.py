@@ -11,6 +11,7 @@ from typing import BinaryIO, Final
 
 from PIL import Image, ImageOps, UnidentifiedImageError
 
+from zyre.support.disk.user_files import open_user_file
 from zyre.web.files.media.colour_tags import colour_tags
 from zyre.web.files.media.colours import for_screens, with_8_bits
 from zyre.web.files.media.deep_colour import load_pixels
@@ -61,7 +62,7 @@ def shrink(source: Path | io.BytesIO, size: int) -> bytes:
 def _opened(source: Path | io.BytesIO) -> AbstractContextManager[BinaryIO]:
     # Give Pillow a file object. With a path, it memory-maps an uncompressed TIFF, and then garbles the picture if it
     # has to be rotated.
-    return source.open("rb") if isinstance(source, Path) else nullcontext(source)
+    return open_user_file(source) if isinstance(source, Path) else nullcontext(source)
 
 
 def _open_reduced(file: BinaryIO, size: int) -> Image.Image:

@@ -6,6 +6,7 @@ from functools import lru_cache
 from pathlib import Path
 from typing import Final
 
+from zyre.support.disk.user_files import open_user_file
 from zyre.support.folders.changes import file_state
 from zyre.web.files.media.ffmpeg import has_ffmpeg, packets, probe
 from zyre.web.files.media.place_removal.any_file import why_withheld
@@ -25,7 +26,7 @@ _END_GAP_FRACTION: Final = 0.05
 def damage_of(film: Path) -> str:
     """Return a description of the film's damage for users, or "" if no damage was found."""
     try:
-        with film.open("rb") as file:
+        with open_user_file(film) as file:
             if not file.read(1):
                 return "it is empty"
     except OSError as error:

@@ -6,6 +6,7 @@ from hashlib import blake2b
 from pathlib import Path
 from typing import Final
 
+from zyre.support.disk.user_files import open_user_file
 from zyre.web.files.media.place_removal.any_file import Withheld, WithoutPlace
 
 __all__ = ["fingerprint_of"]
@@ -25,7 +26,7 @@ def fingerprint_of(film: Path) -> str:
     try:
         last_block = max(0, film.stat().st_size - _BLOCK_BYTES)
         cleaned = WithoutPlace(film)
-        with film.open("rb") as file:
+        with open_user_file(film) as file:
             for number in range(_SAMPLE_BLOCKS):
                 position = file.seek(number * last_block // (_SAMPLE_BLOCKS - 1))
                 digest.update(cleaned.piece(file.read(_BLOCK_BYTES), position))

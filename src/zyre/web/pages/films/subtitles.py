@@ -13,6 +13,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
+from zyre.support.disk.user_files import open_user_file
 from zyre.support.folders.names import composed
 from zyre.support.folders.walk import Walk
 from zyre.web.files.media.previews import FILMS
@@ -103,6 +104,6 @@ def _folders(folder: Path, names: tuple[str, ...]) -> list[Path]:
 
 
 def _has_times(path: Path) -> bool:
-    with suppress(OSError), path.open("rb") as file:
+    with suppress(OSError), open_user_file(path) as file:
         return bool(_TIMES.search(file.read(_HEAD_BYTES).replace(b"\0", b"")))  # UTF-16 has zeros between the digits
     return False

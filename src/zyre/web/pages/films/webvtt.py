@@ -14,6 +14,7 @@ from itertools import pairwise
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
+from zyre.support.disk.user_files import open_user_file, read_user_file
 from zyre.web.files.media.encodings import decode_any, encodings_of
 from zyre.web.files.media.place_removal.text import has_coordinates
 from zyre.web.files.media.reading import Unreadable
@@ -63,7 +64,7 @@ _WITH_COMMENTS: Final = ("ssa", "ass")
 def check_file(path: Path) -> None:
     """Raise Unreadable if the size, ending or first bytes of a file show that it has no usable subtitles."""
     try:
-        with path.open("rb") as file:
+        with open_user_file(path) as file:
             head, size = file.read(4), path.stat().st_size
     except OSError as error:
         raise Unreadable(str(error.strerror).lower()) from None
@@ -80,7 +81,7 @@ def check_file(path: Path) -> None:
 def read_subtitles(path: Path, language: str, frame_rate: float) -> str:
     """Return a file as WebVTT. Raises Unreadable."""
     check_file(path)
-    text = as_webvtt(path.read_bytes(), language, frame_rate)
+    text = as_webvtt(read_user_file(path), language, frame_rate)
     if len(text) > _MAX_TEXT_CHARS:
         raise Unreadable(_TOO_MUCH)
     # Drones and dashcams record their route as subtitles.

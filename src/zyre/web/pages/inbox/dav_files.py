@@ -27,6 +27,7 @@ from zyre.support.disk.file_attributes import copy_file, if_supported, move_file
 from zyre.support.disk.holes import SparseFile
 from zyre.support.disk.modes import file_mode, mode_of
 from zyre.support.disk.syncing import sync
+from zyre.support.disk.user_files import open_user_file
 from zyre.support.folders.left_out import LeftOut
 from zyre.support.folders.other_names import refuse_short_names
 from zyre.support.folders.walk import Walk
@@ -180,6 +181,9 @@ class _File(_Entry, FileResource):  # type: ignore[misc]
             self.provider.prop_manager.move_properties(*urls, with_children=False, environ=self.environ)
         else:
             self.provider.prop_manager.copy_properties(*urls, self.environ)
+
+    def get_content(self) -> IO[bytes]:
+        return open_user_file(self.place)
 
     def begin_write(self, *, content_type: str | None = None) -> IO[bytes]:
         self._file = SparseFile(self._draft, file_mode(mode_of(self.place)))

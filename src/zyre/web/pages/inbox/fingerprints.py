@@ -9,6 +9,7 @@ from collections.abc import Collection
 from pathlib import Path
 from typing import Final
 
+from zyre.support.disk.user_files import open_user_file
 from zyre.support.folders.names import is_litter
 from zyre.support.folders.walk import Walk
 
@@ -29,7 +30,7 @@ def fingerprint_of(path: Path) -> str:
     has to be hard to guess.
     """
     numbers = [size := path.stat().st_size]
-    with path.open("rb") as file:
+    with open_user_file(path) as file:
         for start in (0, size // 2, max(0, size - _BLOCK_BYTES)):
             file.seek(start)
             numbers.append(zlib.crc32(file.read(_BLOCK_BYTES)))

@@ -9,7 +9,6 @@ the Finder deletes them, but are neither shown nor copied.
 
 from __future__ import annotations
 
-import filecmp
 import os
 import re
 import threading
@@ -25,6 +24,7 @@ from zyre.support.disk.busy_files import remove_file
 from zyre.support.disk.file_attributes import move_file
 from zyre.support.disk.modes import folder_modes, make_folders, narrow, narrow_to_replaced
 from zyre.support.disk.syncing import sync_folder
+from zyre.support.disk.user_files import have_same_content
 from zyre.support.folders.names import is_litter
 from zyre.web.pages.inbox.contents import Contents
 
@@ -36,9 +36,7 @@ _MADE_UP: Final = re.compile(r"tempImage\w{6}|(trim\.)?[0-9A-F]{8}(-[0-9A-F]{4})
 
 
 def _is_same(one: Path, other: Path) -> bool:
-    # The cache of filecmp relies on sizes and dates, but clients can set the date of a changed file.
-    filecmp.clear_cache()
-    return one.is_file() and filecmp.cmp(one, other, shallow=False)
+    return one.is_file() and have_same_content(one, other)
 
 
 class Storage:

@@ -14,6 +14,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
+from zyre.support.disk.user_files import open_user_file
 from zyre.web.files.media.encodings import decode_any
 from zyre.web.pages.music.sound import copy_cover
 
@@ -52,7 +53,7 @@ def _open(path: Path, encoding: str | None = None, image: bool = False) -> TinyT
             return tags
     try:
         # Downloads often have a wrong ending. If tinytag gets no file name, it detects the format from the content.
-        with path.open("rb") as file:
+        with open_user_file(path) as file:
             return TinyTag.get(file_obj=file, duration=False, encoding=encoding, image=image)
     except UnsupportedFormatError:  # such as WebM, which ffprobe reads
         return TinyTag()

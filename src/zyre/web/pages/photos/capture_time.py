@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import BinaryIO, Final, NamedTuple
 
 from zyre.process.thread_warnings import without_warnings
+from zyre.support.disk.user_files import open_user_file
 from zyre.support.system.dates import local_time, utc_time
 from zyre.web.files.media.endings import PICTURES
 from zyre.web.files.media.place_removal.matroska import MATROSKA
@@ -66,7 +67,7 @@ class CaptureTime(NamedTuple):
 def read_capture_time(path: Path, modified: float) -> CaptureTime | None:
     """Return the time in a file's metadata, or else in its name. ``modified`` is the file's modification time."""
     named = _time_in_name(path.name)
-    with suppress(OSError, OverflowError), path.open("rb") as file:
+    with suppress(OSError, OverflowError), open_user_file(path) as file:
         if found := _of_picture(file) if path.suffix.lower() in PICTURES else _of_film(file):
             return _with_zone_of_name(found, named)
     return named or _day_in_name(path.name, modified)

@@ -31,6 +31,7 @@ from zyre.support.disk.checked_text import read_or_give_up, write_checked
 from zyre.support.disk.damage import give_up
 from zyre.support.disk.file_attributes import copy_attributes, move_file
 from zyre.support.disk.syncing import sync_folder, write_file
+from zyre.support.disk.user_files import read_user_file
 from zyre.support.folders.litter import remove_if_empty
 from zyre.support.folders.walk import Walk, files_in
 from zyre.web.pages.review.edits import is_readable
@@ -61,7 +62,7 @@ class Originals:
         each deleted photo out of ``edited``, where those versions left it."""
         for kept in self.edited + self.deleted:
             if not self._check_of(kept).exists():
-                self._write_check(kept, [_digest(kept.read_bytes())])
+                self._write_check(kept, [_digest(read_user_file(kept))])
         for kept in reversed(self.deleted):
             ticket, name = self._ticket_and_name(kept)
             if not (self._folder / name).exists():
@@ -112,7 +113,7 @@ class Originals:
         if not edits:
             text = f"the original of {name} was kept without a checksum; for now, the replaced photo is"
             _log.warning("%s", f"{text} {self._keep_replaced(name)}")
-        replace_unchanged(path, current, original.read_bytes())
+        replace_unchanged(path, current, read_user_file(original))
         remove_file(original)
         remove_file(self._check_of(original))
 
@@ -129,7 +130,9 @@ class Originals:
         for sidecar in sidecars:
             if not sidecar.is_symlink():
                 ending = "" if sidecar == sidecar_of(path) else sidecar.name.removeprefix(path.stem)
-                self._write_check(kept := self._attached(ticket, f"sidecar{ending}"), [_digest(sidecar.read_bytes())])
+                self._write_check(
+                    kept := self._attached(ticket, f"sidecar{ending}"), [_digest(read_user_file(sidecar))]
+                )
                 _rename(sidecar, kept)
         return ticket
 
@@ -170,7 +173,7 @@ class Originals:
         for original in self.edited:
             name = original.relative_to(self._edited).as_posix()
             with suppress(Refusal, FileNotFoundError, NotADirectoryError):
-                self._require_original(name, (self._folder / name).read_bytes())
+                self._require_original(name, read_user_file(self._folder / name))
         for path in _files_in(self.root):
             remove_file(path)
         with suppress(OSError):
@@ -189,7 +192,7 @@ class Originals:
         if not self.has(name):
             raise Refusal("This photo has no earlier version.", code="no-original")
         check = self._verified(original, loss)
-        if len(check) == 1 and not is_readable(original.read_bytes()):
+        if len(check) == 1 and not is_readable(read_user_file(original)):
             give_up(original, "it is no whole picture", loss=loss, remedy=_REMEDY)
             check = []
         if not check:
@@ -216,7 +219,7 @@ class Originals:
         missing or damaged; a damaged file is set aside."""
         if not kept.is_file():
             return []
-        digest = _digest(kept.read_bytes())
+        digest = _digest(read_user_file(kept))
         check = self._read_check(kept) or [digest]
         if check[0] != digest:
             give_up(kept, "its checksum is wrong", loss=loss, remedy=_REMEDY)
@@ -283,7 +286,7 @@ def _duplicate(path: Path, target: Path) -> None:
     try:
         hard_link(path, target)
     except OSError:  # no hard links on a memory card, or across disks
-        write_file(target, path.read_bytes(), replace=False)
+        write_file(target, read_user_file(path), replace=False)
         with suppress(OSError):
             copy_attributes(path, target)
     with suppress(OSError):  # some network drives cannot sync folders

@@ -11,6 +11,7 @@ from typing import Final
 from zyre.support.disk.busy_files import remove_file, replace_file
 from zyre.support.disk.file_attributes import copy_attributes, if_supported
 from zyre.support.disk.syncing import set_owner, write_file
+from zyre.support.disk.user_files import read_user_file
 from zyre.support.folders.changes import file_state
 from zyre.support.folders.writers import open_for_writing
 from zyre.web.site.page import Refusal
@@ -25,7 +26,7 @@ _BUSY: Final = "The camera or another program still writes {}. Try again in a mo
 
 def read_settled(path: Path) -> bytes:
     """Return the content of a file. Raises Refusal if another program is still writing it, and OSError."""
-    before, data = file_state(path), path.read_bytes()
+    before, data = file_state(path), read_user_file(path)
     if 0 <= (age := time.time() - path.stat().st_mtime) < _QUIET_PERIOD:
         time.sleep(_QUIET_PERIOD - age)
     if _has_writer(path) or file_state(path) != before:
@@ -46,7 +47,7 @@ def replace_unchanged(path: Path, old: bytes, new: bytes, *, keeps_time: bool = 
             with if_supported():
                 os.utime(draft)
         set_owner(draft, about.st_uid, about.st_gid)
-        if _has_writer(path) or path.read_bytes() != old:
+        if _has_writer(path) or read_user_file(path) != old:
             raise Refusal(_BUSY.format(path.name), code="photo-busy", name=path.name)
         replace_file(draft, path)
     finally:

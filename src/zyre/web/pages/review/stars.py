@@ -16,6 +16,7 @@ from PIL import Image
 from PIL.ExifTags import Base
 
 from zyre.support.disk.syncing import write_file
+from zyre.support.disk.user_files import open_user_file
 from zyre.support.folders.walk import Walk
 from zyre.web.files.media.previews import PICTURES, UNREADABLE, open_picture
 from zyre.web.files.media.reading import Unreadable
@@ -57,7 +58,7 @@ def read_stars(path: Path) -> int:
     for sidecar in sidecars:
         if (stars := rating_in(_start_of(sidecar))) is not None:
             return stars
-    with suppress(Unreadable, *UNREADABLE), path.open("rb") as file, open_picture(file) as picture:
+    with suppress(Unreadable, *UNREADABLE), open_user_file(path) as file, open_picture(file) as picture:
         return (_stars_in_gif(path) if picture.format == "GIF" else _stars_within(picture)) or 0
     return 0
 
@@ -90,7 +91,7 @@ def _write(sidecar: Path, stars: int) -> None:
 
 
 def _start_of(path: Path) -> bytes:
-    with path.open("rb") as file:
+    with open_user_file(path) as file:
         return file.read(min(_MAX_SIDECAR_BYTES, path.stat().st_size))
 
 

@@ -9,6 +9,7 @@ from typing import Final
 
 from zyre.errors import InvalidConfig
 from zyre.support.disk.textfiles import read_bytes
+from zyre.support.disk.user_files import open_user_file
 from zyre.support.folders.changes import file_state
 from zyre.support.folders.left_out import reason_of
 from zyre.web.digest import digest_of
@@ -96,7 +97,7 @@ class Deck:
 def _is_pdf(path: Path) -> bool:
     """Whether the file is a PDF. Raises Unreadable if it comes from an office program such as PowerPoint, and
     OSError."""
-    with path.open("rb") as file:
+    with open_user_file(path) as file:
         begin = file.read(len(b"%PDF-"))
     if begin == b"%PDF-":
         return True

@@ -14,6 +14,7 @@ from typing import Final
 
 from starlette.responses import Response
 
+from zyre.support.disk.user_files import open_user_file
 from zyre.support.folders.changes import file_state
 from zyre.support.folders.left_out import reason_of
 from zyre.support.plain_text import safe_join
@@ -130,7 +131,7 @@ class SlideFiles:
         try:
             if not os.path.isfile(path):
                 raise Unreadable("there is no such file beside the slides")
-            path.open("rb").close()
+            open_user_file(path).close()
             file.needs_conversion = _check_film(path) if file.is_film else _check_picture(path)
         except (Unreadable, OSError) as error:
             self._fail(file, reason_of(error))
@@ -164,7 +165,7 @@ def _check_picture(path: Path) -> bool:
     if path.suffix.lower() in _DRAWINGS:
         return False
     try:
-        with open_picture(path) as picture:
+        with open_user_file(path) as file, open_picture(file) as picture:
             return picture.format in ("HEIF", "TIFF")
     except UNREADABLE:
         is_known = path.suffix.lower() in PICTURES

@@ -15,6 +15,7 @@ from functools import lru_cache
 from pathlib import Path
 from typing import Final
 
+from zyre.support.disk.user_files import open_user_file
 from zyre.support.folders.changes import file_state
 from zyre.web.files.media.patches import Patch, Reader, differences, in_order, patched
 from zyre.web.files.media.place_removal.matroska import MATROSKA, matroska_patches
@@ -99,7 +100,7 @@ def has_place_in_frames(film: Path) -> bool:
     """Whether a film's video stream may contain the place, so that a copy of the stream would, too. Raises OSError."""
     if not why_withheld(film):
         return False
-    with film.open("rb") as file:
+    with open_user_file(film) as file:
         return _is_in_frames(file.read(_END_SEARCH_BYTES))
 
 
@@ -122,7 +123,7 @@ def place_patches(path: Path) -> tuple[Patch, ...]:
     """Return the changes that remove the place from a file. Raises OSError, Withheld."""
     if path.name.lower().endswith(SIDECARS):
         raise Withheld(SIDECAR)
-    with path.open("rb") as file:
+    with open_user_file(path) as file:
         size = os.fstat(file.fileno()).st_size
 
         def read(start: int, end: int) -> bytes:

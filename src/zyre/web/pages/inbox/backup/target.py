@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple, Protocol, TypeAlias
 
 if TYPE_CHECKING:
     from zyre.web.pages.inbox.backup.disk import Disk
+from zyre.support.disk.user_files import open_user_file
 
 __all__ = [
     "UNREADABLE",
@@ -112,7 +113,7 @@ class Target(Protocol):
 
 def blocks_of(path: Path, proceed: Proceed, size: int | None = None) -> Iterator[bytes]:
     """Yield the content of a file, or its first ``size`` bytes. Raises OSError."""
-    with path.open("rb") as file:
+    with open_user_file(path) as file:
         while block := file.read(_BLOCK_BYTES if size is None else min(_BLOCK_BYTES, size - file.tell())):
             proceed()
             yield block
@@ -128,7 +129,7 @@ def digest_of(path: Path, proceed: Proceed, size: int | None = None) -> str:
 
 def part_of(path: Path, offset: int, size: int) -> bytes:
     """Return at most ``size`` bytes of a file. Raises OSError."""
-    with path.open("rb") as file:
+    with open_user_file(path) as file:
         file.seek(offset)
         return file.read(size)
 

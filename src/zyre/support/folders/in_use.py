@@ -1,0 +1,96 @@
+"""Tells whether replacing, renaming or deleting a file would harm a program that has it open.
+
+Outside of Windows, such a program goes on using the old file. That does no harm to one that only reads, such as a film
+player. But a writer's further output would be lost, and a database would go stale.
+"""
+
+from __future__ import annotations
+
+import errno
+import os
+import stat
+import sys
+import time
+from typing import Final
+
+from zyre.support.disk.busy_files import FileBusy, is_busy
+from zyre.support.disk.descriptors import borrow, give_back, lock_holder
+from zyre.support.disk.leases import is_open_elsewhere
+from zyre.support.disk.user_files import read_at
+from zyre.support.folders.writers import open_files
+
+__all__ = ["SQLITE_HEADER", "WAITS", "is_in_use", "must_wait", "require_unused"]
+
+SQLITE_HEADER: Final = b"SQLite format 3\0"
+#: The reason that users are given.
+WAITS: Final = "another program has it open, so the change waits until it is closed"
+
+#: A list of all open files takes milliseconds. So it is reused for this many times as long as it took to make, up to a
+#: number of seconds.
+_LISTING_REUSE_FACTOR: Final = 20
+_MAX_LISTING_AGE: Final = 1.0
+
+
+def is_in_use(path: str | os.PathLike[str]) -> bool:
+    """Whether a program has a file open for writing, has locked it, or has it open as an SQLite database. That can be
+    the program in which zyre runs. On Windows, any open file is in use. macOS does not tell, so the result is False.
+    """
+    return is_busy(path) or (sys.platform in ("linux", "android") and _is_in_use_on_linux(path))
+
+
+def require_unused(path: str | os.PathLike[str]) -> None:
+    """Raise FileBusy if a file is in use."""
+    if is_in_use(path):
+        raise must_wait(path)
+
+
+def must_wait(path: str | os.PathLike[str]) -> FileBusy:
+    """Return the error for a change that has to wait until a file is closed."""
+    return FileBusy(errno.EACCES, WAITS, os.fspath(path))
+
+
+def _is_in_use_on_linux(path: str | os.PathLike[str]) -> bool:
+    try:
+        if not stat.S_ISREG(os.lstat(path).st_mode):
+            return False
+        descriptor = borrow(path)
+    except OSError:
+        return False
+    try:
+        return _is_used_elsewhere(path, descriptor.number)
+    except OSError:  # the drive fails, which the caller's next step reports
+        return False
+    finally:
+        give_back(descriptor)
+
+
+def _is_used_elsewhere(path: str | os.PathLike[str], descriptor: int) -> bool:
+    is_open = is_open_elsewhere(descriptor)
+    if is_open is False:
+        return False
+    if is_open:
+        has_writer = is_open_elsewhere(descriptor, for_writing=True)
+    else:
+        has_writer = _listing.current().get(os.path.realpath(path))
+        is_open = has_writer is not None
+    if has_writer or lock_holder(descriptor) is not None:
+        return True
+    return is_open and read_at(descriptor, 0, len(SQLITE_HEADER)) == SQLITE_HEADER
+
+
+class _Listing:
+    """A recent result of ``open_files``, for files on which we get no lease."""
+
+    def __init__(self) -> None:
+        self._files: dict[str, bool] = {}
+        self._expires_at = 0.0
+
+    def current(self) -> dict[str, bool]:
+        if (began := time.monotonic()) >= self._expires_at:
+            self._files = open_files()
+            now = time.monotonic()
+            self._expires_at = now + min(_LISTING_REUSE_FACTOR * (now - began), _MAX_LISTING_AGE)
+        return self._files
+
+
+_listing: Final = _Listing()
