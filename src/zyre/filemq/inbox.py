@@ -36,7 +36,7 @@ from zyre.support.disk.holes import SparseFile
 from zyre.support.disk.modes import file_mode, limit_along, mode_of, narrow, prepare_copy
 from zyre.support.disk.syncing import replace_text
 from zyre.support.disk.user_files import have_same_content, open_user_file
-from zyre.support.folders.in_use import is_in_use, require_unused
+from zyre.support.folders.in_use import is_in_use, must_wait
 from zyre.support.folders.litter import remove_emptied
 from zyre.support.folders.marks import COPIED, marks_in, without_echo
 from zyre.support.folders.other_names import folded, is_other_name
@@ -216,7 +216,8 @@ class Inbox:
             remove_file(part)
             narrow(path, limit_along(modes))
         else:
-            require_unused(path)
+            if is_in_use(path):
+                raise must_wait(path)
             prepare_copy(path, name, modes)
             self._keep_own(name, path, origin)
             with self.trash.replacing(path, self._server):

@@ -42,7 +42,7 @@ from zyre.support.disk.file_attributes import copy_file, if_supported
 from zyre.support.disk.holes import copy_content
 from zyre.support.disk.user_files import have_same_content
 from zyre.support.folders.changes import Changed, State, is_unchanged, read_part, state_of
-from zyre.support.folders.in_use import is_in_use, require_unused
+from zyre.support.folders.in_use import is_in_use, must_wait, require_unused
 from zyre.support.folders.litter import remove_emptied, remove_if_empty
 from zyre.support.folders.marks import CONTROL, without_echo
 from zyre.support.folders.names import composed, is_system_file
@@ -592,9 +592,9 @@ class Disk:
         if self.places.folds and folded(f"{new}/").startswith(folded(f"{path}/")):
             raise OSError(errno.ENOTSUP, "the names are equal here")
         source, target = self.path(path), self.path(new)
-        require_unused(source)
         self._require_whole(path, source, file)
         self._check(about := os.lstat(source), file)
+        require_unused(source)
         self._require(target, None)
         self._written.update((path, new))
         self.trash.note_rename(source, about)
@@ -638,7 +638,8 @@ class Disk:
         source, target = self.path(path), os.path.join(self._start, place)
         if os.path.lexists(target):
             raise Changed
-        require_unused(source)
+        if is_in_use(source):
+            raise must_wait(source)
         self._written.add(path)
         self.places.remember(path, place)
         try:

@@ -21,7 +21,7 @@ from zyre.process.forks import on_fork
 from zyre.process.switch import hooks_are_on
 from zyre.support.disk.leases import close_if_alone, is_open_elsewhere
 
-__all__ = ["Descriptor", "borrow", "give_back", "lock_holder", "own_numbers", "without_own_locks"]
+__all__ = ["Descriptor", "borrow", "give_back", "give_back_if_alone", "lock_holder", "own_numbers", "without_own_locks"]
 
 _READ: Final = os.O_RDONLY | getattr(os, "O_BINARY", 0)
 #: Without this flag, opening would block if a named pipe has replaced the file.
@@ -105,6 +105,10 @@ class _Table:
                 with suppress(RuntimeError):  # the program is ending
                     threading.Thread(target=self._sweep_until_done, name="zyre-descriptors", daemon=True).start()
                     self._has_sweeper = True
+
+    def give_back_if_alone(self, descriptor: Descriptor) -> bool:
+        with self.guard:
+            return descriptor.borrowers == 1 and self._close_if_alone(descriptor)
 
     def unused(self) -> list[Descriptor]:
         return [descriptor for descriptor in tuple(self._open) if not descriptor.borrowers]
@@ -233,6 +237,11 @@ def give_back(descriptor: Descriptor) -> None:
         os.close(descriptor.number)
     else:
         _table.give_back(descriptor)
+
+
+def give_back_if_alone(descriptor: Descriptor) -> bool:
+    """Give a descriptor back if a lease shows that nobody else has its file open. Returns whether that was so."""
+    return _table.give_back_if_alone(descriptor)
 
 
 @contextmanager

@@ -67,7 +67,7 @@ def _with_lease(libc: Any, descriptor: int, kind: int, ending: tuple[Callable[..
     # whereas SIGURG is ignored.
     steps = (libc.fcntl, descriptor, _F_SETSIG, _SIGURG), (libc.fcntl, descriptor, _F_SETLEASE, kind), ending
     # Make the calls up to the first failure. Unlike a loop, this runs no bytecode, so no other thread can intervene.
-    succeeded = list(takewhile(not_, starmap(call, steps)))
+    succeeded = [*takewhile(not_, starmap(call, steps))]
     return len(succeeded) >= 2
 
 

@@ -14,7 +14,7 @@ import time
 from typing import Final
 
 from zyre.support.disk.busy_files import FileBusy, is_busy
-from zyre.support.disk.descriptors import borrow, give_back, lock_holder
+from zyre.support.disk.descriptors import borrow, give_back, give_back_if_alone, lock_holder
 from zyre.support.disk.leases import is_open_elsewhere
 from zyre.support.disk.user_files import read_at
 from zyre.support.folders.writers import open_files
@@ -35,12 +35,15 @@ def is_in_use(path: str | os.PathLike[str]) -> bool:
     """Whether a program has a file open for writing, has locked it, or has it open as an SQLite database. That can be
     the program in which zyre runs. On Windows, any open file is in use. macOS does not tell, so the result is False.
     """
-    return is_busy(path) or (sys.platform in ("linux", "android") and _is_in_use_on_linux(path))
+    try:
+        return stat.S_ISREG(os.lstat(path).st_mode) and _is_regular_file_in_use(path)
+    except OSError:
+        return False
 
 
 def require_unused(path: str | os.PathLike[str]) -> None:
-    """Raise FileBusy if a file is in use."""
-    if is_in_use(path):
+    """Raise FileBusy if a file is in use. The caller has checked that it is a regular file."""
+    if _is_regular_file_in_use(path):
         raise must_wait(path)
 
 
@@ -49,12 +52,16 @@ def must_wait(path: str | os.PathLike[str]) -> FileBusy:
     return FileBusy(errno.EACCES, WAITS, os.fspath(path))
 
 
+def _is_regular_file_in_use(path: str | os.PathLike[str]) -> bool:
+    return is_busy(path) or (sys.platform in ("linux", "android") and _is_in_use_on_linux(path))
+
+
 def _is_in_use_on_linux(path: str | os.PathLike[str]) -> bool:
     try:
-        if not stat.S_ISREG(os.lstat(path).st_mode):
-            return False
         descriptor = borrow(path)
     except OSError:
+        return False
+    if give_back_if_alone(descriptor):  # the usual case, which needs only one lease
         return False
     try:
         return _is_used_elsewhere(path, descriptor.number)
