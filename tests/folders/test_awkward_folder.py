@@ -160,6 +160,7 @@ OTHERS = {
         "files.outgoing",
         "localsend.outgoing",
         "share.keeper",
+        "share.together.repository_snapshots",
         "web.files.shared_listing",
         "web.pages.review.stars",
         "web.pages.inbox.accounts",
@@ -171,6 +172,7 @@ OTHERS = {
         "share.ignoring.preview",
         "share.ignoring.upgrade",
         "share.programs.git_branches",
+        "share.programs.git_history",
     },
     "tested below": {"engine.security.certificate_files", "web.pages.films.posters", "web.pages.films.subtitles"},
     "reads only its own files": {

@@ -10,7 +10,6 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from zyre.share.programs.git_paths import conflict_place
 from zyre.share.replica import Replica, Task
 from zyre.share.versions import original_of
 
@@ -35,7 +34,7 @@ def surplus_copies(replica: Replica, tasks: Sequence[Task]) -> Iterator[tuple[st
         if (original := original_of(path)) is not None and replica.is_untouched_copy(path):
             copies[original].append((file.mtime_ns, path))
     for path, new_times in times.items():
-        own = sorted(copies.get(conflict_place(path), ()))
+        own = sorted(copies.get(replica.repositories.conflict_place(path), ()))
         surplus = own[: -(_MAX_COPIES - 1)]
         for new_time in new_times:
             surplus += [copy for copy in own if abs(copy[0] - new_time) < _HOUR_NS][: -(_MAX_COPIES_AN_HOUR - 1)]

@@ -31,13 +31,17 @@ from zyre.share.ignoring.ignored_files import IGNORE_FILE
 from zyre.share.index import Entry, Index
 from zyre.share.patching import list_chunks
 from zyre.share.postponed_records import PostponedRecords
-from zyre.share.programs import git_paths
+from zyre.share.programs import git_links
 from zyre.share.programs.git_deletions import deletes_all, harmful_deletions
+from zyre.share.programs.git_files import NotReady
+from zyre.share.programs.git_index import index_times
+from zyre.share.programs.git_paths import may_be_pointer
 from zyre.share.replica import Replica, Task
 from zyre.share.rereading import Rereading, hides_changes
 from zyre.share.subfolders import is_marker
 from zyre.share.together.receiving import Staging, divide, must_wait, needed_digest
-from zyre.share.together.sending import Found, SnapshotScheduler
+from zyre.share.together.repository_snapshots import Found
+from zyre.share.together.sending import SnapshotScheduler
 from zyre.share.together.snapshots import ONLY_IN_SNAPSHOT
 from zyre.share.values import Change
 from zyre.share.versions import NOTHING, Present, Record, Version, deleter_of, folders_of, mode_of, with_mode
@@ -149,8 +153,12 @@ class Keeper:
         self._guard = threading.RLock()
         self._debouncer = ChangeDebouncer()
         self._rereading = Rereading(disk, replica.present) if hides_changes(disk) else None
-        self._snapshot_scheduler = SnapshotScheduler(disk)
-        self._staging = Staging(disk)
+        self._repositories = replica.repositories
+        self._snapshot_scheduler = SnapshotScheduler(disk, self._repositories)
+        self._staging = Staging(disk, replica)
+        self._links = git_links.Links(disk.root, disk.locate)
+        self._unready: dict[str, str] = {}
+        """The git repositories whose update must wait although all its contents are here, and the reasons."""
         self._leaving: set[str] = set()
         """The git repositories that are about to be deleted entirely. ``_move`` may take files only out of these,
         because it would break any other repository.
@@ -279,6 +287,7 @@ class Keeper:
             if self.disk.rules.settle():
                 self._reconsider()
                 seen = {path: file_stat for path, file_stat in seen.items() if not self.disk.ignores(path)}
+            seen = self._without_private_files(seen, known)
             # Check again: if a drive was mounted over the folder during the scan, the scan has seen other files, and
             # ours would count as deleted.
             self._require_index()
@@ -297,6 +306,8 @@ class Keeper:
             self._original = set(seen)
         now = time.monotonic()
         stable, is_moving = self._debouncer.compare(known, seen, now)
+        if self.replica.sends:
+            is_moving |= self._links.hold_back(stable, seen)
         self._take(self._snapshot_scheduler.choose(stable, self._debouncer.since, known, seen, now), known)
         self.disk.snapshots.prune(self.replica.present, self._snapshot_scheduler.is_restless)
         is_moving |= self._snapshot_scheduler.is_waiting
@@ -319,6 +330,17 @@ class Keeper:
         # If a new disk in the folder lacks files, scan again soon. Only after a scan has found that disk complete do
         # files that vanish from it count as deleted.
         return is_moving or bool(self.disk.elsewhere.unseen)
+
+    def _without_private_files(self, seen: dict[str, FileStat], known: dict[str, Present]) -> dict[str, FileStat]:
+        """Look for new git repositories, and leave out their locks. ``Disk`` knows repositories only by their names."""
+        with self._guard:
+            self._repositories.notice(seen.keys() - known.keys())
+        if not self._repositories.has_unusual_names:
+            return seen
+        return {path: file_stat for path, file_stat in seen.items() if not self._repositories.is_private(path)}
+
+    def _ignores(self, path: str) -> bool:
+        return self.disk.ignores(path) or (self._repositories.has_unusual_names and self._repositories.is_private(path))
 
     def _expect_restored(self, known: dict[str, Present], seen: dict[str, FileStat]) -> None:
         """Make files that were restored from the trash count as new local changes.
@@ -414,7 +436,7 @@ class Keeper:
         portion: dict[str, Present | None] = {}
         of_repositories: dict[str, Present | None] = {}
         began = time.monotonic()
-        unread = self._unread = self.disk.clashes | self._snapshot_scheduler.problems
+        unread = self._unread = self.disk.clashes | self._snapshot_scheduler.problems | self._links.problems
         self.has_locked_files = False
         for path in sorted(stable, key=lambda path: not is_marker(path)):
             if self.closed:
@@ -428,9 +450,7 @@ class Keeper:
                         if file_stat in moved
                         else self.disk.digest(path, file_stat)
                     )
-                (of_repositories if git_paths.repository_of(path) and not is_marker(path) else portion)[path] = (
-                    file_stat
-                )
+                (of_repositories if self._repositories.of(path) and not is_marker(path) else portion)[path] = file_stat
             except Changed:
                 unread[path] = _READ_AGAIN
             except OSError as error:
@@ -447,10 +467,10 @@ class Keeper:
             gone = [path for path in gone if locked.isdisjoint((*folders_of(path), ""))]
         # If a file of a git repository has changed while it was read, hold back the whole repository, which would be
         # inconsistent. A file that cannot be read at all does not hold it back.
-        torn = {git_paths.repository_of(path) for path, why in unread.items() if why == _READ_AGAIN} - {""}
-        whole = [path for path in of_repositories if git_paths.repository_of(path) not in torn]
-        portion |= {path: of_repositories[path] for path in sorted(whole, key=git_paths.order_of)}
-        self._report_last(portion, [path for path in gone if git_paths.repository_of(path) not in torn])
+        torn = {self._repositories.of(path) for path, why in unread.items() if why == _READ_AGAIN} - {""}
+        whole = [path for path in of_repositories if self._repositories.of(path) not in torn]
+        portion |= {path: of_repositories[path] for path in sorted(whole, key=self._repositories.order_of)}
+        self._report_last(portion, [path for path in gone if self._repositories.of(path) not in torn])
 
     def _report_last(self, changes: dict[str, Present | None], gone: list[str]) -> None:
         """Finish a scan: report the remaining ``changes`` to the ``Replica``, and the missing files in ``gone`` as
@@ -460,7 +480,7 @@ class Keeper:
         on this node only, and peers keep it.
         """
         unseen = self.disk.elsewhere.unseen
-        kept = {path for path in gone if path in unseen or self.disk.ignores(path)}
+        kept = {path for path in gone if path in unseen or self._ignores(path)}
         deleted = dict.fromkeys(path for path in gone if path not in kept)
         with self._guard:
             remaining = (path for path in (*self.replica.present, *changes) if path not in deleted) if deleted else ()
@@ -473,7 +493,8 @@ class Keeper:
         replica = self.replica
         with self._guard:
             before = {path for path in changes if path in replica.present}
-            made = replica.report(changes, time.time(), confirmed=self.confirmed)
+            times = index_times(changes, replica.present, self._repositories, self.disk.locate)
+            made = replica.report(changes, time.time(), confirmed=self.confirmed, times=times)
             if None in changes.values() and not replica.held:
                 self.confirmed = False
             for path in made:
@@ -527,7 +548,7 @@ class Keeper:
         self.is_outdated = False
         while not self.held:
             with self._guard:
-                tasks = list(self.replica.tasks(self.disk.ignores))
+                tasks = list(self.replica.tasks(self._ignores))
                 # Don't replace or delete a file that the user has just restored, although an outdated index may ask for
                 # it; see ``_expect_restored``.
                 if restored := self._newly_restored():
@@ -539,15 +560,18 @@ class Keeper:
                     self.save()
                 self._trash_surplus_copies(tasks)
             waiting.clear()
-            single, batches = divide(tasks)
+            single, batches = divide(tasks, self._repositories)
+            if self.is_learning:  # the next page may show that these files belong to a repository
+                single = [task for task in single if is_marker(task.path) or not may_be_pointer(task.path)]
             if self._keep_needed_files(batches):
                 continue
             # Don't update a git repository's refs while its objects are still to be written, or while no connected node
             # has one of its files.
-            incomplete = {git_paths.repository_of(path) for path in (*(task.path for task in single), *self.lacking)}
+            incomplete = {self._repositories.of(path) for path in (*(task.path for task in single), *self.lacking)}
             count = sum(self._begin(task, waiting) for task in single)
+            self._unready = {name: why for name, why in self._unready.items() if name in batches}
             for repository, batch in batches.items():
-                count += self._begin_together(batch, waiting, may_apply=repository not in incomplete)
+                count += self._begin_together(repository, batch, waiting, may_apply=repository not in incomplete)
             for path in self._refused.keys() - {task.path for task in tasks}:
                 del self._refused[path]  # other nodes have deleted or changed the file
             self.disk.drop_empty_folders(self.replica.present)
@@ -568,12 +592,14 @@ class Keeper:
         with self._guard:
             for repository, batch in () if self.is_learning else batches.items():
                 is_whole, now = deletes_all(repository, batch), time.time()
-                needed = harmful_deletions(self.replica, repository, batch)
+                needed = harmful_deletions(self.replica, repository, batch, self.disk.locate)
                 if [path for path in needed if self.replica.revive(path, now)]:
                     has_revived = self.has_updates = True
                     if is_whole:
                         _log.warning(_KEPT_REPOSITORY, self.disk.root / repository)
-                elif is_whole and all(self._can_replace(task) for task in batch if git_paths.has_refs(task.path)):
+                elif is_whole and all(
+                    self._can_replace(task) for task in batch if self._repositories.has_refs(task.path)
+                ):
                     self._leaving.add(repository)
         return has_revived
 
@@ -596,7 +622,9 @@ class Keeper:
                 self._report({copy: None})
                 self._contested.add(path)
 
-    def _begin_together(self, batch: list[Task], waiting: dict[str, list[Task]], *, may_apply: bool) -> bool:
+    def _begin_together(
+        self, repository: str, batch: list[Task], waiting: dict[str, list[Task]], *, may_apply: bool
+    ) -> bool:
         """Perform the tasks of one git repository together, if all their contents are on this disk.
 
         Otherwise, add the tasks that lack their content to ``waiting``. Returns whether any task was performed.
@@ -611,13 +639,18 @@ class Keeper:
         if missing or not batch or not may_apply or self.is_learning:
             return False
         with self._guard:
-            if self.closed or self.held or not all(map(self._can_replace, batch)):
+            if self.closed or self.held:
                 return False
             try:  # the lock is held for the whole batch, so that ``close`` cannot leave the repository half updated
-                return self._staging.apply(batch, self._change)
+                has_changed = self._staging.apply(repository, batch, self._can_replace, self._change)
+            except NotReady as reason:
+                self._unready[repository] = f"waits: {reason}"
+                return False
             except (OSError, ValueError) as error:
                 self._refuse(batch[0].path, error)
                 return False
+            self._unready.pop(repository, None)
+            return has_changed
 
     def _stage(self, task: Task) -> bool:
         """If the content that a task needs exists on this disk, copy it to the staging area, where it waits for the
@@ -676,7 +709,7 @@ class Keeper:
             if self.closed or self.held or task.path in self.replica.present:
                 return False
             for path in self.replica.superfluous(version):
-                if (repository := git_paths.repository_of(path)) and repository not in self._leaving:
+                if (repository := self._repositories.of(path)) and repository not in self._leaving:
                     continue
                 file = self.replica.present[path]
                 try:
@@ -711,7 +744,7 @@ class Keeper:
         """Perform the changes that have waited for a content from a peer. ``digest`` is the hash of this content, and
         ``content`` a file with it."""
         waiting = self._waiting.pop(digest, [])
-        tasks = [task for task in waiting if not must_wait(task)]
+        tasks = [task for task in waiting if not must_wait(task, self._repositories)]
         self.is_outdated |= self._staging.on_arrival(digest)
         if len(tasks) < len(waiting):
             self._staging.add(digest, self.disk.duplicate(content) if tasks else content)
@@ -730,11 +763,11 @@ class Keeper:
 
     @property
     def has_busy_files(self) -> bool:
-        """Whether some updates wait for a program to close a file.
+        """Whether some updates wait for a program to close a file, or for git to release a lock.
 
         The caller must then retry regularly, because the operating system doesn't report when that happens.
         """
-        return any(refusal.is_busy for refusal in list(self._refused.values()))
+        return bool(self._unready) or any(refusal.is_busy for refusal in list(self._refused.values()))
 
     def old(self, digest: str, offset: int, length: int) -> bytes | None:
         """Read from the local file that the content ``digest`` will replace, for a delta transfer. Returns None if
@@ -814,6 +847,7 @@ class Keeper:
         return (
             {path: why for path, why in about.items() if why}
             | self._unread
+            | self._unready
             | {path: _MANY_COPIES for path in list(self._contested) if path in self.replica.present}
             | {path: refusal.why for path, refusal in list(self._refused.items())}
         )

@@ -19,7 +19,7 @@ from typing import NamedTuple
 
 from zyre.share.changed_files import is_put_back
 from zyre.share.mass_deletion import is_mass_deletion
-from zyre.share.programs import git_paths
+from zyre.share.programs.git_paths import Repositories, prefix_of
 from zyre.share.subfolders import is_marker
 from zyre.share.versions import (
     NOTHING,
@@ -70,6 +70,7 @@ class Replica:
         numbers rise even if a user restores an old index from a backup."""
         self.records: dict[str, Record] = {}
         self.present: dict[str, Present] = {}
+        self.repositories = Repositories()
         self.restored: set[str] = set()
         """Files that a user has restored from the trash. Their next local version supersedes all known versions."""
         self.disputed: set[str] = set()
@@ -80,7 +81,7 @@ class Replica:
         """A sequence number that increases whenever a record (what this node knows of a file) changes. Peers use it as
         a cursor for ``changes``.
         """
-        self._sends, self._receives, self._keeps_deleted = sends, receives, keeps_deleted
+        self.sends, self._receives, self._keeps_deleted = sends, receives, keeps_deleted
         self._digest = 0
         self._latest: dict[str, int] = {}
         self._numbers: list[int] = []
@@ -107,11 +108,19 @@ class Replica:
 
     # -- changes of the folder ------------------------------------------------------------------------------------
 
-    def report(self, changes: Mapping[str, Present | None], now: float, *, confirmed: bool = False) -> list[str]:
+    def report(
+        self,
+        changes: Mapping[str, Present | None],
+        now: float,
+        *,
+        confirmed: bool = False,
+        times: Mapping[str, int] | None = None,
+    ) -> list[str]:
         """Process the changed files that a scan has found: the new state of each file, or None if it is missing.
 
         Returns the files that have a new version to send. If most files have vanished, sharing pauses instead, unless a
-        person has ``confirmed`` the deletion.
+        person has ``confirmed`` the deletion. If a file is in ``times``, that time decides its conflicts instead of its
+        own.
         """
         arrived = {file.digest for file in changes.values() if file is not None}
         gone = {path for path, file in changes.items() if file is None and path in self.present}
@@ -121,23 +130,24 @@ class Replica:
             self.held = f"{lost} of {len(self.present)} files vanished at once"
             return []
         self.held = ""
-        return [path for path, file in changes.items() if self._found(path, file, now, arrived)]
+        times = times or {}
+        return [path for path, file in changes.items() if self._found(path, file, now, times.get(path), arrived)]
 
     def _is_routine_loss(self, path: str, gone: Container[str]) -> bool:
         """Whether a missing file should not count towards a mass deletion: it is only a folder's marker, or a git
         object that ``git gc`` has packed.
         """
-        head = f"{git_paths.repository_of(path)}/HEAD"
-        return is_marker(path) or (git_paths.is_object(path) and head in self.present and head not in gone)
+        head = f"{prefix_of(self.repositories.of(path))}HEAD"
+        return is_marker(path) or (self.repositories.is_object(path) and head in self.present and head not in gone)
 
-    def _found(self, path: str, file: Present | None, now: float, arrived: Container[str]) -> bool:
+    def _found(self, path: str, file: Present | None, now: float, mtime_ns: int | None, arrived: Container[str]) -> bool:
         before, record = self.present.get(path), self.records.get(path, NOTHING)
         self._place(path, file)
-        has_new_mode = self._sends and _has_new_mode(before, file, record)
+        has_new_mode = self.sends and _has_new_mode(before, file, record)
         is_alike = file and before and (file.digest, file.executable) == (before.digest, before.executable)
         if file == before or (is_alike and not has_new_mode):
             return False
-        if not self._sends:
+        if not self.sends:
             self._edited.add(path)
             return False
         known = (
@@ -163,15 +173,15 @@ class Replica:
                 record = without(record, version.digest)
             if before is None and file is None:
                 return False
-            record = merge(record, self._new_change(path, file, mode, now))
+            record = merge(record, self._new_change(file, mode, now, mtime_ns))
         return self._learn(path, record)
 
-    def _new_change(self, path: str, file: Present | None, mode: int, now: float) -> Record:
+    def _new_change(self, file: Present | None, mode: int, now: float, mtime_ns: int | None = None) -> Record:
         """Return a record with only the next change of this node: a new version, or a deletion."""
         self.clock = max(self.clock + 1, int(now * 1e6))
         if file is None:
             return Record({with_deleter(self.writer, self.name): self.clock}, ())
-        writer, mtime_ns = with_mode(self.writer, mode), git_paths.time_of_version(path, file, self.present)
+        writer, mtime_ns = with_mode(self.writer, mode), file.mtime_ns if mtime_ns is None else mtime_ns
         version = Version(file.digest, file.size, mtime_ns, file.executable, self.name, writer, self.clock)
         return Record({writer: self.clock}, (version,))
 
@@ -194,10 +204,10 @@ class Replica:
         """Override a peer's deletion, by sharing the local file as a new version. Returns False if this folder only
         receives.
         """
-        if self._sends:
+        if self.sends:
             file = self.present[path]
-            self._learn(path, merge(self.records[path], self._new_change(path, file, file.mode, now)))
-        return self._sends
+            self._learn(path, merge(self.records[path], self._new_change(file, file.mode, now)))
+        return self.sends
 
     def hide(self, path: str) -> None:
         """Stop sharing a file that is now in ``.zyreignore``. Other nodes keep the file."""
@@ -247,7 +257,7 @@ class Replica:
         record = self.records.get(path)
         # A folder that only receives may delete just the conflict copies that no peer knows. If it deleted a shared
         # one, it would fetch that copy again.
-        if not self._sends:
+        if not self.sends:
             return record is None
         return record is not None and bool(record.versions) and all("." in one.writer for one in record.versions)
 
@@ -256,6 +266,8 @@ class Replica:
         self._learn(path, record)
         if file is not None:
             self._place(path, file)
+            if not record.versions:
+                self.repositories.notice((path,))
         self._catch_up(record)
 
     # -- records of peers -----------------------------------------------------------------------------------------
@@ -272,6 +284,8 @@ class Replica:
         self.records[path] = record
         (self.disputed.add if len(record.versions) > 1 else self.disputed.discard)(path)
         self._digest ^= _hash(path, before) ^ _hash(path, record)
+        if record.versions and not before.versions:
+            self.repositories.notice((path,))
         if bool(record.versions) != bool(before.versions):
             for folder in folders_of(path):
                 self._folders[folder] += 1 if record.versions else -1
@@ -368,7 +382,7 @@ class Replica:
             return Task(path, wanted, file)
         copy = _copy_of(loser)
         for marked in (False, True):
-            keep = conflict_name(git_paths.conflict_place(path), loser, marked=marked)
+            keep = conflict_name(self.repositories.conflict_place(path), loser, marked=marked)
             there, known = self.present.get(keep), self.records.get(keep, NOTHING)
             if covers(known.context, copy) and copy not in known.versions:
                 # Keep no conflict copy: the same copy was made before, and a user has since deleted or edited it.

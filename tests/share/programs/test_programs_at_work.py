@@ -12,7 +12,7 @@ import pytest
 
 from tests.cli.command import Command
 from tests.share.hall import content, fill
-from tests.share.programs.test_repositories import commit, git, subjects
+from tests.share.programs.layouts import commit, git, subjects
 from tests.support.nodes import until
 from tests.support.patience import PATIENCE
 

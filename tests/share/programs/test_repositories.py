@@ -1,51 +1,29 @@
 """A git repository in a shared folder works on all computers. The tests run git itself."""
 
-import os
-import shutil
 import subprocess
 
 import pytest
 
 from tests.share.hall import content, fill
-from zyre.share.programs import git_paths
+from tests.share.programs.layouts import NEEDS_GIT, NEEDS_NEW_GIT, commit, git, run_git, subjects
+from zyre.share.programs.git_paths import Repositories
 from zyre.share.together import sending
 
-pytestmark = [
-    pytest.mark.lan,
-    pytest.mark.not_on_windows("has no git in these tests"),
-    pytest.mark.skipif(not shutil.which("git"), reason="needs git"),
-]
+pytestmark = [pytest.mark.lan, *NEEDS_GIT]
 
 
-def git(folder, *words):
-    """Run git, which must neither fail nor complain."""
-    variables = os.environ | {"GIT_CEILING_DIRECTORIES": str(folder.parent), "GIT_CONFIG_GLOBAL": os.devnull}
-    settings = "user.name=Ann", "user.email=ann@example.org", "init.defaultBranch=main", "gc.auto=0"
-    command = ["git", *(word for setting in settings for word in ("-c", setting)), *words]
-    done = subprocess.run(command, cwd=folder, env=variables, capture_output=True, text=True, check=False)
-    assert (done.returncode, done.stderr) == (0, ""), words
-    return done.stdout
-
-
-def commit(folder, *names):
-    fill(folder, {name: name.encode() for name in names})
-    git(folder, "add", "--", *names)
-    git(folder, "commit", "-qm", names[0])
-
-
-def subjects(folder):
-    git(folder, "fsck", "--full")
-    return sorted(git(folder, "log", "--all", "--format=%s").split())
-
-
-@pytest.fixture
-def shops(hall, tmp_path):
+@pytest.fixture(params=[(), pytest.param(("--ref-format=reftable",), marks=NEEDS_NEW_GIT)], ids=["files", "reftable"])
+def shops(request, hall, tmp_path):
     """The same repository on two computers."""
-    git(shop := fill(fill(tmp_path / "desk") / "shop"), "init", "-q")
+    git(shop := fill(fill(tmp_path / "desk") / "shop"), "init", "-q", *request.param)
     commit(shop, "prices")
     desk, laptop = hall.share("desk"), hall.share("laptop")
     until_equal(hall, desk, laptop)
     return desk / "shop", laptop / "shop"
+
+
+def has_conflict_branch(shop):
+    return "-conflict-" in run_git(shop, "branch").stdout
 
 
 def until_equal(hall, desk, laptop):
@@ -119,7 +97,7 @@ def test_a_pruned_commit_stays_if_the_other_side_has_built_on_it(hall, shops):
     git(desk, "gc", "-q", "--prune=now")
     commit(laptop, "cake")
     hall.share("laptop")
-    hall.until(lambda: list(desk.glob(".git/refs/heads/*-conflict-*")) and content(desk) == content(laptop))
+    hall.until(lambda: has_conflict_branch(desk) and content(desk) == content(laptop))
     assert subjects(desk) == subjects(laptop) == ["cake", "costs", "prices"]
 
 
@@ -131,7 +109,7 @@ def test_the_later_commit_keeps_its_branch_although_it_was_packed(hall, shops):
     commit(laptop, "cake")
     git(laptop, "gc", "-q")
     hall.share("laptop")
-    hall.until(lambda: list(desk.glob(".git/refs/heads/*-conflict-*")) and content(desk) == content(laptop))
+    hall.until(lambda: has_conflict_branch(desk) and content(desk) == content(laptop))
     assert git(desk, "log", "--format=%s").split() == ["cake", "prices"]
     assert git(desk, "status", "--short") == "?? tea\n"
 
@@ -186,7 +164,7 @@ def test_a_branch_waits_for_an_object_that_does_not_arrive(hall, shops, monkeypa
     keeper = hall.folders[0]._keeper
     with monkeypatch.context() as patch:
         read = keeper.disk.read
-        patch.setattr(keeper.disk, "read", lambda path, *rest: b"" if git_paths.is_object(path) else read(path, *rest))
+        patch.setattr(keeper.disk, "read", lambda path, *rest: b"" if "/objects/" in path else read(path, *rest))
         commit(desk, "tea")
         hall.until(lambda: hall.folders[1].status.lacking and (laptop / "tea").exists())
         assert subjects(laptop) == ["prices"]
@@ -200,7 +178,7 @@ def test_a_repository_that_never_rests_arrives_whole_in_steps(hall, shops, monke
     monkeypatch.setattr(sending, "_SNAPSHOT_INTERVAL", 1.0)
     desk, laptop = shops
     names = (f"change{number}" for number in range(10_000))
-    hall.until(lambda: commit(desk, next(names)) or "change" in (laptop / ".git" / "logs" / "HEAD").read_text())
+    hall.until(lambda: commit(desk, next(names)) or "change" in run_git(laptop, "log").stdout)
     hall.folders[1].close()
     assert set(subjects(laptop)) <= set(subjects(desk))
 
@@ -217,4 +195,14 @@ def test_a_repository_that_never_rests_arrives_whole_in_steps(hall, shops, monke
     ],
 )
 def test_repositories_are_recognized_by_their_paths(path, repository):
-    assert git_paths.repository_of(path) == repository
+    assert Repositories().of(path) == repository
+
+
+@pytest.mark.parametrize("prefix", ["", "a/shop/"])
+def test_a_folder_of_any_name_is_a_repository_if_it_has_head_objects_and_refs(prefix):
+    repositories = Repositories()
+    for name in ("HEAD", "objects/info/packs", "refs/heads/main"):
+        assert repositories.of(f"{prefix}config") == ""
+        repositories.notice([prefix + name])
+    assert repositories.of(f"{prefix}config") == (prefix[:-1] or ".")
+    assert repositories.of(f"{prefix}notes.txt") == ""

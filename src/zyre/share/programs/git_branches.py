@@ -1,8 +1,4 @@
-"""Saves the commits that lose a conflict in a shared git repository on a new branch, so that they are not lost.
-
-This module reads git's files directly. Running git itself would execute any hooks and filters that a peer has
-configured.
-"""
+"""Saves the commits that lose a conflict in a shared git repository on a new branch, so that they are not lost."""
 
 from __future__ import annotations
 
@@ -13,100 +9,129 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
-from zyre.share.replica import Task
+from zyre.share.programs.git_files import format_of_refs, read_text, write_file
+from zyre.share.programs.git_history import History
+from zyre.share.programs.git_names import conflict_ref, is_conflict_ref, is_plain, is_worth_saving
+from zyre.share.programs.git_paths import TABLE_LIST
+from zyre.share.programs.git_stacks import add_refs, read_stack
 from zyre.support.folders.walk import Walk
 
-__all__ = ["Branches", "branches_changed_by"]
+__all__ = ["Branches"]
 
-#: Matches the path of a file that contains refs. The first group is its repository or submodule.
-_REF_FILE: Final = re.compile(r"(.*?\.git(?:/modules/.+?)??)/(?:HEAD|packed-refs|refs/.+)")
 _COMMIT: Final = re.compile(r"[0-9a-f]{40}|[0-9a-f]{64}")
-#: Matches the ref names that are safe to use in a file path. The check is needed because a peer can write any name into
-#: ``packed-refs``.
-_PLAIN_NAME: Final = re.compile(r"refs(/\w[\w.-]{0,100})+")
 _PACKED: Final = "packed-refs"
-_CONFLICT_REF: Final = re.compile(r"-conflict-[0-9a-f]{8}$")
 #: The folders in which git keeps the state of an unfinished rebase.
 _REBASE_FOLDERS: Final = ("rebase-merge", "rebase-apply")
 
 
 class Branches:
-    """The refs (branches, tags and so on) of one repository, read before a peer's changes are applied.
+    """The refs (branches, tags and so on) of one repository or submodule, read before a peer's changes are applied.
 
-    ``changed`` has the repository's files that are about to change, and ``lost`` those among them that lose a conflict.
+    Its paths begin with ``prefix``, and ``locate`` turns them into absolute ones. ``changed`` has those of its files
+    that are about to change, and ``lost`` those among them that lose a conflict.
     """
 
-    def __init__(self, folder: Path, changed: Collection[str], lost: Collection[str]) -> None:
-        self._folder, self._changed, self._lost = folder, changed, lost
+    def __init__(
+        self, prefix: str, locate: Callable[[str], str], changed: Collection[str], lost: Collection[str]
+    ) -> None:
+        self._prefix, self._locate, self._changed, self._lost = prefix, locate, changed, lost
+        self._folder = Path(locate(f"{prefix}HEAD")).parent
+        self._history = History(self._folder / "objects")
+        self._had_tables = self._has_tables()
         self._before = self._read()
+
+    def _has_tables(self) -> bool:
+        return format_of_refs(self._folder / "config") == "reftable"
 
     def _read(self) -> dict[str, tuple[str, str]]:
         """Return the commit of each ref, and the file that stores it. As in git, a loose ref overrides
         ``packed-refs``.
         """
+        if self._has_tables():
+            try:
+                stack = read_stack(self._folder / TABLE_LIST)
+            except OSError, ValueError:
+                return {}
+            return {name: (ref.commit, TABLE_LIST) for name, ref in stack.refs.items() if ref.commit}
         refs = {}
         for line in self._text(_PACKED).splitlines():
             commit, _, name = line.partition(" ")
             if _COMMIT.fullmatch(commit):
                 refs[name] = commit, _PACKED
-        names = ["HEAD"]
+        names = ["HEAD", *(f"{worktree}HEAD" for worktree in self._linked_worktrees())]
         with suppress(OSError):
             names += [f"refs/{name}" for name, about in Walk(self._folder / "refs") if stat.S_ISREG(about.st_mode)]
         for name in names:
-            if _COMMIT.fullmatch(commit := self._text(name).strip()):
+            if not name.endswith(".lock") and _COMMIT.fullmatch(commit := self._text(name).strip()):
                 refs[name] = commit, name
         return refs
 
-    def _text(self, name: str) -> str:
+    def _linked_worktrees(self) -> list[str]:
         try:
-            return (self._folder / name).read_text("utf-8", "replace")
+            return [f"worktrees/{name}/" for name, _ in Walk(self._folder / "worktrees", is_deep=False)]
         except OSError:
-            return ""
+            return []
 
-    def repairs(self) -> dict[str, str]:
-        """Call this after the peer's changes were applied. Returns the refs that must be written, each with its commit.
+    def _text(self, name: str) -> str:
+        return read_text(self._folder / name)
 
-        Each commit that has lost its branch gets a new ref. Its name depends only on the old name and the commit, so
-        all nodes create the same ref.
+    def repair(self) -> None:
+        """Call this after the peer's changes were applied. Raises OSError, ValueError."""
+        if not (self._folder / "HEAD").exists() or not (repairs := self._repairs()):
+            return
+        if self._has_tables():
+            add_refs(self._folder / TABLE_LIST, repairs)
+        else:
+            for name, commit in repairs.items():
+                write_file(Path(self._locate(self._prefix + name)), f"{commit}\n".encode())
+
+    def _repairs(self) -> dict[str, str]:
+        """Return the refs that must be written, each with its commit. A commit that has lost its branch gets a new
+        one.
         """
         after = {name: commit for name, (commit, _) in self._read().items()}
         tips, repairs = set(after.values()), {}
+        is_converted = self._had_tables != self._has_tables()
         for name, (commit, file) in self._before.items():
-            if commit in tips or name.startswith("refs/remotes/"):
+            if commit in tips or not is_worth_saving(name):
                 continue
-            is_plain = name == "HEAD" or _PLAIN_NAME.fullmatch(name) is not None
-            if file in self._lost:
-                repairs[_conflict_ref(name, commit)] = commit
-            elif is_plain and self._was_unknown(name, commit, after.get(name)):
+            if is_converted:  # the peer has run ``git refs migrate``, perhaps without knowing of this commit
+                if not self._history.leads_to(after.get(name, ""), commit):
+                    repairs[conflict_ref(name, commit)] = commit
+            elif file == TABLE_LIST:
+                continue  # see ``git_stacks``
+            elif file in self._lost:
+                repairs[conflict_ref(name, commit)] = commit
+            elif (name == "HEAD" or is_plain(name)) and self._was_unknown(name, commit, after.get(name)):
                 if file == _PACKED and name in after and self._has_index_of(name):
                     # Our commit is the later one. The peer's commit has only won because its loose ref overrides our
                     # packed one. Put the branch back, and save the peer's commit instead.
-                    repairs |= {_conflict_ref(name, after[name]): after[name], name: commit}
+                    repairs |= {conflict_ref(name, after[name]): after[name], name: commit}
                 else:
-                    repairs[_conflict_ref(name, commit)] = commit
-        if moved := self._moved_under_rebase(after):
-            repairs[_conflict_ref(moved, after[moved])] = after[moved]
+                    repairs[conflict_ref(name, commit)] = commit
+        for branch in self._moved_under_rebase(after):
+            repairs[conflict_ref(branch, after[branch])] = after[branch]
         return {name: commit for name, commit in repairs.items() if after.get(name) != commit}
 
     def _has_index_of(self, branch: str) -> bool:
         """Whether ``branch`` is checked out here, and git's index file is not replaced by the peer's changes."""
         return "index" not in self._changed and self._text("HEAD").strip() == f"ref: {branch}"
 
-    def _moved_under_rebase(self, refs: Mapping[str, str]) -> str:
-        """Return the branch of an unfinished rebase, if another computer has committed on it since the rebase began.
+    def _moved_under_rebase(self, refs: Mapping[str, str]) -> Iterator[str]:
+        """Yield the branch of each unfinished rebase, if another computer has committed on it since the rebase began.
         ``git rebase --abort`` would drop these commits."""
-        for state in _REBASE_FOLDERS:
-            branch, start = self._text(f"{state}/head-name").strip(), self._text(f"{state}/orig-head").strip()
-            if branch in refs and "HEAD" in refs and refs[branch] not in (start, refs["HEAD"]):
-                return branch
-        return ""
+        for worktree in ("", *self._linked_worktrees()):
+            for state in (worktree + folder for folder in _REBASE_FOLDERS):
+                branch, start = self._text(f"{state}/head-name").strip(), self._text(f"{state}/orig-head").strip()
+                if branch in refs and refs[branch] not in (start, refs.get(f"{worktree}HEAD")):
+                    yield branch
 
     def advice(self) -> Iterator[str]:
         """Call this after the repairs. Yields a hint for the user about each new conflict ref, whichever node has
         created it.
         """
         for name in sorted(self._read().keys() - self._before.keys()) if self._before else ():
-            if _CONFLICT_REF.search(name):
+            if is_conflict_ref(name):
                 remedy = "'git stash apply' takes that name" if "/stash-" in name else "merge or delete it with git"
                 if any((self._folder / state).exists() for state in (*_REBASE_FOLDERS, "MERGE_HEAD")):
                     remedy += ". First abort the unfinished rebase or merge, because its staged files may be wrong now"
@@ -117,20 +142,11 @@ class Branches:
 
         If ``git gc`` has packed the ref here, the two computers have changed different files, so no file conflict shows
         this. The reflog does: it lists each commit that the branch has pointed to, and git deletes it with the branch.
+        A bare repository has no reflogs, so there the new commit must build on the old one.
         """
-        log = self._text(f"logs/{name}") if name == "HEAD" or name.startswith("refs/heads/") else ""
-        return bool(log) and (old not in log or (name != "HEAD" and (new is None or new not in log)))
-
-
-def _conflict_ref(name: str, commit: str) -> str:
-    return f"{name if _PLAIN_NAME.fullmatch(name) else 'refs/heads/detached'}-conflict-{commit[:8]}"
-
-
-def branches_changed_by(tasks: Collection[Task], locate: Callable[[str], str]) -> Iterator[tuple[str, Branches]]:
-    """Yield the path and the current refs of each repository or submodule in which ``tasks`` will change refs.
-    ``locate`` returns the absolute path of a file in the shared folder.
-    """
-    for folder in {found[1] for task in tasks if (found := _REF_FILE.fullmatch(task.path))}:
-        by_name = {task.path.removeprefix(f"{folder}/"): task for task in tasks}
-        lost = [name for name, task in by_name.items() if task.keep is not None]
-        yield folder, Branches(Path(locate(f"{folder}/HEAD")).parent, by_name.keys(), lost)
+        if name != "HEAD" and not name.startswith("refs/heads/"):
+            return False
+        if log := self._text(f"logs/{name}"):
+            return old not in log or (name != "HEAD" and (new is None or new not in log))
+        is_overridden = self._before[name][1] == _PACKED and name in self._changed
+        return is_overridden and new is not None and not self._history.leads_to(new, old)

@@ -1,89 +1,141 @@
-"""Classifies the files of a git repository by their paths, following gitrepository-layout(5).
+"""Finds git repositories, and classifies their files by their paths, following gitrepository-layout(5).
 
-*Objects* never change, and do no harm if they arrive early. All other files, such as branches and the index, are called
-*pointers* here. They refer to objects, so they must not be written before those objects have arrived.
+A *repository* here is git's control folder, with those of its submodules and linked worktrees inside it. *Objects*
+never change, and do no harm if they arrive early. All other files, such as branches and the index, are called
+*pointers*. They refer to objects, so they must not be written before those objects have arrived.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections import defaultdict
+from collections.abc import Iterable
 from typing import Final
 
-from zyre.share.versions import Present, original_of
+from zyre.share.versions import original_of
 
-__all__ = ["conflict_place", "has_refs", "is_object", "is_private", "order_of", "repository_of", "time_of_version"]
+__all__ = ["TABLE_LIST", "TOP", "Repositories", "is_private", "may_be_pointer", "prefix_of"]
 
-#: Matches a folder ``.git``, or a bare repository such as ``shop.git``. An ordinary folder can end in ".git", too, so
-#: in the second case only paths with git's own file names count.
-_REPOSITORY: Final = re.compile(
-    r"(?:.*?/)??(?:\.git(?=/)|[^/]+\.git(?=/(?:(?:HEAD|config|packed-refs)$|(?:objects|refs|logs|zyre-conflicts)/)))",
-    re.DOTALL,
-)
-_OBJECT: Final = re.compile(r"/objects/(?:[0-9a-f]{2}/|pack/pack-)")
-#: Matches the files that refer to commits. HEAD is left out, because it usually only names a branch, and `git gc` does
-#: not rewrite it. ``logs/HEAD`` is included instead, because it also records commits on a detached HEAD.
-_REFS: Final = re.compile(r"/(?:packed-refs$|logs/HEAD$|refs/(?!.*\.zyre-folder$))")
-_TEMPORARY: Final = re.compile(r"\.lock$|/gc\.pid$|/objects/(?:.*/)?\.?tmp[-_]")
+#: The name of a repository that is the shared folder itself.
+TOP: Final = "."
+#: In the format "reftable", this file names the tables that hold the refs.
+TABLE_LIST: Final = "reftable/tables.list"
 #: The folder in a repository for conflict copies. They cannot stay beside their originals: git takes each file in
 #: ``refs`` and ``logs`` for a branch, and fails on a name with spaces.
 _CONFLICTS: Final = "zyre-conflicts"
 
-
-def repository_of(path: str) -> str:
-    """Return the repository that a file belongs to, such as ``shop/.git``, or an empty string."""
-    found = _REPOSITORY.match(path) if ".git/" in path else None
-    return found[0] if found else ""
-
-
-def _inside(path: str) -> str:
-    """Return the part of a path after its repository, such as ``/refs/heads/main``. The result is empty for a path
-    outside of any repository.
-    """
-    return path[len(repository) :] if (repository := repository_of(path)) else ""
-
-
-def is_object(path: str) -> bool:
-    return _OBJECT.search(_inside(path)) is not None
-
-
-def has_refs(path: str) -> bool:
-    """Whether a file refers to commits that git must keep: a branch, a tag, ``packed-refs`` or the reflog of HEAD."""
-    return _REFS.search(_inside(path)) is not None
-
-
-def is_private(path: str) -> bool:
-    """Whether a file would break git on another computer: a lock, an unfinished object, or a conflict copy that an
-    earlier version of zyre has put among the branches."""
-    inside = _inside(path)
-    is_stray_copy = inside.startswith(("/refs/", "/logs/")) and original_of(inside) is not None
-    return is_stray_copy or _TEMPORARY.search(inside) is not None
+#: Matches git's own names in a repository. Unless the folder is called ``.git``, it can also hold other files, such as
+#: a linked worktree.
+_OWN_NAME: Final = (
+    r"(?:(?:(?:[A-Z_]+_)?HEAD|config|packed-refs|index|shallow|gc\.pid)(?:\.lock|\.new)?$|sharedindex\."
+    rf"|(?:objects|refs|reftable|logs|modules|worktrees|rebase-merge|rebase-apply|{_CONFLICTS})/)"
+)
+_STARTS_WITH_OWN_NAME: Final = re.compile(_OWN_NAME)
+_HAS_OWN_NAME: Final = re.compile(rf"(?:^|/){_OWN_NAME}")
+#: Matches a folder ``.git``, or a bare repository such as ``shop.git``. They are known before any file has arrived.
+_NAMED: Final = re.compile(rf"(?:.*?/)??(?:\.git(?=/)|[^/]+\.git(?=/{_OWN_NAME}))", re.DOTALL)
+#: Git takes a folder of any name for a repository if it has these three entries.
+_SIGNS: Final = frozenset(("HEAD", "objects/", "refs/"))
+_SIGN: Final = re.compile(r"(?<![^/])(?:HEAD$|objects/|refs/)")
+_OBJECT: Final = re.compile(r"/objects/(?:[0-9a-f]{2}/|pack/pack-)")
+#: Matches the files that refer to commits. HEAD is left out, because it usually only names a branch, and `git gc` does
+#: not rewrite it. ``logs/HEAD`` is included instead, because it also records commits on a detached HEAD.
+_REFS: Final = re.compile(r"/(?:packed-refs$|logs/HEAD$|reftable/tables\.list$|refs/(?!heads$|.*\.zyre-folder$))")
+_TEMPORARY: Final = re.compile(
+    r"\.lock$|/gc\.pid$|/packed-refs\.new$|/objects/(?:.*/)?\.?tmp[-_]|/reftable/[^/]+\.temp\.\w+$"
+)
 
 
-def order_of(path: str) -> tuple[bool, bool, bool, str]:
-    """A sort key for writing the files of a repository, so that it is valid after each step: objects first, then refs,
-    HEAD and the index. HEAD comes late, because git ignores a new repository until HEAD exists.
-    """
-    return not is_object(path), path.endswith("/index"), path.endswith("/HEAD"), path
+class Repositories:
+    """The git repositories of one shared folder, as far as the paths given to ``notice`` show them."""
+
+    def __init__(self) -> None:
+        self._signs: defaultdict[str, set[str]] = defaultdict(set)
+        self._found: frozenset[str] = frozenset()
+        """The prefixes of the repositories that are not called ``.git``."""
+
+    @property
+    def has_unusual_names(self) -> bool:
+        """Whether a repository is not called ``.git``."""
+        return bool(self._found)
+
+    def notice(self, paths: Iterable[str]) -> None:
+        """Look for repositories among files that exist here or on a peer."""
+        for path in paths:
+            if ("objects/" in path or "refs/" in path or path.endswith("HEAD")) and "/.git/" not in f"/{path}":
+                for sign in _SIGN.finditer(path):
+                    self._add_sign(path[: sign.start()], sign[0])
+
+    def _add_sign(self, prefix: str, sign: str) -> None:
+        if prefix not in self._found:
+            self._signs[prefix].add(sign)
+            if self._signs[prefix] == _SIGNS:
+                self._found |= {prefix}  # a new set, because other threads may be reading the old one
+
+    def of(self, path: str) -> str:
+        """Return the repository that a file belongs to, such as ``shop/.git``, or an empty string."""
+        if found := self._found:
+            end = 0
+            while True:
+                if path[:end] in found and _STARTS_WITH_OWN_NAME.match(path, end):
+                    return path[: end - 1] if end else TOP
+                if not (end := path.find("/", end) + 1):
+                    break
+        named = _NAMED.match(path) if ".git/" in path else None
+        return named[0] if named else ""
+
+    def is_repository(self, folder: str) -> bool:
+        return self.of(f"{prefix_of(folder)}HEAD") == folder
+
+    def _inside(self, path: str) -> str:
+        """Return the part of a path after its repository, such as ``/refs/heads/main``. The result is empty for a path
+        outside of any repository.
+        """
+        return f"/{path.removeprefix(prefix_of(repository))}" if (repository := self.of(path)) else ""
+
+    def is_object(self, path: str) -> bool:
+        return _OBJECT.search(self._inside(path)) is not None
+
+    def has_refs(self, path: str) -> bool:
+        """Whether a file refers to commits that git must keep: a branch, a tag, a list of them, or HEAD's reflog."""
+        return _REFS.search(self._inside(path)) is not None
+
+    def is_private(self, path: str) -> bool:
+        """Whether a file would break git on another computer: a lock, an unfinished object or table, or a conflict copy
+        that an earlier version of zyre has put among the branches."""
+        if not (inside := self._inside(path)):
+            return False
+        is_stray_copy = inside.startswith(("/refs/", "/logs/")) and original_of(inside) is not None
+        return is_stray_copy or _TEMPORARY.search(inside) is not None
+
+    def order_of(self, path: str) -> tuple[bool, bool, bool, bool, str]:
+        """A sort key for writing the files of a repository, so that it is valid after each step: objects first, then
+        refs, HEAD and the index. HEAD comes late, because git ignores a new repository until HEAD exists.
+        """
+        name = path.rpartition("/")[2]
+        return not self.is_object(path), name == "index", name == "HEAD", path.endswith(TABLE_LIST), path
+
+    def conflict_place(self, path: str) -> str:
+        """Return the path from which the name of a file's conflict copy is derived.
+
+        That is ``path`` itself, except for git's own files: their copies go into a separate folder, where git doesn't
+        take them for branches.
+        """
+        inside = self._inside(path)
+        if not inside or inside.startswith(f"/{_CONFLICTS}/"):
+            return path
+        return f"{prefix_of(self.of(path))}{_CONFLICTS}{inside}"
 
 
-def conflict_place(path: str) -> str:
-    """Return the path from which the name of a file's conflict copy is derived.
-
-    That is ``path`` itself, except for git's own files: their copies go into a separate folder, where git doesn't take
-    them for branches.
-    """
-    inside = _inside(path)
-    if not inside or inside.startswith(f"/{_CONFLICTS}/"):
-        return path
-    return f"{repository_of(path)}/{_CONFLICTS}{inside}"
+def prefix_of(repository: str) -> str:
+    """Return the text with which the paths of a repository's files begin."""
+    return "" if repository == TOP else f"{repository}/"
 
 
-def time_of_version(path: str, file: Present, present: Mapping[str, Present]) -> int:
-    """Return the modification time by which conflicts of this file are decided.
+def may_be_pointer(path: str) -> bool:
+    """Whether a file has a name that git uses, so that it may turn out to belong to a repository."""
+    return _HAS_OWN_NAME.search(path) is not None and _OBJECT.search(f"/{path}") is None
 
-    For git's index, this is the time of the last commit or checkout. Even ``git status`` rewrites the index, so with
-    its real time, running that command in an outdated copy would replace the index of a newer commit.
-    """
-    log = present.get(path.removesuffix("index") + "logs/HEAD") if path.endswith(".git/index") else None
-    return file.mtime_ns if log is None else min(file.mtime_ns, log.mtime_ns)
+
+#: ``Repositories.is_private`` for the repositories that their names alone give away.
+is_private: Final = Repositories().is_private

@@ -6,53 +6,45 @@ first *staged* in the control folder. When nothing is missing, all of them are r
 
 from __future__ import annotations
 
-import logging
 from collections import defaultdict
-from collections.abc import Callable, Collection, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from pathlib import Path
-from typing import Final
 
 from zyre.share.disk import Disk
-from zyre.share.programs import git_paths
-from zyre.share.programs.git_branches import branches_changed_by
-from zyre.share.replica import Task
+from zyre.share.programs.git_files import RefLocks
+from zyre.share.programs.git_paths import TABLE_LIST, Repositories
+from zyre.share.programs.git_update import RepositoryUpdate
+from zyre.share.replica import Replica, Task
 from zyre.share.subfolders import is_marker
 from zyre.support.disk.busy_files import remove_file, replace_file
-from zyre.support.disk.modes import narrow_to_replaced
 
 __all__ = ["Staging", "divide", "must_wait", "needed_digest"]
 
-_CONFLICT: Final = "two computers have changed the repository %s without knowing of each other. %s"
 
-_log = logging.getLogger("zyre")
-
-
-def must_wait(task: Task) -> bool:
+def must_wait(task: Task, repositories: Repositories) -> bool:
     """Whether a task must wait for the rest of its repository."""
-    if not git_paths.repository_of(task.path):
+    if not repositories.of(task.path):
         return False
-    return task.version is None or not (git_paths.is_object(task.path) or is_marker(task.path))
+    return task.version is None or not (repositories.is_object(task.path) or is_marker(task.path))
 
 
-def divide(tasks: Iterable[Task]) -> tuple[list[Task], dict[str, list[Task]]]:
+def divide(tasks: Iterable[Task], repositories: Repositories) -> tuple[list[Task], dict[str, list[Task]]]:
     """Return the tasks that can be performed by themselves, and the others by repository, in a safe order."""
+
+    def order_of(task: Task) -> tuple[object, ...]:
+        # Objects are deleted at the very end, because a branch that is still to be deleted may point to them.
+        is_deletion = task.version is None
+        return is_deletion, is_deletion and repositories.is_object(task.path), repositories.order_of(task.path)
+
     single, together = [], defaultdict(list)
     for task in tasks:
-        if must_wait(task):
-            together[git_paths.repository_of(task.path)].append(task)
+        if must_wait(task, repositories):
+            together[repositories.of(task.path)].append(task)
         else:
             single.append(task)
     for batch in together.values():
-        batch.sort(key=_order_of)
+        batch.sort(key=order_of)
     return single, together
-
-
-def _order_of(task: Task) -> tuple[object, ...]:
-    """A sort key that puts deletions last. Objects are deleted at the very end, because a branch that is still to be
-    deleted may point to them.
-    """
-    is_deletion = task.version is None
-    return is_deletion, is_deletion and git_paths.is_object(task.path), git_paths.order_of(task.path)
 
 
 def needed_digest(task: Task) -> str:
@@ -65,8 +57,10 @@ def needed_digest(task: Task) -> str:
 class Staging:
     """The staged contents of one shared folder. Only the thread that changes the folder may use it."""
 
-    def __init__(self, disk: Disk) -> None:
-        self._disk = disk
+    def __init__(self, disk: Disk, replica: Replica) -> None:
+        self._disk, self._replica = disk, replica
+        self._locks = RefLocks(disk.control / "git-locks")
+        self._locks.release()
         self._contents: dict[str, Path] = {}
         self._awaited: list[set[str]] = []
         """For each repository with staged changes, the digests of the contents that it still lacks."""
@@ -89,7 +83,7 @@ class Staging:
             remove_file(self._contents.pop(digest))
         awaited: dict[str, set[str]] = {repository: set() for repository in batches}
         for digest, tasks in waiting.items() if batches else ():
-            for repository in {git_paths.repository_of(task.path) for task in tasks} & awaited.keys():
+            for repository in {self._replica.repositories.of(task.path) for task in tasks} & awaited.keys():
                 awaited[repository].add(digest)
         self._awaited = list(awaited.values())
 
@@ -100,39 +94,41 @@ class Staging:
             digests.remove(digest)
         return not all(lacking)
 
-    def apply(self, batch: Collection[Task], perform: Callable[[Task, Path | None], bool]) -> bool:
-        """Perform the tasks of a repository, and create refs for commits that lose their branch. Returns whether any
-        task was performed. Raises OSError, ValueError.
+    def apply(
+        self,
+        repository: str,
+        batch: Sequence[Task],
+        can_replace: Callable[[Task], bool],
+        perform: Callable[[Task, Path | None], bool],
+    ) -> bool:
+        """Perform the tasks of a repository if ``can_replace`` allows all of them, and create refs for commits that
+        lose their branch. Returns whether any task was performed. Raises NotReady, OSError, ValueError.
         """
-        repositories = list(branches_changed_by(batch, self._disk.path))
-        last_users = {needed_digest(task): task for task in batch}
+        if not all(map(can_replace, batch)):
+            return False
+        staged = {task.path: self._contents[digest] for task in batch if (digest := needed_digest(task))}
+        update = RepositoryUpdate(repository, batch, self._disk.path, staged)
+        with self._locks.holding(update.files_to_lock()):
+            # Check the refs again, because git may have committed before we had the locks.
+            if not all(can_replace(task) for task in batch if not self._replica.repositories.is_object(task.path)):
+                return False
+            tasks = update.begin(may_merge=self._replica.sends)
+            try:
+                return self._perform_all(tasks, perform)
+            finally:
+                update.finish()
+
+    def _perform_all(self, tasks: Sequence[Task], perform: Callable[[Task, Path | None], bool]) -> bool:
+        last_users = {needed_digest(task): task for task in tasks}
         results: list[bool] = []
-        try:
-            for task in batch:
-                # An earlier task has failed, so an old ref may remain. Skip the deletions, because that ref may need
-                # the objects.
-                if task.version is None and not all(results):
-                    break
-                digest = needed_digest(task)
-                results.append(
-                    perform(task, self._take(digest, is_last=last_users[digest] is task) if digest else None)
-                )
-        finally:
-            for folder, branches in repositories:
-                for name, commit in branches.repairs().items():
-                    self._write_ref(f"{folder}/{name}", commit)
-                for advice in branches.advice():
-                    _log.warning(_CONFLICT, self._disk.root / folder, advice)
+        for task in tasks:
+            # If an earlier task has failed, an old ref may remain. Skip the deletions, because that ref may need the
+            # objects. Also skip a list of tables, which may name a table that is missing now.
+            if (task.version is None or task.path.endswith(TABLE_LIST)) and not all(results):
+                break
+            digest = needed_digest(task)
+            results.append(perform(task, self._take(digest, is_last=last_users[digest] is task) if digest else None))
         return any(results)
 
     def _take(self, digest: str, *, is_last: bool) -> Path:
         return self._contents.pop(digest) if is_last else self._disk.duplicate(self._contents[digest])
-
-    def _write_ref(self, path: str, commit: str) -> None:
-        file = Path(self._disk.path(path))
-        file.parent.mkdir(parents=True, exist_ok=True)
-        # The temporary name ends in ".lock". If a crash leaves it behind, zyre does not share it, and git does not take
-        # it for a branch.
-        (draft := file.with_name(f"{file.name}.zyre.lock")).write_bytes(f"{commit}\n".encode())
-        narrow_to_replaced(draft, file)
-        replace_file(draft, file)

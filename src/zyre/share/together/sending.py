@@ -11,22 +11,20 @@ import time
 from collections import defaultdict
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Final, TypeAlias
+from typing import Final
 
-from zyre.share.changed_files import QUIET_PERIOD, FileStat, is_same
+from zyre.share.changed_files import QUIET_PERIOD, FileStat
 from zyre.share.disk import Disk
-from zyre.share.programs import git_paths, sqlite
+from zyre.share.programs import sqlite
+from zyre.share.programs.git_paths import Repositories, prefix_of
 from zyre.share.subfolders import is_marker
+from zyre.share.together.repository_snapshots import Found, RepositorySnapshots
 from zyre.share.versions import Present
 from zyre.support.folders.changes import Changed
 from zyre.support.folders.left_out import reason_of
 from zyre.support.folders.settling import STILL_WRITTEN
 
-__all__ = ["Found", "SnapshotScheduler"]
-
-#: The changes to report, by path. A Present is a file that was already hashed, a FileStat is one that must still be
-#: hashed, and None is a deletion.
-Found: TypeAlias = dict[str, Present | FileStat | None]
+__all__ = ["SnapshotScheduler"]
 
 #: Seconds between two snapshots of a repository or database that never stays unchanged for a second.
 _SNAPSHOT_INTERVAL: Final = 10.0
@@ -100,8 +98,9 @@ class SnapshotScheduler:
     report them.
     """
 
-    def __init__(self, disk: Disk) -> None:
-        self._disk = disk
+    def __init__(self, disk: Disk, repositories: Repositories) -> None:
+        self._disk, self._repositories = disk, repositories
+        self._repository_snapshots = RepositorySnapshots(disk, repositories)
         self._busy_periods: dict[str, _BusyPeriod] = {}
         self.problems: dict[str, str] = {}
         """The units that are held back or are sent as snapshots, each with an explanation for the user."""
@@ -109,7 +108,7 @@ class SnapshotScheduler:
         """Whether a change is held back, so that the next scan should follow soon."""
 
     def is_restless(self, path: str) -> bool:
-        period = self._busy_periods.get(git_paths.repository_of(path) or path)
+        period = self._busy_periods.get(self._repositories.of(path) or path)
         return period is not None and period.is_restless
 
     def choose(
@@ -128,7 +127,7 @@ class SnapshotScheduler:
         units: defaultdict[str, list[str]] = defaultdict(list)
         for path in since:
             if not (is_marker(path) and path in seen):  # a new folder never has to wait
-                units[git_paths.repository_of(path) or path].append(path)
+                units[self._repositories.of(path) or path].append(path)
         periods = self._busy_periods.items()
         self._busy_periods = {
             unit: period for unit, period in periods if unit in units or now < period.changed_at + _QUIET_PERIOD
@@ -170,10 +169,10 @@ class SnapshotScheduler:
         waited = now - period.reported_at
         if is_settled or waited < QUIET_PERIOD:
             return is_settled
-        if _is_repository(unit) or sqlite.is_database(self._disk.locate(unit)):
+        if self._repositories.is_repository(unit) or sqlite.is_database(self._disk.locate(unit)):
             # Take the first snapshot of a new repository or database without waiting for the usual interval. Peers
             # already get its empty folders and the files around it, and would have an incomplete copy meanwhile.
-            return waited >= _SNAPSHOT_INTERVAL or not (unit in known or f"{unit}/HEAD" in known)
+            return waited >= _SNAPSHOT_INTERVAL or not (unit in known or f"{prefix_of(unit)}HEAD" in known)
         return waited >= _FILE_SNAPSHOT_INTERVAL and period.is_like_log(size, now)
 
     def _try_snapshot(
@@ -207,61 +206,12 @@ class SnapshotScheduler:
         """
         for attempts_left in reversed(range(_MAX_SNAPSHOT_ATTEMPTS)):
             try:
-                if not _is_repository(unit):
+                if not self._repositories.is_repository(unit):
                     return {unit: self._disk.snapshots.take(unit, self._disk.path(unit), is_at_rest=bool(settled))}
-                return self._snapshot_of_repository(unit, known) if settled is None else self._with_pointers(settled)
+                if settled is None:
+                    return self._repository_snapshots.take(unit, known)
+                return self._repository_snapshots.with_pointers(settled)
             except Changed, FileNotFoundError:
                 if not attempts_left or settled is not None:
                     break
         raise Changed
-
-    def _snapshot_of_repository(self, repository: str, known: Mapping[str, Present]) -> Found:
-        """Take a consistent snapshot of a repository while git may be writing to it.
-
-        Git writes objects before the refs that point to them. So the refs and other pointers are copied first, and the
-        objects are listed afterwards: that listing includes all objects that the copies need. This fails if git moves
-        or deletes files during the snapshot, as ``git gc`` does, and Changed is then raised.
-        """
-        before = self._disk.list_repository(repository)
-        pointers = [
-            path
-            for path, file_stat in before.items()
-            if not (git_paths.is_object(path) or is_same(known.get(path), file_stat))
-        ]
-        # Copy reflogs last. Git writes a reflog before its branch, so the copied reflog then includes the commit of the
-        # copied branch.
-        changes: Found = {path: self._copy(path) for path in sorted(pointers, key=lambda path: "/logs/" in path)}
-        after, packed = self._disk.list_repository(repository), f"{repository}/packed-refs"
-        has_only_new_objects = all(path in after and git_paths.is_object(path) for path in before.keys() ^ after.keys())
-        if not has_only_new_objects or before.get(packed) != after.get(packed):
-            raise Changed
-        changes |= {
-            path: file_stat
-            for path, file_stat in after.items()
-            if git_paths.is_object(path) and not is_same(known.get(path), file_stat)
-        }
-        inside = (path for path in known if path.startswith(f"{repository}/") and not is_marker(path))
-        return changes | dict.fromkeys(path for path in inside if path not in after)
-
-    def _with_pointers(self, settled: Found) -> Found:
-        """Take snapshots of the changed files of a git repository, such as refs and the index, and return ``settled``
-        with their states.
-
-        Git objects never change, so they need no snapshots.
-        """
-        found = dict(settled)
-        for path, file_stat in settled.items():
-            if file_stat is not None and not git_paths.is_object(path):
-                file = found[path] = self._copy(path)
-                if file[1:] != file_stat:
-                    raise Changed
-        return found
-
-    def _copy(self, pointer: str) -> Present:
-        # Pass ``is_at_rest``, so that the next scan may trust the file's stat result. That is safe for refs and git's
-        # index: git only replaces them or appends to them, so the stat result shows every change.
-        return self._disk.snapshots.take(pointer, self._disk.path(pointer), is_at_rest=True)
-
-
-def _is_repository(unit: str) -> bool:
-    return git_paths.repository_of(f"{unit}/HEAD") == unit
