@@ -306,9 +306,10 @@ class Keeper:
             self._original = set(seen)
         now = time.monotonic()
         stable, is_moving = self._debouncer.compare(known, seen, now)
+        found = self._snapshot_scheduler.choose(stable, self._debouncer.since, known, seen, now)
         if self.replica.sends:
-            is_moving |= self._links.hold_back(stable, seen)
-        self._take(self._snapshot_scheduler.choose(stable, self._debouncer.since, known, seen, now), known)
+            is_moving |= self._links.hold_back(found, seen)
+        self._take(found, known)
         self.disk.snapshots.prune(self.replica.present, self._snapshot_scheduler.is_restless)
         is_moving |= self._snapshot_scheduler.is_waiting
         if self._rereading is not None and not self.held:
@@ -591,10 +592,10 @@ class Keeper:
         has_revived = False
         with self._guard:
             for repository, batch in () if self.is_learning else batches.items():
-                is_whole, now = deletes_all(repository, batch), time.time()
+                is_whole = deletes_all(repository, batch)
                 needed = harmful_deletions(self.replica, repository, batch, self.disk.locate)
-                if [path for path in needed if self.replica.revive(path, now)]:
-                    has_revived = self.has_updates = True
+                if [path for path in needed if self._revive(path)]:
+                    has_revived = True
                     if is_whole:
                         _log.warning(_KEPT_REPOSITORY, self.disk.root / repository)
                 elif is_whole and all(
@@ -602,6 +603,11 @@ class Keeper:
                 ):
                     self._leaving.add(repository)
         return has_revived
+
+    def _revive(self, path: str) -> bool:
+        is_revived = self.replica.revive(path, time.time())
+        self.has_updates |= is_revived
+        return is_revived
 
     def _to_fetch(self, tasks: list[Task]) -> Version:
         """Return the version to fetch for tasks that need the same content.
@@ -642,7 +648,7 @@ class Keeper:
             if self.closed or self.held:
                 return False
             try:  # the lock is held for the whole batch, so that ``close`` cannot leave the repository half updated
-                has_changed = self._staging.apply(repository, batch, self._can_replace, self._change)
+                has_changed = self._staging.apply(repository, batch, self._can_replace, self._change, self._revive)
             except NotReady as reason:
                 self._unready[repository] = f"waits: {reason}"
                 return False

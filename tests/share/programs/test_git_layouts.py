@@ -3,6 +3,7 @@
 import random
 import time
 from concurrent.futures import ThreadPoolExecutor
+from unittest.mock import patch
 
 import pytest
 
@@ -136,6 +137,37 @@ def test_commits_on_a_detached_head_are_saved(hall, tmp_path, layout, refs):
     add(layout, laptop, "cake")
     meet_again(hall, desk, laptop)
     assert subjects(desk / "shop") == subjects(laptop / "shop") == ["cake", "prices", "tea"]
+
+
+@FORMATS
+def test_all_stashes_of_both_sides_are_saved(hall, tmp_path, refs):
+    computers = share(hall, tmp_path, PLAIN._replace(refs=refs))
+    hall.folders[1].close()
+    stashes = set()
+    for shared in computers:
+        for number in range(2):
+            fill(shared / "shop", {"prices": f"{shared.name}{number}".encode()})
+            git(shared / "shop", "stash", "-q")
+            stashes.add(git(shared / "shop", "rev-parse", "stash").strip())
+    meet_again(hall, *computers)
+    shop = computers[0] / "shop"
+    assert stashes <= {*git(shop, "rev-list", "--all").split(), *git(shop, "stash", "list", "--format=%H").split()}
+
+
+@FORMATS
+def test_a_commit_that_is_pruned_before_its_branch_has_arrived_comes_back(hall, tmp_path, refs):
+    desk, laptop = share(hall, tmp_path, layout := BARE._replace(refs=refs))
+    git(desk, "gc", "-q")
+    until_equal(hall, desk, laptop)
+    add(layout, desk, "tea")
+    tea = git(desk, "rev-parse", "main").strip()
+    with patch.object(hall.folders[1]._keeper._staging, "apply", return_value=False):
+        hall.until(lambda: content(desk / "objects") == content(laptop / "objects"))
+        git(laptop, "prune")
+        hall.until((laptop / "objects" / tea[:2] / tea[2:]).exists)
+    hall.folders[1]._work.set()
+    until_equal(hall, desk, laptop)
+    assert subjects(desk) == subjects(laptop) == ["prices", "tea"]
 
 
 @FORMATS

@@ -11,7 +11,7 @@ from typing import Final
 
 from zyre.share.programs.git_files import format_of_refs, read_text, write_file
 from zyre.share.programs.git_history import History
-from zyre.share.programs.git_names import conflict_ref, is_conflict_ref, is_plain, is_worth_saving
+from zyre.share.programs.git_names import STASH, conflict_ref, is_conflict_ref, is_plain, is_worth_saving
 from zyre.share.programs.git_paths import TABLE_LIST
 from zyre.share.programs.git_stacks import add_refs, read_stack
 from zyre.support.folders.walk import Walk
@@ -19,6 +19,8 @@ from zyre.support.folders.walk import Walk
 __all__ = ["Branches"]
 
 _COMMIT: Final = re.compile(r"[0-9a-f]{40}|[0-9a-f]{64}")
+#: Matches a line of a reflog. The group is the commit after the change.
+_LOGGED_COMMIT: Final = re.compile(rf"^\w+ ({_COMMIT.pattern}) ", re.MULTILINE)
 _PACKED: Final = "packed-refs"
 #: The folders in which git keeps the state of an unfinished rebase.
 _REBASE_FOLDERS: Final = ("rebase-merge", "rebase-apply")
@@ -39,6 +41,7 @@ class Branches:
         self._history = History(self._folder / "objects")
         self._had_tables = self._has_tables()
         self._before = self._read()
+        self._lost_stashes = self._stashes() if f"logs/{STASH}" in lost else set()
 
     def _has_tables(self) -> bool:
         return format_of_refs(self._folder / "config") == "reftable"
@@ -49,7 +52,7 @@ class Branches:
         """
         if self._has_tables():
             try:
-                stack = read_stack(self._folder / TABLE_LIST)
+                stack = read_stack(self._folder / TABLE_LIST, with_logs=False)
             except OSError, ValueError:
                 return {}
             return {name: (ref.commit, TABLE_LIST) for name, ref in stack.refs.items() if ref.commit}
@@ -65,6 +68,9 @@ class Branches:
             if not name.endswith(".lock") and _COMMIT.fullmatch(commit := self._text(name).strip()):
                 refs[name] = commit, name
         return refs
+
+    def _stashes(self) -> set[str]:
+        return set(_LOGGED_COMMIT.findall(self._text(f"logs/{STASH}")))
 
     def _linked_worktrees(self) -> list[str]:
         try:
@@ -109,6 +115,8 @@ class Branches:
                     repairs |= {conflict_ref(name, after[name]): after[name], name: commit}
                 else:
                     repairs[conflict_ref(name, commit)] = commit
+        for commit in self._lost_stashes - self._stashes():
+            repairs[conflict_ref(STASH, commit)] = commit
         for branch in self._moved_under_rebase(after):
             repairs[conflict_ref(branch, after[branch])] = after[branch]
         return {name: commit for name, commit in repairs.items() if after.get(name) != commit}
@@ -125,6 +133,11 @@ class Branches:
                 branch, start = self._text(f"{state}/head-name").strip(), self._text(f"{state}/orig-head").strip()
                 if branch in refs and refs[branch] not in (start, refs.get(f"{worktree}HEAD")):
                     yield branch
+
+    def needs_any(self, objects: Collection[Path]) -> bool:
+        """Whether the commit of a ref exists only in these files of the folder ``objects``."""
+        now, then = History(self._folder / "objects"), History(self._folder / "objects", without=objects)
+        return any(not then.has(commit) and now.has(commit) for commit, _ in set(self._read().values()))
 
     def advice(self) -> Iterator[str]:
         """Call this after the repairs. Yields a hint for the user about each new conflict ref, whichever node has

@@ -10,6 +10,7 @@ import re
 import zlib
 from bisect import bisect_left
 from collections import deque
+from collections.abc import Container
 from contextlib import suppress
 from functools import cached_property
 from io import BytesIO
@@ -32,10 +33,18 @@ _OFFSET_DELTA, _NAME_DELTA = 6, 7
 
 
 class History:
-    """The commits in the folder ``objects`` of a repository."""
+    """The commits in the folder ``objects`` of a repository, except for those in the files ``without``."""
 
-    def __init__(self, objects: Path) -> None:
-        self._objects = objects
+    def __init__(self, objects: Path, without: Container[Path] = ()) -> None:
+        self._objects, self._without = objects, without
+
+    def has(self, name: str) -> bool:
+        loose = self._objects / name[:2] / name[2:]
+        try:
+            is_loose = loose not in self._without and loose.exists()
+            return is_loose or any(_offset_of(bytes.fromhex(name), index) for index in self._indexes)
+        except OSError:
+            return False
 
     def leads_to(self, tip: str, commit: str) -> bool:
         """Whether ``commit`` is ``tip`` or one of its ancestors."""
@@ -51,7 +60,8 @@ class History:
     @cached_property
     def _indexes(self) -> list[Path]:
         packs = self._objects / "pack"
-        return [packs / name for name, _ in Walk(packs, is_deep=False) if name.endswith(".idx")]
+        files = [packs / name for name, _ in Walk(packs, is_deep=False)]
+        return [file for file in files if file.suffix == ".idx" and file not in self._without]
 
     def _read(self, name: str, deltas_left: int) -> bytes:
         with suppress(FileNotFoundError), (self._objects / name[:2] / name[2:]).open("rb") as file:

@@ -13,6 +13,7 @@ from typing import Final
 
 from zyre.share.changed_files import FileStat
 from zyre.share.programs.git_files import read_text, write_file
+from zyre.share.versions import Present
 from zyre.support.folders.left_out import reason_of
 
 __all__ = ["Links"]
@@ -33,7 +34,7 @@ class Links:
         self.problems: dict[str, str] = {}
         """The links that are not sent, and the reasons."""
 
-    def hold_back(self, changed: dict[str, FileStat | None], seen: Mapping[str, FileStat]) -> bool:
+    def hold_back(self, changed: dict[str, Present | FileStat | None], seen: Mapping[str, FileStat]) -> bool:
         """Remove the links that cannot be sent as they are from ``changed``, and make them portable if possible.
 
         Returns whether a link was rewritten, so that another scan should follow. The first call checks all files in

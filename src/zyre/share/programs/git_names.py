@@ -5,8 +5,10 @@ from __future__ import annotations
 import re
 from typing import Final
 
-__all__ = ["conflict_ref", "is_conflict_ref", "is_plain", "is_worth_saving"]
+__all__ = ["STASH", "conflict_ref", "is_conflict_ref", "is_plain", "is_worth_saving"]
 
+#: The ref of the latest stash. The earlier ones are only in its reflog.
+STASH: Final = "refs/stash"
 _PLAIN_NAME: Final = re.compile(r"refs(/\w[\w.-]{0,100})+")
 _CONFLICT_REF: Final = re.compile(r"-conflict-[0-9a-f]{8}$")
 

@@ -34,8 +34,8 @@ _UNREADABLE: Final = "a table of refs is damaged, or has a format that zyre does
 
 
 class Ref(NamedTuple):
-    index: int
-    """The update index: the number of the transaction that has written the ref."""
+    update_index: int
+    """The number of the transaction that has written the ref."""
     kind: int
     value: bytes
     """The value as a table stores it."""
@@ -111,19 +111,19 @@ class _Cursor:
             yield key, rest & 7
 
 
-def decode_stack(tables: Iterable[bytes]) -> Stack:
+def decode_stack(tables: Iterable[bytes], *, with_logs: bool = True) -> Stack:
     """Return the refs and reflogs in these tables, of which the oldest comes first. Raises ValueError."""
     stack = Stack()
     for table in tables:
         try:
-            _read_table(table, stack)
+            _read_table(table, stack, with_logs=with_logs)
         except LookupError, struct.error, zlib.error:
             raise ValueError(_UNREADABLE) from None
     stack.logs = {name: log for name, log in stack.logs.items() if log}
     return stack
 
 
-def _read_table(table: bytes, stack: Stack) -> None:
+def _read_table(table: bytes, stack: Stack, *, with_logs: bool) -> None:
     header = table[: {1: 24, 2: 28}[table[4]]]
     footer = table[-(len(header) + _POSITIONS.size + _CHECKSUM_BYTES) :]
     if not header.startswith(_MAGIC) or footer != _with_checksum(header + footer[len(header) : -_CHECKSUM_BYTES]):
@@ -133,8 +133,9 @@ def _read_table(table: bytes, stack: Stack) -> None:
     stack.last_index = max(stack.last_index, last_index)
     for block in _blocks(table, _REF_BLOCK, 0, len(header)):
         _read_refs(block, first_index, stack)
-    for block in _blocks(table, _LOG_BLOCK, _POSITIONS.unpack_from(footer, len(header))[3], len(header)):
-        _read_logs(block, stack)
+    if with_logs:
+        for block in _blocks(table, _LOG_BLOCK, _POSITIONS.unpack_from(footer, len(header))[3], len(header)):
+            _read_logs(block, stack)
 
 
 def _blocks(table: bytes, kind: bytes, position: int, header_bytes: int) -> Iterator[_Cursor]:
@@ -145,11 +146,12 @@ def _blocks(table: bytes, kind: bytes, position: int, header_bytes: int) -> Iter
         if length <= 0:
             raise ValueError(_UNREADABLE)
         if kind == _LOG_BLOCK:
-            inflater = zlib.decompressobj()
-            records = inflater.decompress(memoryview(table)[start + 4 :], length + 1)
+            # ``length`` is the size after inflating. Even data that cannot be compressed grows less than this.
+            inflater, deflated = zlib.decompressobj(), table[start + 4 : start + 2 * length + 100]
+            records = inflater.decompress(deflated, length + 1)
             if not inflater.eof:
                 raise ValueError(_UNREADABLE)
-            position = len(table) - len(inflater.unused_data)
+            position = start + 4 + len(deflated) - len(inflater.unused_data)
         else:
             position = start + 4 + length
             records = table[start + 4 : position]
@@ -200,7 +202,7 @@ def encode_stack(stack: Stack) -> tuple[str, bytes]:
 
     The result depends only on ``stack``, so computers that write the same refs cause no new conflict.
     """
-    refs = [(_key(name), ref.kind, _number(ref.index) + ref.value) for name, ref in stack.refs.items()]
+    refs = [(_key(name), ref.kind, _number(ref.update_index) + ref.value) for name, ref in stack.refs.items()]
     logs = [
         (_key(name) + b"\0" + (_LAST_INDEX - index).to_bytes(8), _OBJECT, entry.value)
         for name, log in stack.logs.items()

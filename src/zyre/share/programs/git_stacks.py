@@ -14,7 +14,7 @@ from typing import Final
 
 from zyre.share.programs.git_files import write_file
 from zyre.share.programs.git_history import History
-from zyre.share.programs.git_names import conflict_ref, is_worth_saving
+from zyre.share.programs.git_names import STASH, conflict_ref, is_worth_saving
 from zyre.share.programs.git_paths import TABLE_LIST
 from zyre.share.programs.git_reftable import Ref, Stack, decode_stack, encode_stack, table_names
 from zyre.support.disk.busy_files import remove_file
@@ -30,9 +30,10 @@ def listed_tables(table_list: Path) -> list[str]:
     return table_names(table_list.read_bytes())
 
 
-def read_stack(table_list: Path, locate: Callable[[str], Path] | None = None) -> Stack:
+def read_stack(table_list: Path, locate: Callable[[str], Path] | None = None, *, with_logs: bool = True) -> Stack:
     """Read the tables that a list names. They lie beside it, or where ``locate`` says. Raises OSError, ValueError."""
-    return decode_stack(table.read_bytes() for table in map(locate or table_list.with_name, listed_tables(table_list)))
+    tables = map(locate or table_list.with_name, listed_tables(table_list))
+    return decode_stack((table.read_bytes() for table in tables), with_logs=with_logs)
 
 
 def add_refs(table_list: Path, commits: Mapping[str, str]) -> None:
@@ -74,24 +75,26 @@ class StackMerge:
         self._saved_at_home: dict[str, str] = {}
         for name, ref in ours.refs.items():
             if name not in theirs.refs:  # we cannot tell a new ref from one that the peer has deleted, so it stays
-                self._take(ours, name, name)
+                self._take(ours, name)
             elif ref.value != theirs.refs[name].value:
                 self._choose(name, ours, theirs)
-        self.has_additions = self._merged.refs != theirs.refs
+        self.has_additions = _values(self._merged) != _values(theirs)
         """Whether the peer's stack lacks something. If so, it must not replace ours."""
 
     def _choose(self, name: str, ours: Stack, theirs: Stack) -> None:
         """Give a ref its later value, and save the other one unless the later change was made with knowledge of it."""
         we_knew, they_knew = self._has_known(ours, theirs, name), self._has_known(theirs, ours, name)
         if is_ours_later := (we_knew, _age(ours, name)) > (they_knew, _age(theirs, name)):
-            self._take(ours, name, name)
+            self._take(ours, name)
         loser = theirs if is_ours_later else ours
         commit = loser.refs[name].commit
-        if commit and is_worth_saving(name) and not (we_knew or they_knew):
+        if not commit or not is_worth_saving(name) or we_knew or they_knew:
+            return
+        for saved in {commit} | (_stashes(loser) - _stashes(self._merged) if name == STASH else set()):
             if self._table_list == self._home_list:
-                self._take(loser, name, conflict_ref(name, commit))
+                self._merged.refs[conflict_ref(name, saved)] = Ref.to(saved, self._merged.last_index)
             else:
-                self._saved_at_home[conflict_ref(name, commit)] = commit
+                self._saved_at_home[conflict_ref(name, saved)] = saved
 
     def _has_known(self, one: Stack, other: Stack, name: str) -> bool:
         """Whether the ref in the stack ``one`` has had the commit that it has in ``other``, or builds on it."""
@@ -100,9 +103,9 @@ class StackMerge:
             return True
         return bool(tip and commit) and self._history.leads_to(tip, commit)
 
-    def _take(self, source: Stack, name: str, new_name: str) -> None:
-        self._merged.refs[new_name] = source.refs[name]
-        self._merged.logs[new_name] = source.logs.get(name, {})
+    def _take(self, source: Stack, name: str) -> None:
+        self._merged.refs[name] = source.refs[name]
+        self._merged.logs[name] = source.logs.get(name, {})
 
     def write(self) -> None:
         """Store the merged stack if it has additions. The caller must hold the lock of the list."""
@@ -116,6 +119,14 @@ class StackMerge:
             add_refs(self._home_list, self._saved_at_home)
 
 
+def _values(stack: Stack) -> dict[str, bytes]:
+    return {name: ref.value for name, ref in stack.refs.items()}
+
+
+def _stashes(stack: Stack) -> set[str]:
+    return {entry.commits[1] for entry in stack.logs.get(STASH, {}).values()}
+
+
 def _age(stack: Stack, name: str) -> int:
     """A sort key for two values of a ref. Bare repositories have no reflogs, and so no times."""
-    return stack.time_of(name) or stack.refs[name].index
+    return stack.time_of(name) or stack.refs[name].update_index

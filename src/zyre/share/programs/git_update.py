@@ -126,6 +126,19 @@ class RepositoryUpdate:
                 _log.warning(_CONFLICT, self._folder(home), advice)
             self._remove_stale_caches(home)
 
+    def needed_objects(self, deletions: Sequence[Task]) -> set[Task]:
+        """Call this after ``finish``. Returns the deletions of objects that must not be performed.
+
+        Objects arrive before their branch. If ``git gc --prune=now`` has run on the peer in between, it has deleted
+        them as garbage.
+        """
+        needed: set[Task] = set()
+        for home, branches in self._branches.items():
+            tasks = [task for task in deletions if self._homes.get(task) == home]
+            if tasks and branches.needs_any({Path(self._locate(task.path)) for task in tasks}):
+                needed.update(tasks)
+        return needed
+
     def _remove_stale_caches(self, home: str) -> None:
         """Remove the caches that may list what another computer has deleted. Git writes them again when it packs."""
         tasks = [task for task in self._batch if task.path.startswith(f"{home}objects/")]

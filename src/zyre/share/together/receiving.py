@@ -30,12 +30,6 @@ def must_wait(task: Task, repositories: Repositories) -> bool:
 
 def divide(tasks: Iterable[Task], repositories: Repositories) -> tuple[list[Task], dict[str, list[Task]]]:
     """Return the tasks that can be performed by themselves, and the others by repository, in a safe order."""
-
-    def order_of(task: Task) -> tuple[object, ...]:
-        # Objects are deleted at the very end, because a branch that is still to be deleted may point to them.
-        is_deletion = task.version is None
-        return is_deletion, is_deletion and repositories.is_object(task.path), repositories.order_of(task.path)
-
     single, together = [], defaultdict(list)
     for task in tasks:
         if must_wait(task, repositories):
@@ -43,7 +37,7 @@ def divide(tasks: Iterable[Task], repositories: Repositories) -> tuple[list[Task
         else:
             single.append(task)
     for batch in together.values():
-        batch.sort(key=order_of)
+        batch.sort(key=lambda task: (task.version is None, repositories.order_of(task.path)))
     return single, together
 
 
@@ -100,35 +94,45 @@ class Staging:
         batch: Sequence[Task],
         can_replace: Callable[[Task], bool],
         perform: Callable[[Task, Path | None], bool],
+        revive: Callable[[str], bool],
     ) -> bool:
         """Perform the tasks of a repository if ``can_replace`` allows all of them, and create refs for commits that
-        lose their branch. Returns whether any task was performed. Raises NotReady, OSError, ValueError.
+        lose their branch. ``revive`` overrides the deletion of a file that is still needed.
+
+        Returns whether anything was changed. Raises NotReady, OSError, ValueError.
         """
         if not all(map(can_replace, batch)):
             return False
+        is_object = self._replica.repositories.is_object
         staged = {task.path: self._contents[digest] for task in batch if (digest := needed_digest(task))}
         update = RepositoryUpdate(repository, batch, self._disk.path, staged)
         with self._locks.holding(update.files_to_lock()):
-            # Check the refs again, because git may have committed before we had the locks.
-            if not all(can_replace(task) for task in batch if not self._replica.repositories.is_object(task.path)):
+            # Check again, because git may have committed before we had the locks.
+            if not all(can_replace(task) for task in batch if not is_object(task.path)):
                 return False
-            tasks = update.begin(may_merge=self._replica.sends)
+            tasks = [task for task in update.begin(may_merge=self._replica.sends) if not is_object(task.path)]
             try:
-                return self._perform_all(tasks, perform)
+                results = self._perform_all(tasks, perform)
             finally:
                 update.finish()
+        # Objects are deleted at the very end, because an old ref may point to them. That can take long, so git's
+        # locks are released first.
+        if all(results):
+            deletions = [task for task in batch if is_object(task.path)]
+            needed = update.needed_objects(deletions)
+            results += [revive(task.path) if task in needed else perform(task, None) for task in deletions]
+        return any(results)
 
-    def _perform_all(self, tasks: Sequence[Task], perform: Callable[[Task, Path | None], bool]) -> bool:
+    def _perform_all(self, tasks: Sequence[Task], perform: Callable[[Task, Path | None], bool]) -> list[bool]:
         last_users = {needed_digest(task): task for task in tasks}
         results: list[bool] = []
         for task in tasks:
-            # If an earlier task has failed, an old ref may remain. Skip the deletions, because that ref may need the
-            # objects. Also skip a list of tables, which may name a table that is missing now.
+            # After a failure, an old list of tables may remain, or a table of the new list may be missing.
             if (task.version is None or task.path.endswith(TABLE_LIST)) and not all(results):
                 break
             digest = needed_digest(task)
             results.append(perform(task, self._take(digest, is_last=last_users[digest] is task) if digest else None))
-        return any(results)
+        return results
 
     def _take(self, digest: str, *, is_last: bool) -> Path:
         return self._contents.pop(digest) if is_last else self._disk.duplicate(self._contents[digest])
