@@ -157,7 +157,8 @@ def test_all_stashes_of_both_sides_are_saved(hall, tmp_path, refs):
 @FORMATS
 def test_a_commit_that_is_pruned_before_its_branch_has_arrived_comes_back(hall, tmp_path, refs):
     desk, laptop = share(hall, tmp_path, layout := BARE._replace(refs=refs))
-    git(desk, "gc", "-q")
+    add(layout, laptop, "cake")
+    git(laptop, "gc", "-q")
     until_equal(hall, desk, laptop)
     add(layout, desk, "tea")
     tea = git(desk, "rev-parse", "main").strip()
@@ -167,7 +168,7 @@ def test_a_commit_that_is_pruned_before_its_branch_has_arrived_comes_back(hall, 
         hall.until((laptop / "objects" / tea[:2] / tea[2:]).exists)
     hall.folders[1]._work.set()
     until_equal(hall, desk, laptop)
-    assert subjects(desk) == subjects(laptop) == ["prices", "tea"]
+    assert subjects(desk) == subjects(laptop) == ["cake", "prices", "tea"]
 
 
 @FORMATS
