@@ -19,6 +19,15 @@ pytestmark = [pytest.mark.lan, *NEEDS_GIT]
 
 PLAIN, BARE, WORKTREE = Layout("plain", "shop"), Layout("bare", ""), Layout("worktree", "idea")
 FORMATS = pytest.mark.parametrize("refs", ["files", pytest.param("reftable", marks=NEEDS_NEW_GIT)])
+#: All combinations would take 40 minutes, so the long test takes each kind of layout in one of the formats.
+_LONG_RUNS = (
+    "plain-files",
+    "plain-reftable",
+    "bare-without-suffix-files",
+    "bare-at-the-top-reftable",
+    "submodule-files",
+    "worktree-reftable",
+)
 
 
 def share(hall, tmp_path, layout):
@@ -75,7 +84,7 @@ def write(layout, shared, seconds):
 
 @pytest.mark.full
 @pytest.mark.timeout(150 + 6 * PATIENCE)
-@pytest.mark.parametrize("layout", LAYOUTS)
+@pytest.mark.parametrize("layout", [one for one in LAYOUTS if one.id in _LONG_RUNS])
 def test_both_computers_write_for_two_minutes(place, tmp_path, layout):
     computers = desk, laptop = fill(tmp_path / "desk"), fill(tmp_path / "laptop")
     layout.create(desk)
