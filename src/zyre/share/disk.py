@@ -249,15 +249,6 @@ class Disk:
                     databases.add(path)
         self.databases, self._with_sent_sidecars = databases, with_sent_sidecars
 
-    def list_repository(self, repository: str) -> dict[str, FileStat]:
-        """Scan the shared files of one git repository. Raises Changed if a part of it cannot be read or vanishes."""
-        start = self.subfolders.location_of(repository) or self.locate(repository)
-        walk, place = Walk(start), self._place(start)
-        files = {self.places.path_of(f"{place}/{name}"): about for name, about in walk if stat.S_ISREG(about.st_mode)}
-        if any(not self.ignores(f"{repository}/{name}") for name in walk.unread):
-            raise Changed
-        return {path: self.file_stat(about) for path, about in files.items() if not self.ignores(path)}
-
     def _files(self, walk: Walk, folders: dict[str, int]) -> Iterator[tuple[str, os.stat_result]]:
         """Yield the regular files outside of ignored folders, and add the mode of each scanned folder to ``folders``.
 

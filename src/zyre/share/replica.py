@@ -140,7 +140,9 @@ class Replica:
         head = f"{prefix_of(self.repositories.of(path))}HEAD"
         return is_marker(path) or (self.repositories.is_object(path) and head in self.present and head not in gone)
 
-    def _found(self, path: str, file: Present | None, now: float, mtime_ns: int | None, arrived: Container[str]) -> bool:
+    def _found(
+        self, path: str, file: Present | None, now: float, mtime_ns: int | None, arrived: Container[str]
+    ) -> bool:
         before, record = self.present.get(path), self.records.get(path, NOTHING)
         self._place(path, file)
         has_new_mode = self.sends and _has_new_mode(before, file, record)
@@ -189,7 +191,7 @@ class Replica:
         """Return a change that wins a conflict with the known versions of a file, instead of superseding them. Peers
         then keep those as conflict copies. It has a writer id of its own, because ours would cover our earlier changes.
         """
-        [version] = self._new_change(path, file, mode, now).versions
+        [version] = self._new_change(file, mode, now).versions
         writer = with_mode(f"{self.writer}+{version.number:x}", mode)
         latest = max(known.mtime_ns for known in self.records[path].versions)
         return Record({writer: version.number}, (version._replace(writer=writer, mtime_ns=latest + 1),))
