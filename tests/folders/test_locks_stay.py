@@ -212,7 +212,9 @@ MAY_OPEN = {
     "/proc": {"web.pages.door.network"},
     "a folder": {"files.landing"},
     "only on Windows": {"files.source"},
-    "refs, which git locks by other means": {"share.programs.git_branches"},
+    "git's files, which it locks by other means": {
+        *("share.programs.git_files", "share.programs.git_history", "share.programs.git_stacks"),
+    },
 }
 
 
