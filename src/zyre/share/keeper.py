@@ -287,7 +287,7 @@ class Keeper:
             if self.disk.rules.settle():
                 self._reconsider()
                 seen = {path: file_stat for path, file_stat in seen.items() if not self.disk.ignores(path)}
-            seen = self._without_private_files(seen, known)
+            self._drop_private_files(seen, known)
             # Check again: if a drive was mounted over the folder during the scan, the scan has seen other files, and
             # ours would count as deleted.
             self._require_index()
@@ -332,16 +332,16 @@ class Keeper:
         # files that vanish from it count as deleted.
         return is_moving or bool(self.disk.elsewhere.unseen)
 
-    def _without_private_files(self, seen: dict[str, FileStat], known: dict[str, Present]) -> dict[str, FileStat]:
-        """Look for new git repositories, and leave out their locks. ``Disk`` knows repositories only by their names."""
+    def _drop_private_files(self, seen: dict[str, FileStat], known: dict[str, Present]) -> None:
+        """Look for new git repositories, and remove their locks from ``seen``. ``Disk`` knows only the usual names."""
         with self._guard:
             self._repositories.notice(seen.keys() - known.keys())
-        if not self._repositories.has_unusual_names:
-            return seen
-        return {path: file_stat for path, file_stat in seen.items() if not self._repositories.is_private(path)}
+        if unusual := self._repositories.unusual:
+            for path in [path for path in seen if path.startswith(unusual) and self._repositories.is_private(path)]:
+                del seen[path]
 
     def _ignores(self, path: str) -> bool:
-        return self.disk.ignores(path) or (self._repositories.has_unusual_names and self._repositories.is_private(path))
+        return self.disk.ignores(path) or (bool(self._repositories.unusual) and self._repositories.is_private(path))
 
     def _expect_restored(self, known: dict[str, Present], seen: dict[str, FileStat]) -> None:
         """Make files that were restored from the trash count as new local changes.

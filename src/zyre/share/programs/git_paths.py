@@ -51,13 +51,8 @@ class Repositories:
 
     def __init__(self) -> None:
         self._signs: defaultdict[str, set[str]] = defaultdict(set)
-        self._found: frozenset[str] = frozenset()
-        """The prefixes of the repositories that are not called ``.git``."""
-
-    @property
-    def has_unusual_names(self) -> bool:
-        """Whether a repository is not called ``.git``."""
-        return bool(self._found)
+        self.unusual: tuple[str, ...] = ()
+        """The prefixes of the repositories that are not called ``.git``, each before those inside it."""
 
     def notice(self, paths: Iterable[str]) -> None:
         """Look for repositories among files that exist here or on a peer."""
@@ -67,20 +62,17 @@ class Repositories:
                     self._add_sign(path[: sign.start()], sign[0])
 
     def _add_sign(self, prefix: str, sign: str) -> None:
-        if prefix not in self._found:
-            self._signs[prefix].add(sign)
-            if self._signs[prefix] == _SIGNS:
-                self._found |= {prefix}  # a new set, because other threads may be reading the old one
+        if sign not in (signs := self._signs[prefix]):
+            signs.add(sign)
+            if signs == _SIGNS:
+                self.unusual = tuple(sorted((*self.unusual, prefix)))
 
     def of(self, path: str) -> str:
         """Return the repository that a file belongs to, such as ``shop/.git``, or an empty string."""
-        if found := self._found:
-            end = 0
-            while True:
-                if path[:end] in found and _STARTS_WITH_OWN_NAME.match(path, end):
-                    return path[: end - 1] if end else TOP
-                if not (end := path.find("/", end) + 1):
-                    break
+        if path.startswith(self.unusual):
+            for prefix in self.unusual:
+                if path.startswith(prefix) and _STARTS_WITH_OWN_NAME.match(path, len(prefix)):
+                    return prefix[:-1] or TOP
         named = _NAMED.match(path) if ".git/" in path else None
         return named[0] if named else ""
 
