@@ -8,7 +8,8 @@ from tests.share.other_programs import PROGRAMS
 #: Folders and files below ``tests``. The part "others" has all that are not named in this module.
 _LONG_TESTS = {
     "core": "core sim",
-    "stores": "eventlog state services damage fuzz",
+    "logs": "eventlog",
+    "stores": "state services damage fuzz",
     "costs": "costs",
     "engine": "engine lifecycle conformance interop",
     "networks": "lan",
