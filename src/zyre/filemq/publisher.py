@@ -24,8 +24,9 @@ from zyre.support.deadline import require_seconds
 from zyre.support.disk.drives import DriveFolder
 from zyre.support.disk.free_space import file_system_id
 from zyre.support.disk.textfiles import user_path
-from zyre.support.folders.changes import Changed, read_part
+from zyre.support.folders.changes import Changed
 from zyre.support.folders.left_out import LeftOut, reason_of
+from zyre.support.folders.reading import read_part
 from zyre.support.folders.settling import STILL_WRITTEN
 
 __all__ = ["DEFAULT", "Publisher"]

@@ -22,9 +22,10 @@ from zyre.files.pieces import PIECE
 from zyre.files.wire import Entry
 from zyre.support.disk.busy_files import FileBusy, is_busy
 from zyre.support.disk.modes import NO_LIMIT
-from zyre.support.folders.changes import Changed, read_part, state_of
+from zyre.support.folders.changes import Changed, state_of
 from zyre.support.folders.left_out import LeftOut, reason_of
 from zyre.support.folders.names import composed
+from zyre.support.folders.reading import read_part
 from zyre.support.folders.walk import Walk
 
 __all__ = ["MAX_READ_BYTES", "MAX_RESCANS", "FixedSource", "Source"]

@@ -41,12 +41,13 @@ from zyre.support.disk.busy_files import (
 from zyre.support.disk.file_attributes import copy_file, if_supported
 from zyre.support.disk.holes import copy_content
 from zyre.support.disk.user_files import have_same_content
-from zyre.support.folders.changes import Changed, State, is_unchanged, read_part, state_of
+from zyre.support.folders.changes import Changed, State, is_unchanged, state_of
 from zyre.support.folders.in_use import is_in_use, must_wait, require_unused
 from zyre.support.folders.litter import remove_emptied, remove_if_empty
 from zyre.support.folders.marks import CONTROL, without_echo
 from zyre.support.folders.names import composed, is_system_file
 from zyre.support.folders.other_names import folded, refuse_short_names
+from zyre.support.folders.reading import read_part
 from zyre.support.folders.walk import Walk, is_link
 from zyre.support.system.dates import set_file_time
 from zyre.support.system.wide_hash import wide_hash

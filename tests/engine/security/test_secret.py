@@ -385,7 +385,7 @@ def test_waiting_beacons_with_the_former_secret_are_not_reported(attacker):
 
 
 def protection_of(*secrets, **config):
-    return module.SecretProtection(tuple(map(module.cluster_keys, secrets)), bytes(16), zyre.NodeConfig(**config))
+    return module.SecretProtection(tuple(map(cluster_keys, secrets)), bytes(16), zyre.NodeConfig(**config))
 
 
 def with_peer(protection):
@@ -399,7 +399,7 @@ def with_peer(protection):
 
 
 def test_a_peer_with_the_former_secret_lags_and_is_refused_when_that_secret_ends():
-    protection, (old, new) = protection_of(SECRET), map(module.cluster_keys, (SECRET, "another secret"))
+    protection, (old, new) = protection_of(SECRET), map(cluster_keys, (SECRET, "another secret"))
     peer = with_peer(protection)
     refusal = call(PeerJudged(peer.uuid, "wrong secret", None))
     for clusters, lagging, is_refused in (
@@ -414,7 +414,7 @@ def test_a_peer_with_the_former_secret_lags_and_is_refused_when_that_secret_ends
 def test_for_a_minute_after_a_change_only_beacons_with_the_known_key_count(virtual):
     clock, protection = virtual(module), protection_of(SECRET)
     peer = with_peer(protection)
-    protection.use((module.cluster_keys("another secret"),))
+    protection.use((cluster_keys("another secret"),))
     for clock.at, expected in ((160.0, [True, False]), (161.0, [True, True])):
         assert [protection.expects(peer.uuid, key) for key in ("shown", "other")] == expected
 

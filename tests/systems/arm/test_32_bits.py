@@ -15,7 +15,8 @@ from zyre.eventlog.limits_file import Limits
 from zyre.files.partial import PartialFile
 from zyre.files.pieces import PIECE
 from zyre.files.wire import Entry
-from zyre.support.folders.changes import read_part, state_of
+from zyre.support.folders.changes import state_of
+from zyre.support.folders.reading import read_part
 from zyre.support.system import wide_hash
 from zyre.support.system.dates import local_time, set_file_time, utc_time
 

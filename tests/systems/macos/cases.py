@@ -36,7 +36,8 @@ from zyre.gossip import Gossip
 from zyre.localsend.http_server import HttpServer
 from zyre.metrics.port import SharedPort
 from zyre.recording.writing import LinesFile
-from zyre.support.folders.changes import read_part, state_of
+from zyre.support.folders.changes import state_of
+from zyre.support.folders.reading import read_part
 from zyre.web.http.ports import listen
 from zyre.web.pages.inbox.backup.folder import FolderTarget
 from zyre.web.pages.inbox.backup.target import Upload

@@ -8,7 +8,8 @@ import re
 from pathlib import Path
 from typing import Final
 
-from zyre.support.folders.changes import Changed, read_part, state_of
+from zyre.support.folders.changes import Changed, state_of
+from zyre.support.folders.reading import read_part
 
 __all__ = ["existing", "reports_itself"]
 

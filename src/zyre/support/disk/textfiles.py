@@ -14,8 +14,6 @@ import os
 from functools import cache
 from typing import Final
 
-from zyre.support.disk.user_files import open_user_file
-
 __all__ = [
     "MAX_TEXT_FILE_BYTES",
     "decode_text",
@@ -83,8 +81,7 @@ def read_bytes(path: str | os.PathLike[str]) -> bytes:
     """Read a whole file, after expanding ``~`` in its path. Raises OSError, also if the file is longer than
     ``MAX_TEXT_FILE_BYTES``.
     """
-    place = user_path(path)
-    with open_user_file(place) if os.path.isfile(place) else open(place, "rb") as file:  # it may be a pipe
+    with open(user_path(path), "rb") as file:
         data = file.read(MAX_TEXT_FILE_BYTES + 1)
     if len(data) > MAX_TEXT_FILE_BYTES:
         raise OSError(errno.EFBIG, f"Longer than {MAX_TEXT_FILE_BYTES} bytes", os.fspath(path))

@@ -1,15 +1,11 @@
-"""Detects whether a file has changed, and reads parts of a file only if it is still unchanged."""
+"""Detects whether a file has changed."""
 
 from __future__ import annotations
 
-import errno
 import os
 import sys
 from contextlib import suppress
 from typing import Final, TypeAlias
-
-from zyre.support.disk.descriptors import borrow, give_back
-from zyre.support.disk.user_files import read_at
 
 __all__ = [
     "Changed",
@@ -18,7 +14,6 @@ __all__ = [
     "change_time_in",
     "file_state",
     "is_unchanged",
-    "read_part",
     "stat_by_name",
     "state_of",
 ]
@@ -30,9 +25,6 @@ State: TypeAlias = tuple[int, int, int]
 
 #: Mask for the ctime in a stamp. The higher bits may hold the inode number.
 _TIME: Final = (1 << 64) - 1
-#: Reads that are smaller than this many bytes skip the check for a hole in a sparse file, because the check would take
-#: as long as the read.
-_MIN_HOLE_CHECK_BYTES: Final = 1 << 16
 #: The beginning of 1970 as Windows counts it, in units of 100 ns since 1601.
 _WINDOWS_1970: Final = 11_644_473_600 * 10**7
 
@@ -88,24 +80,6 @@ def is_unchanged(about: os.stat_result, size: int, mtime_ns: int, stamp: int = 0
     return now == (size, mtime_ns, stamp or now[2])
 
 
-def read_part(path: str | os.PathLike[str], state: State, offset: int, length: int) -> bytes:
-    """Return up to ``length`` bytes of a file that must still have this state. Raises Changed, OSError."""
-    wanted = max(0, min(length, state[0] - offset))
-    try:
-        descriptor = borrow(path)
-    except FileNotFoundError, NotADirectoryError:
-        raise Changed from None
-    try:
-        number = descriptor.number
-        data = bytes(wanted) if _is_hole(number, offset, wanted) else read_at(number, offset, wanted)
-        opened = os.fstat(number)  # check after reading, to detect a change during the read
-    finally:
-        give_back(descriptor)
-    if len(data) == wanted and (is_unchanged(opened, *state) or is_unchanged(stat_by_name(path, opened), *state)):
-        return data
-    raise Changed
-
-
 def stat_by_name(path: str | os.PathLike[str], opened: os.stat_result) -> os.stat_result:
     """Return ``os.stat(path)`` if ``path`` still refers to the opened file, and otherwise ``opened``.
 
@@ -116,15 +90,3 @@ def stat_by_name(path: str | os.PathLike[str], opened: os.stat_result) -> os.sta
         if os.path.samestat(named := os.stat(path), opened):
             return named
     return opened
-
-
-def _is_hole(descriptor: int, offset: int, length: int) -> bool:
-    """Whether a part of a sparse file is a hole, which contains only zeros and need not be read."""
-    # Use SEEK_DATA only on Linux. Windows lacks it, and on macOS it may skip the data at ``offset`` and return the
-    # start of the following data.
-    if length < _MIN_HOLE_CHECK_BYTES or sys.platform != "linux":
-        return False
-    try:
-        return os.lseek(descriptor, offset, os.SEEK_DATA) >= offset + length
-    except OSError as error:  # ENXIO: the hole extends to the end of the file
-        return error.errno == errno.ENXIO
