@@ -20,10 +20,10 @@ from tests.support.nodes import meeting, until
 from tests.support.patience import PATIENCE
 from tests.web.conftest import home  # noqa: F401, a fixture
 from zyre.filemq.inbox import Inbox
+from zyre.share.ignoring.ignore_lines import read_lines
 from zyre.share.programs import sqlite
 from zyre.support.disk import descriptors, leases
 from zyre.support.disk.file_attributes import copy_file
-from zyre.support.disk.textfiles import read_text
 from zyre.support.disk.user_files import UserFile, have_same_content, read_user_file
 from zyre.support.folders.in_use import is_in_use
 from zyre.web.files.media.file_answer import FileAnswer
@@ -94,7 +94,7 @@ USES = {
     "copy": lambda path: copy_file(path, path.with_name("copy")),
     "compare": lambda path: have_same_content(path, path),
     "recognize a database": lambda path: sqlite.is_database(str(path)),
-    "read an ignore file": read_text,
+    "read an ignore file": read_lines,
     "ask who uses it": is_in_use,
     "download": download,
     "receive again": receive_again,

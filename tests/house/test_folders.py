@@ -46,6 +46,8 @@ MAY_COMPARE = {
     "files.outside_changes": "sets a time of its own as a seal",
     "files.source": "recognizes a renamed file",
     "share.disk": "sets the times of received files",
+    "share.index": "recognizes its own file on a drive without inodes",
+    "share.rereading": "finds out how exactly a drive stores times",
     "support.disk.file_attributes": "gives a copy the time of its original",
     "filemq.inbox": "stores the time of a received file",
     "web.pages.review.stars": "finds the later one of two sidecars",

@@ -281,7 +281,7 @@ class Keeper:
             self._require_index()
             if self.disk.rules.refresh():
                 self._reconsider()
-            known = dict(self.replica.present)
+            known, from_trash = dict(self.replica.present), self.disk.restored()
             seen = self.disk.scan(known, confirmed=self.confirmed)
             self.scan_seconds = time.monotonic() - began
             if self.disk.rules.settle():
@@ -321,7 +321,8 @@ class Keeper:
         if not (is_moving or self.closed or self.held or _READ_AGAIN in self._unread.values()):
             self._is_catching_up = False
             self.replica.restored.clear()
-            self.disk.forget_restored()
+            if from_trash and from_trash == self.disk.restored():  # otherwise this scan may have missed a file
+                self.disk.forget_restored()
         if was_confirmed and not is_moving:  # the confirmation must not carry over to a later mass deletion
             self.confirmed = False
         if was_held or self.disk.removed:
@@ -495,7 +496,8 @@ class Keeper:
         with self._guard:
             before = {path for path in changes if path in replica.present}
             times = index_times(changes, replica.present, self._repositories, self.disk.locate)
-            made = replica.report(changes, time.time(), confirmed=self.confirmed, times=times)
+            from_trash = replica.restored | self.disk.restored() if before else ()
+            made = replica.report(changes, time.time(), confirmed=self.confirmed, times=times, from_trash=from_trash)
             if None in changes.values() and not replica.held:
                 self.confirmed = False
             for path in made:

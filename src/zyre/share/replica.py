@@ -115,12 +115,13 @@ class Replica:
         *,
         confirmed: bool = False,
         times: Mapping[str, int] | None = None,
+        from_trash: Container[str] = (),
     ) -> list[str]:
         """Process the changed files that a scan has found: the new state of each file, or None if it is missing.
 
         Returns the files that have a new version to send. If most files have vanished, sharing pauses instead, unless a
         person has ``confirmed`` the deletion. If a file is in ``times``, that time decides its conflicts instead of its
-        own.
+        own. An older file leaves a conflict copy of the one that it replaces, unless it has come back ``from_trash``.
         """
         arrived = {file.digest for file in changes.values() if file is not None}
         gone = {path for path, file in changes.items() if file is None and path in self.present}
@@ -131,7 +132,15 @@ class Replica:
             return []
         self.held = ""
         times = times or {}
-        return [path for path, file in changes.items() if self._found(path, file, now, times.get(path), arrived)]
+        old = {path for path, file in changes.items() if path not in from_trash and self._is_old(path, file, arrived)}
+        return [path for path, file in changes.items() if self._found(path, file, now, times.get(path), path in old)]
+
+    def _is_old(self, path: str, file: Present | None, arrived: Container[str]) -> bool:
+        """Whether a file has replaced a newer one, whose content is now nowhere in the folder."""
+        before = self.present.get(path)
+        if file is None or before is None or not is_put_back(before, file):
+            return False
+        return before.digest not in arrived and self.where(before.digest) == (path,)
 
     def _is_routine_loss(self, path: str, gone: Container[str]) -> bool:
         """Whether a missing file should not count towards a mass deletion: it is only a folder's marker, or a git
@@ -140,9 +149,7 @@ class Replica:
         head = f"{prefix_of(self.repositories.of(path))}HEAD"
         return is_marker(path) or (self.repositories.is_object(path) and head in self.present and head not in gone)
 
-    def _found(
-        self, path: str, file: Present | None, now: float, mtime_ns: int | None, arrived: Container[str]
-    ) -> bool:
+    def _found(self, path: str, file: Present | None, now: float, mtime_ns: int | None, is_old: bool) -> bool:
         before, record = self.present.get(path), self.records.get(path, NOTHING)
         self._place(path, file)
         has_new_mode = self.sends and _has_new_mode(before, file, record)
@@ -160,10 +167,8 @@ class Replica:
             )
         )
         mode = 0 if file is None else _mode_to_share(before, file, record)
-        if file and before and path not in self.restored and is_put_back(before, file):
-            is_kept = before.digest in arrived or self.where(before.digest)
-            if not is_kept and any(version.digest == before.digest for version in record.versions):
-                return self._learn(path, merge(record, self._rival_change(path, file, mode, now)))
+        if is_old and file and before and any(version.digest == before.digest for version in record.versions):
+            return self._learn(path, merge(record, self._rival_change(path, file, mode, now)))
         if before is not None and (file is None or file.digest != before.digest or not known):
             # The user has edited or deleted the previous content, so remove its version from the record. Otherwise it
             # would count as a conflict with the new change.

@@ -6,7 +6,6 @@ the content shows these changes, so all files are read again in rounds, with a s
 
 from __future__ import annotations
 
-import os
 import time
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
@@ -18,6 +17,7 @@ from zyre.share.subfolders import is_marker
 from zyre.share.versions import Present
 from zyre.share.wire import PIECE, digest_of, piece_digest
 from zyre.support.folders.changes import Changed
+from zyre.support.system.dates import set_file_time
 
 __all__ = ["Rereading", "hides_changes"]
 
@@ -40,7 +40,7 @@ def _has_coarse_times(folder: Path) -> bool:
     probe = folder / "probe"
     try:
         probe.touch()
-        os.utime(probe, ns=(_PROBE_TIME_NS, _PROBE_TIME_NS))
+        set_file_time(probe, _PROBE_TIME_NS)
         stored = probe.stat().st_mtime_ns
         probe.unlink()
     except OSError:
