@@ -54,3 +54,14 @@ def test_a_newer_file_that_has_another_name_needs_no_copy(hall):
     hall.until(lambda: len(content(laptop)) == 2)
     put_back(desk, "plan.txt", b"draft")
     hall.until(lambda: content(laptop) == {"plan.txt": b"draft", "plan.new": b"newer"})
+
+
+def test_a_newer_file_that_no_peer_has_got_is_not_missed_after_a_deletion(hall):
+    desk = hall.share("desk", {"plan.txt": b"newer"})
+    hall.until(lambda: hall.folders[0]._keeper.replica.records)
+    put_back(desk, "plan.txt", b"draft")
+    hall.until(lambda: hall.folders[0]._keeper.replica.disputed)
+    laptop = hall.share("laptop")
+    hall.until(lambda: content(laptop) == {"plan.txt": b"draft"})
+    (desk / "plan.txt").unlink()
+    hall.until(lambda: not content(laptop) and not any(folder._keeper.lacking for folder in hall.folders))

@@ -31,8 +31,10 @@ from zyre.share.versions import (
     covers,
     folders_of,
     has_attributes,
+    is_displaced,
     merge,
     mode_of,
+    rival_writer,
     with_deleter,
     with_mode,
     without,
@@ -167,8 +169,9 @@ class Replica:
             )
         )
         mode = 0 if file is None else _mode_to_share(before, file, record)
-        if is_old and file and before and any(version.digest == before.digest for version in record.versions):
-            return self._learn(path, merge(record, self._rival_change(path, file, mode, now)))
+        for version in record.versions if is_old else ():
+            if file and before and version.digest == before.digest:
+                return self._learn(path, merge(record, self._rival_change(record, version, file, mode, now)))
         if before is not None and (file is None or file.digest != before.digest or not known):
             # The user has edited or deleted the previous content, so remove its version from the record. Otherwise it
             # would count as a conflict with the new change.
@@ -192,13 +195,13 @@ class Replica:
         version = Version(file.digest, file.size, mtime_ns, file.executable, self.name, writer, self.clock)
         return Record({writer: self.clock}, (version,))
 
-    def _rival_change(self, path: str, file: Present, mode: int, now: float) -> Record:
-        """Return a change that wins a conflict with the known versions of a file, instead of superseding them. Peers
-        then keep those as conflict copies. It has a writer id of its own, because ours would cover our earlier changes.
+    def _rival_change(self, record: Record, displaced: Version, file: Present, mode: int, now: float) -> Record:
+        """Return a change that wins a conflict with ``displaced``, instead of superseding it. Peers then keep that as a
+        conflict copy. The change has a writer id of its own, because ours would cover our earlier changes.
         """
         [version] = self._new_change(file, mode, now).versions
-        writer = with_mode(f"{self.writer}+{version.number:x}", mode)
-        latest = max(known.mtime_ns for known in self.records[path].versions)
+        writer = with_mode(rival_writer(self.writer, displaced), mode)
+        latest = max(known.mtime_ns for known in record.versions)
         return Record({writer: version.number}, (version._replace(writer=writer, mtime_ns=latest + 1),))
 
     def _catch_up(self, record: Record) -> None:
@@ -361,7 +364,7 @@ class Replica:
         # If a file on one node has the name of a folder on another node, the file is kept as a conflict copy.
         if self._folders[path] > 0 and wanted is not None:
             return self._replace(path, record, file, None) if file is not None else None
-        if wanted is None and record.versions:
+        if wanted is None and self._misses(record):
             return None
         if wanted is None:
             return Task(path, None, file) if file is not None and not self._keeps_deleted else None
@@ -419,7 +422,11 @@ class Replica:
     @property
     def lacking(self) -> list[str]:
         """Files that are not up to date, because no connected peer has their new content."""
-        return [path for path in sorted(self._open) if self._is_lacking(path)]
+        return [path for path in sorted(self._open) if self._misses(self.records.get(path, NOTHING))]
+
+    def _misses(self, record: Record) -> bool:
+        """Whether a content is absent. A displaced version doesn't count, because no peer may ever have had it."""
+        return any(version.digest in self._absent and not is_displaced(record, version) for version in record.versions)
 
     def _is_lacking(self, path: str) -> bool:
         return any(version.digest in self._absent for version in self.records.get(path, NOTHING).versions)

@@ -20,9 +20,9 @@ several                                a conflict: nodes changed the file withou
 deletion removes only the versions that its node knew. So a file that was deleted on one node and changed on another at
 the same time is kept.
 
-The stored format of a record has no fields for two facts, so they are appended to the writer id: ``:600`` is the mode
-of a version, and ``@desk`` names the node that has deleted a file. In the version vector, each of these strings counts
-as a separate writer.
+The stored format of a record has no fields for three facts, so they are appended to the writer id: ``+HASH`` names the
+version that an older file has displaced, ``:600`` is the mode of a version, and ``@desk`` names the node that has
+deleted a file. In the version vector, each of these strings counts as a separate writer.
 """
 
 from __future__ import annotations
@@ -45,11 +45,13 @@ __all__ = [
     "deleter_of",
     "folders_of",
     "has_attributes",
+    "is_displaced",
     "last_writer",
     "merge",
     "mode_of",
     "original_of",
     "plain_writer",
+    "rival_writer",
     "with_deleter",
     "with_mode",
     "without",
@@ -146,6 +148,21 @@ def _last_in(record: Record) -> str:
 def plain_writer(writer: str) -> str:
     """Return a writer id without the mode or node name that may be appended to it."""
     return re.split("[:@]", writer, maxsplit=1)[0]
+
+
+def rival_writer(writer: str, displaced: Version) -> str:
+    """Return the writer id for an old file that has taken the place of the version ``displaced``."""
+    return writer + _mark_of(displaced)
+
+
+def is_displaced(record: Record, version: Version) -> bool:
+    """Whether an old file has taken the place of a version. Its content may then be nowhere any more."""
+    mark = _mark_of(version)
+    return any(mark in writer for writer in record.context)
+
+
+def _mark_of(version: Version) -> str:
+    return "+" + blake2b(ascii((version.writer, version.number)).encode(), digest_size=8).hexdigest()
 
 
 def covers(context: Mapping[str, int], version: Version) -> bool:
