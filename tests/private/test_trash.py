@@ -376,3 +376,13 @@ def test_200_deletions_and_overwrites_with_kills_between_them_are_all_restored(t
             until(lambda: content(ann) == content(bob))
             assert Trash(ann).restore(as_of=before).problems == {}
             until(lambda: content(ann) == content(bob) == files)
+
+
+@pytest.mark.only_on_linux("does not tell who has a file open")
+def test_a_restore_replaces_no_file_that_a_program_is_writing(tmp_path):
+    fill(tmp_path, {"plan": b"old"})
+    replace(TrashBin(tmp_path), tmp_path / "plan", b"new")
+    with (tmp_path / "plan").open("ab"):
+        assert "a program has it open" in Trash(tmp_path).restore("plan").problems["plan"]
+    assert not Trash(tmp_path).restore("plan").problems
+    assert visible(tmp_path) == {"plan": b"old"}

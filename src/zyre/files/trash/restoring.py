@@ -37,10 +37,11 @@ from zyre.files.trash.batches import (
 )
 from zyre.files.trash.nesting import has_trash, is_trusted, own_batches, related_batches
 from zyre.files.trash.trash_bin import TrashBin
-from zyre.support.disk.busy_files import remove_file, rename_file, replace_file
+from zyre.support.disk.busy_files import FileBusy, remove_file, rename_file, replace_file
 from zyre.support.disk.file_attributes import copy_file
 from zyre.support.disk.modes import decode_modes, make_folders, mode_of, narrow, narrow_to_replaced
 from zyre.support.disk.textfiles import user_path
+from zyre.support.folders.in_use import is_in_use
 from zyre.support.folders.left_out import reason_of
 from zyre.support.folders.marks import CONTROL
 from zyre.support.folders.names import OWN, composed
@@ -256,6 +257,8 @@ class Trash:
 
     def _move_back(self, file: TrashedFile, modes: list[int], trash_bin: TrashBin) -> Path:
         target = _inside(self.folder, file)
+        if is_in_use(target):
+            raise FileBusy(errno.EACCES, "a program has it open; close that, and restore it again", str(target))
         has_other_names = file.content.lstat().st_nlink > 1  # a hard link remains after a rename or a crash
         files = (one for one in target.parents if one.is_file() and one.is_relative_to(self.folder))
         if obstacle := target if target.is_dir() else next(files, None):
