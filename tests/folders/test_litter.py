@@ -37,7 +37,7 @@ def test_a_subscription_keeps_only_the_litter_that_the_server_has(tmp_path):
 )
 def test_anything_else_keeps_the_folder_as_it_is(tmp_path, name):
     trip = write(tmp_path / "trip", **(files := {".DS_Store": b"", name: b"work"}))
-    remove_emptied(tmp_path, [trip / "sea"])
+    remove_emptied(tmp_path, [str(trip / "sea")])
     assert content(trip) == files
 
 
@@ -45,7 +45,7 @@ def test_anything_else_keeps_the_folder_as_it_is(tmp_path, name):
 def test_litter_stays_in_the_root_and_behind_a_link(tmp_path):
     root = write(tmp_path / "root", **{".DS_Store": b""})
     (tmp_path / "link").symlink_to(root)
-    remove_emptied(root, [root / "sea"]), remove_emptied(tmp_path, [tmp_path / "link" / "sea"])
+    remove_emptied(root, [str(root / "sea")]), remove_emptied(tmp_path, [str(tmp_path / "link" / "sea")])
     assert (root / ".DS_Store").exists()
 
 

@@ -106,7 +106,7 @@ class Inbox:
         self._received = self._load()
         self._is_saved = not (folder / _EARLIER_RECORD).exists()
         self._part: SparseFile | None = None
-        self._remaining: set[Path] = set()
+        self._remaining: set[str] = set()
         self._names: dict[str, str] = {}
         """The server's name for each received file, by its case-folded local path."""
         self._undeleted: dict[str, str] = {}
@@ -303,7 +303,7 @@ class Inbox:
             _log.warning("%s was deleted by the server, but stays, because it was changed here", path)
             return None
         self._pass_name_on(path)
-        self._remaining |= remove_emptied(self.folder, [path], self._is_received)
+        self._remaining |= remove_emptied(self.folder, [str(path)], self._is_received)
         return path
 
     def _pass_name_on(self, deleted: Path) -> None:

@@ -77,7 +77,7 @@ class Disk:
         self.elsewhere = Elsewhere(self._start, self.control / "elsewhere")
         self._plain = {""}
         """A cache of the folders that have no symbolic link in their paths. Each scan clears it."""
-        self.removed: set[Path] = set()
+        self.removed: set[str] = set()
         """Files that were removed. Their folders are deleted if they are empty."""
         self.moved: set[str] = set()
         """Files that were renamed on this disk only, and for which the index still has the old local name."""
@@ -214,7 +214,7 @@ class Disk:
         A folder that zyre has just emptied and is about to delete does not count as empty, because empty folders are
         shared, and it would then never be deleted.
         """
-        empty = walk.empty - {self._place(str(file.parent)) for file in tuple(self.removed)}
+        empty = walk.empty - {self._place(os.path.dirname(file)) for file in tuple(self.removed)}
         return {
             path: Subfolder(os.path.join(self._start, place), mode, place in empty)
             for place, mode in modes.items()
@@ -496,7 +496,7 @@ class Disk:
                 self.trash.delete(target, deleter)
             self.places.forget(task.path)
             self._give_name(self.places.displaced_by(task.path))
-            self.removed.add(Path(target))
+            self.removed.add(target)
             return None
         if task.path.endswith(sqlite.SIDECARS):
             self._with_sent_sidecars.add(sqlite.database_of(task.path))
@@ -527,7 +527,7 @@ class Disk:
             location = found if found is not None and os.path.isdir(found) else location
         if task.version is None:
             self.trash.note_folder(location)
-            self.removed.add(Path(location, os.path.basename(task.path)))
+            self.removed.add(os.path.join(location, os.path.basename(task.path)))
             return None
         if not self.is_there:  # if the drive is unplugged, don't create folders at its mount point
             raise FileNotFoundError(self.root)
@@ -594,7 +594,7 @@ class Disk:
             if self._put(new, source, target, is_new=True):
                 about = _stat_of_written(target, about)
         self.subfolders.inherit(source, target)
-        self.removed.add(Path(source))
+        self.removed.add(source)
         self.places.forget(path)
         self._give_name(self.places.displaced_by(path))
         return file._replace(fingerprint=self._new_fingerprint(target, about))
@@ -703,7 +703,7 @@ class Disk:
         removed = set(self.removed)
         self.removed = remove_emptied(self.root, removed, stays=stays)
         self.subfolders.end_round()
-        for folder, name in self._misspelled(self._place(str(path)) for path in removed).items():
+        for folder, name in self._misspelled(map(self._place, removed)).items():
             # The rename can fail if a file in the folder is open. The next scan then tells the user that the case of
             # the folder's name differs from that on other nodes.
             with suppress(OSError):

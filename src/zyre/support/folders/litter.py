@@ -25,11 +25,11 @@ _APPLE_DOUBLE: Final = b"\0\x05\x16\x07"
 
 def remove_emptied(
     root: Path,
-    deleted: Collection[Path],
+    deleted: Collection[str],
     keeps: Callable[[Path], bool] | None = None,
     *,
     stays: Callable[[Path], bool] = lambda folder: False,
-) -> set[Path]:
+) -> set[str]:
     """After the files in ``deleted`` have been deleted, remove the folders below ``root`` that this has left empty.
 
     A folder that holds only litter, such as .DS_Store, counts as empty, unless ``keeps`` returns true for one of these
@@ -38,17 +38,17 @@ def remove_emptied(
     Some folders remain only because of system files, such as the lock file of an open document. Those files are
     returned, so that the caller can pass them as ``deleted`` later to try again.
     """
-    remaining: set[Path] = set()
-    for folder in {path.parent for path in deleted}:
+    remaining: set[str] = set()
+    for folder in map(Path, set(map(os.path.dirname, deleted))):
         while folder != root and not stays(folder) and remove_if_empty(folder, deleted, keeps):
             folder = folder.parent
         with suppress(OSError), os.scandir(folder) as entries:
             if folder != root and not stays(folder) and all(is_system_file(entry.name) for entry in entries):
-                remaining.update(folder.iterdir())
+                remaining.update(map(str, folder.iterdir()))
     return remaining
 
 
-def remove_if_empty(folder: Path, deleted: Collection[Path] = (), keeps: Callable[[Path], bool] | None = None) -> bool:
+def remove_if_empty(folder: Path, deleted: Collection[str] = (), keeps: Callable[[Path], bool] | None = None) -> bool:
     """Delete a folder with its litter, unless it has anything else. Returns whether it is gone."""
     if os.path.islink(folder) or os.path.ismount(folder):
         return False
@@ -65,10 +65,10 @@ def remove_if_empty(folder: Path, deleted: Collection[Path] = (), keeps: Callabl
     return not os.path.lexists(folder)
 
 
-def _is_useless(path: Path, deleted: Collection[Path]) -> bool:
+def _is_useless(path: Path, deleted: Collection[str]) -> bool:
     if not is_litter(path.name) or path.is_symlink() or not path.is_file():
         return False
-    if not path.name.startswith("._") or path.parent / path.name[2:] in deleted:
+    if not path.name.startswith("._") or str(path.parent / path.name[2:]) in deleted:
         return True
     with open_user_file(path) as file:
         return file.read(len(_APPLE_DOUBLE)) == _APPLE_DOUBLE
