@@ -34,6 +34,7 @@ LEFT_TO_THEIR_FEATURES = {
     "--group: those that it names",
     "--host: found by broadcast",
     "--interface: all",
+    "--limit: all",
     "--memory: divided equally",
     "--name: chosen on its machine",
     "--name: its host name",
