@@ -95,7 +95,8 @@ class Branches:
         """Return the refs that must be written, each with its commit. A commit that has lost its branch gets a new
         one.
         """
-        after = {name: commit for name, (commit, _) in self._read().items()}
+        refs = self._read()
+        after = {name: commit for name, (commit, _) in refs.items()}
         tips, repairs = set(after.values()), {}
         is_converted = self._had_tables != self._has_tables()
         for name, (commit, file) in self._before.items():
@@ -106,6 +107,12 @@ class Branches:
                     repairs[conflict_ref(name, commit)] = commit
             elif file == TABLE_LIST:
                 continue  # see ``git_stacks``
+            elif file == _PACKED and file in self._lost and is_plain(name) and refs.get(name, "")[1:] == (_PACKED,):
+                # All packed refs share one file, so its conflict need not be one of this ref.
+                if self._history.leads_to(commit, after[name]):
+                    repairs[name] = commit
+                elif not self._history.leads_to(after[name], commit):
+                    repairs[conflict_ref(name, commit)] = commit
             elif file in self._lost:
                 repairs[conflict_ref(name, commit)] = commit
             elif (name == "HEAD" or is_plain(name)) and self._was_unknown(name, commit, after.get(name)):

@@ -111,6 +111,10 @@ class SnapshotScheduler:
         period = self._busy_periods.get(self._repositories.of(path) or path)
         return period is not None and period.is_restless
 
+    def _is_repository(self, unit: str) -> bool:
+        """In a linked worktree or a submodule, ``.git`` is an ordinary file."""
+        return self._repositories.is_repository(unit) and not os.path.isfile(self._disk.locate(unit))
+
     def choose(
         self,
         settled: Mapping[str, FileStat | None],
@@ -169,7 +173,7 @@ class SnapshotScheduler:
         waited = now - period.reported_at
         if is_settled or waited < QUIET_PERIOD:
             return is_settled
-        if self._repositories.is_repository(unit) or sqlite.is_database(self._disk.locate(unit)):
+        if self._is_repository(unit) or sqlite.is_database(self._disk.locate(unit)):
             # Take the first snapshot of a new repository or database without waiting for the usual interval. Peers
             # already get its empty folders and the files around it, and would have an incomplete copy meanwhile.
             return waited >= _SNAPSHOT_INTERVAL or not (unit in known or f"{prefix_of(unit)}HEAD" in known)
@@ -206,7 +210,7 @@ class SnapshotScheduler:
         """
         for attempts_left in reversed(range(_MAX_SNAPSHOT_ATTEMPTS)):
             try:
-                if not self._repositories.is_repository(unit):
+                if not self._is_repository(unit):
                     return {unit: self._disk.snapshots.take(unit, self._disk.path(unit), is_at_rest=bool(settled))}
                 if settled is None:
                     return self._repository_snapshots.take(unit, known)
