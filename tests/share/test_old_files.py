@@ -1,6 +1,5 @@
 """An old file never replaces a newer one without a conflict copy."""
 
-import os
 import time
 
 import pytest
@@ -47,13 +46,23 @@ def test_an_edit_of_a_file_from_a_clock_that_is_ahead_is_no_conflict(hall):
     assert [len(folder._keeper.replica.records) for folder in hall.folders] == [1, 1]
 
 
-def test_a_newer_file_that_has_another_name_needs_no_copy(hall):
+def test_a_newer_file_that_was_moved_aside_needs_no_copy(hall):
     desk, laptop = hall.share("desk", {"plan.txt": b"newer"}), hall.share("laptop")
     hall.until(lambda: content(laptop))
-    os.link(desk / "plan.txt", desk / "plan.new")
-    hall.until(lambda: len(content(laptop)) == 2)
+    hall.folders[0].close()
+    (desk / "plan.txt").rename(desk / "plan.new")
     put_back(desk, "plan.txt", b"draft")
+    hall.share("desk")
     hall.until(lambda: content(laptop) == {"plan.txt": b"draft", "plan.new": b"newer"})
+
+
+def test_equal_newer_files_stay_if_all_are_replaced(hall):
+    desk, laptop = hall.share("desk", {"a": b"newer", "b": b"newer"}), hall.share("laptop")
+    hall.until(lambda: len(content(laptop)) == 2)
+    hall.finish_changes()
+    put_back(desk, "a", b"first")
+    put_back(desk, "b", b"second")
+    hall.until(lambda: sorted(content(desk).values()) == [b"first", b"newer", b"newer", b"second"])
 
 
 def test_a_newer_file_that_no_peer_has_got_is_not_missed_after_a_deletion(hall):

@@ -9,7 +9,7 @@ __all__ = ["as_typed"]
 
 #: The quotes, dashes and dots that word processors and phones put in place of typed ones.
 _TYPED_PUNCTUATION: Final = str.maketrans(
-    dict.fromkeys("\u2018\u2019\u201a\u201b\u2032\u02bc", "'")
+    dict.fromkeys("\u2018\u2019\u201a\u201b\u2032\u02bc\u00b4", "'")
     | dict.fromkeys("\u201c\u201d\u201e\u201f\u2033\u00ab\u00bb", '"')
     | dict.fromkeys("\u2010\u2011\u2012\u2013\u2212", "-")
     | {"\u2014": "--", "\u2026": "..."}

@@ -138,11 +138,9 @@ class Replica:
         return [path for path, file in changes.items() if self._found(path, file, now, times.get(path), path in old)]
 
     def _is_old(self, path: str, file: Present | None, arrived: Container[str]) -> bool:
-        """Whether a file has replaced a newer one, whose content is now nowhere in the folder."""
+        """Whether a file has replaced a newer one, which was not just moved to another name."""
         before = self.present.get(path)
-        if file is None or before is None or not is_put_back(before, file):
-            return False
-        return before.digest not in arrived and self.where(before.digest) == (path,)
+        return file is not None and before is not None and is_put_back(before, file) and before.digest not in arrived
 
     def _is_routine_loss(self, path: str, gone: Container[str]) -> bool:
         """Whether a missing file should not count towards a mass deletion: it is only a folder's marker, or a git
@@ -171,7 +169,10 @@ class Replica:
         mode = 0 if file is None else _mode_to_share(before, file, record)
         for version in record.versions if is_old else ():
             if file and before and version.digest == before.digest:
-                return self._learn(path, merge(record, self._rival_change(record, version, file, mode, now)))
+                # Git's index keeps its own time, and so loses: an old one would undo later commits.
+                winning_ns = max(one.mtime_ns for one in record.versions) + 1
+                rival = self._rival_change(version, file, mode, now, winning_ns if mtime_ns is None else mtime_ns)
+                return self._learn(path, merge(record, rival))
         if before is not None and (file is None or file.digest != before.digest or not known):
             # The user has edited or deleted the previous content, so remove its version from the record. Otherwise it
             # would count as a conflict with the new change.
@@ -195,14 +196,13 @@ class Replica:
         version = Version(file.digest, file.size, mtime_ns, file.executable, self.name, writer, self.clock)
         return Record({writer: self.clock}, (version,))
 
-    def _rival_change(self, record: Record, displaced: Version, file: Present, mode: int, now: float) -> Record:
-        """Return a change that wins a conflict with ``displaced``, instead of superseding it. Peers then keep that as a
+    def _rival_change(self, displaced: Version, file: Present, mode: int, now: float, mtime_ns: int) -> Record:
+        """Return a change that conflicts with ``displaced``, instead of superseding it, so that the loser is kept as a
         conflict copy. The change has a writer id of its own, because ours would cover our earlier changes.
         """
-        [version] = self._new_change(file, mode, now).versions
+        [version] = self._new_change(file, mode, now, mtime_ns).versions
         writer = with_mode(rival_writer(self.writer, displaced), mode)
-        latest = max(known.mtime_ns for known in record.versions)
-        return Record({writer: version.number}, (version._replace(writer=writer, mtime_ns=latest + 1),))
+        return Record({writer: version.number}, (version._replace(writer=writer),))
 
     def _catch_up(self, record: Record) -> None:
         """Advance ``clock`` past all of this node's change numbers in ``record``, so that no number is used twice."""

@@ -1,5 +1,7 @@
 """A git repository in a shared folder works on all computers. The tests run git itself."""
 
+import os
+import shutil
 import subprocess
 
 import pytest
@@ -112,6 +114,30 @@ def test_the_later_commit_keeps_its_branch_although_it_was_packed(hall, shops):
     hall.until(lambda: has_conflict_branch(desk) and content(desk) == content(laptop))
     assert git(desk, "log", "--format=%s").split() == ["cake", "prices"]
     assert git(desk, "status", "--short") == "?? tea\n"
+
+
+def test_a_cleanup_on_both_sides_does_not_move_a_branch_back(hall, shops):
+    desk, laptop = shops
+    hall.folders[1].close()
+    commit(desk, "tea")
+    git(desk, "gc", "-q")
+    git(laptop, "tag", "first")
+    git(laptop, "gc", "-q")
+    hall.share("laptop")
+    hall.until(lambda: all("first" in run_git(shop, "tag").stdout for shop in shops))
+    hall.until(lambda: all(run_git(shop, "log", "--format=%s").stdout.split() == ["tea", "prices"] for shop in shops))
+    assert not has_conflict_branch(desk)
+
+
+def test_a_restored_index_does_not_undo_a_later_commit(hall, shops, tmp_path):
+    desk, laptop = shops
+    shutil.copy2(desk / ".git/index", tmp_path / "index")
+    os.utime(tmp_path / "index", (1_700_000_000,) * 2)
+    commit(laptop, "cake")
+    until_equal(hall, desk, laptop)
+    newer = (laptop / ".git/index").read_bytes()
+    (tmp_path / "index").replace(desk / ".git/index")
+    hall.until(lambda: (desk / ".git/index").read_bytes() == (laptop / ".git/index").read_bytes() == newer)
 
 
 def test_an_aborted_rebase_drops_no_commit_of_the_other_side(hall, shops, caplog):

@@ -186,7 +186,8 @@ class Rules:
             )
         if [file.path.name for file in self._files.get("", ())] == [OF_SYNCTHING]:
             sentences.append(
-                f"is missing, but {OF_SYNCTHING!r} keeps files back, too: create an empty one to confirm that"
+                f"is missing, but {OF_SYNCTHING!r} keeps files back, on this computer alone. If that is what you want, "
+                f"create an empty {IGNORE_FILE!r}"
             )
         for file in self.files:
             name = self.name_of(file)
