@@ -7,6 +7,7 @@ peer had fetched it.
 
 from __future__ import annotations
 
+import os
 import time
 from collections import defaultdict
 from collections.abc import Mapping
