@@ -64,6 +64,8 @@ _UPDATE_MS = const(500)  # a write that follows a read of its key so soon rests 
 
 #: Bytes of a heap in which a collection is quick, and garbage would push small objects into the last large gap.
 _SMALL_HEAP = const(100_000)
+#: Characters from which a list or dict is too large to be watched for changes in a small heap.
+_LONG_JSON = const(64)
 _HEAP = gc.mem_free() + gc.mem_alloc()
 _tidy_heap = gc.collect if _HEAP < _SMALL_HEAP else lambda: None
 
@@ -392,16 +394,18 @@ class State:
             return lent[0]
         value = self._decode(key, default)
         if source is not None and isinstance(value, (list, dict)):
-            self._lent[key] = [value, _to_json(value), source, self._versions.get(key, 0)]
+            self._lent[key] = [value, json.dumps(value), source, self._versions.get(key, 0)]
         return value
 
-    def _save(self) -> None:
-        """Write the lists and dicts that the program has changed in place."""
+    def _save(self, must_make_room: bool = False) -> None:
+        """Write the lists and dicts that the program has changed in place. To make room, forget the long ones."""
         for key, lent in list(self._lent.items()) if self._lent else ():
-            if (text := _to_json(lent[0])) != lent[1]:
+            if must_make_room and len(lent[1]) > _LONG_JSON:
+                self._lent.pop(key, None)
+            if (text := json.dumps(lent[0])) != lent[1]:
                 lent[1] = lent[2] = text
                 self._reads[key] = lent[3], time.ticks_ms()
-                self._send(key, (text,))
+                self._send(key, (_to_json(lent[0]),))
 
     def _decode(self, key: str, default: object) -> object:
         value = self._values.get(key)
@@ -696,7 +700,7 @@ class Device:
 
     def _save(self) -> None:
         for _, state in self._states.items():
-            state._save()
+            state._save(_HEAP < _SMALL_HEAP)
 
     def _advance(self) -> None:
         session = self._session

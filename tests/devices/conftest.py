@@ -66,7 +66,8 @@ def host(new_host):
 def board(running, library, port):
     """Starts a program that has ``bulb``, a Device in the group HOME."""
 
-    def start(program, heap="32K", **arguments):
+    def start(program, heap=None, **arguments):
+        heap = heap or ("35K" if "asyncio" in program else "32K")  # the manual asks for 5 kB more with asyncio
         arguments = {"name": "bulb", "groups": ["HOME"], "port": port} | arguments
         modules = "asyncio, sys, zyre" if "asyncio" in program else "sys, zyre"
         beginning = f"import {modules}\nbulb = zyre.Device(**{arguments!r})\n"

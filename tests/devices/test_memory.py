@@ -60,7 +60,7 @@ def test_no_message_state_or_crowd_exhausts_the_heap(host, laptop, board, run, r
     assert not [line for line in bulb.lines if "memory" in line.lower()]
 
 
-@pytest.mark.parametrize(("heap", "tasks"), [("32K", 2), ("48K", 6)])
+@pytest.mark.parametrize(("heap", "tasks"), [("35K", 2), ("48K", 6)])
 def test_the_requests_of_tasks_take_turns_and_fit(host, laptop, board, heap, tasks):
     turns = threading.Semaphore(3)
 

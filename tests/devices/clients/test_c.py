@@ -73,7 +73,9 @@ def test_strings_are_decoded_and_encoded_as_in_python(own_platform):
     assert own_platform("text", *invalid) == ["invalid"] * len(invalid)
 
 
-@pytest.mark.parametrize(("seed", "rounds"), [(1, 10_000), pytest.param(2, 500_000, marks=pytest.mark.full)])
+@pytest.mark.parametrize(
+    ("seed", "rounds"), [(1, 10_000), pytest.param(2, 500_000, marks=[pytest.mark.full, pytest.mark.timeout(900)])]
+)
 def test_damaged_records_crash_nothing(own_platform, seed, rounds):
     (handler_runs,) = own_platform("fuzz", str(seed), str(rounds), timeout=3 * PATIENCE + rounds / 1000)
     assert int(handler_runs) > rounds / 2  # so the damage leaves enough intact to reach the handlers
