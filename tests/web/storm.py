@@ -21,6 +21,7 @@ from tests.support.patience import patience
 from tests.web.browser import Browser
 from tests.web.phones import PAGE, open_phone, reload
 from tests.web.test_browser import start
+from zyre.state.shared import blind
 
 #: Makes changes without waiting for their answers. ``confirmed`` and ``tickets`` get those that have succeeded.
 WORK = """<script>
@@ -84,7 +85,7 @@ class Storm:
         """Let each page, and one node, make changes."""
         for phone in self.phones:
             phone.run(f"work({json.dumps(self.changes(list(KINDS)))})")
-        state = self.random.choice(self.nodes).state("STORM")
+        state = blind(self.random.choice(self.nodes).state("STORM"))
         for kind, key, value in self.changes(["set", "delete"]):
             state.pop(key, None) if kind == "delete" else state.update({key: value})
 

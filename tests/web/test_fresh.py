@@ -35,8 +35,9 @@ def new_editor():
     return document
 
 
-def exchange(host, document, typed=""):
-    """Connect an editor until both sides have all edits, and return its text."""
+def exchange(host, document, typed="", is_pushed=True):
+    """Connect an editor until both sides have all edits, and return its text. A deletion that the host has made
+    earlier is not pushed, but comes with its answer."""
     document["text"].insert(len(document["text"]), typed)
     with connect(f"ws://127.0.0.1:{host.http}/documents/notes?key={host.url.partition('#')[2]}", proxy=None) as link:
         link.send(encode_yjs(Kind.PRESENCE, encode_presence([Editor(document.client_id, 1, b"{}")])))
@@ -47,7 +48,7 @@ def exchange(host, document, typed=""):
                 document.apply_update(frame[1])
         pushed = str(document["text"])
         document.apply_update(frame[1])
-    assert len(pushed) <= len(document["text"])
+    assert not is_pushed or len(pushed) <= len(document["text"])
     return str(document["text"])
 
 
@@ -62,7 +63,7 @@ def test_open_editors_begin_empty_and_the_edition_changes_only_with_the_flag(web
         second.write({"a": 1})
     assert "--fresh:" not in host.warnings
     with web() as host, Guest(host.url) as third:
-        assert (exchange(host, tom), exchange(host, mia)) == ("# ", "# show")
+        assert exchange(host, tom, is_pushed=False) == exchange(host, mia) == "# show"
         third.write({"b": 1})
     assert "--fresh:" not in host.warnings
     assert "" == first.welcome["edition"] != second.welcome["edition"] == third.welcome["edition"]

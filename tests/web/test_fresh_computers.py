@@ -91,8 +91,8 @@ def test_programs_and_new_computers_share_with_the_fresh_site_and_carry_nothing_
         office.eventlog("CLASS")
         state["office"] = 1
         attic = start("attic")
-        assert read(attic) == [{"old"}, {"old"}, set()]
+        assert read(attic) == [{"old"}] * 3
         write(laptop := start("laptop"), "more")
         until(lambda: read(desk) == read(laptop) == [{"new", "more", "office"}, {"new", "more"}, {"new", "more"}])
         until(lambda: set(state) == {"new", "more", "office"})
-        assert read(attic) == [{"old"}, {"old"}, set()]
+        assert read(attic) == [{"old"}] * 3

@@ -122,7 +122,7 @@ def web() -> None:
     metavar="DIR",
     help="Folder for shared states and event logs.  [default: one in ~/.zyre-pages]",
 )
-@click.option("--fresh", is_flag=True, help="Delete the stored states and event logs of this site first.")
+@click.option("--fresh", is_flag=True, help="Delete the stored states, logs and documents of this site first.")
 @click.option("--no-reload", is_flag=True, help="Neither reload saved pages on the phones, nor print their errors.")
 @site_options
 def serve_folder(
