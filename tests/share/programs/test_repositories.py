@@ -129,6 +129,20 @@ def test_a_cleanup_on_both_sides_does_not_move_a_branch_back(hall, shops):
     assert not has_conflict_branch(desk)
 
 
+def test_shallow_fetches_on_both_sides_leave_working_repositories(hall, shops, tmp_path):
+    desk, laptop = shops
+    hall.folders[1].close()
+    for name, shop in (("tea", desk), ("cake", laptop)):
+        git(upstream := fill(tmp_path / name), "init", "-q")
+        commit(upstream, f"old-{name}")
+        commit(upstream, name)
+        git(shop, "fetch", "-q", "--depth=1", upstream.as_uri(), f"HEAD:refs/heads/{name}")
+    hall.share("laptop")
+    hall.until(lambda: all(len((shop / ".git/shallow").read_text().split()) == 2 for shop in shops))
+    until_equal(hall, desk, laptop)
+    assert subjects(desk) == subjects(laptop) == ["cake", "prices", "tea"]
+
+
 def test_a_restored_index_does_not_undo_a_later_commit(hall, shops, tmp_path):
     desk, laptop = shops
     shutil.copy2(desk / ".git/index", tmp_path / "index")

@@ -22,6 +22,8 @@ _COMMIT: Final = re.compile(r"[0-9a-f]{40}|[0-9a-f]{64}")
 #: Matches a line of a reflog. The group is the commit after the change.
 _LOGGED_COMMIT: Final = re.compile(rf"^\w+ ({_COMMIT.pattern}) ", re.MULTILINE)
 _PACKED: Final = "packed-refs"
+#: The file that lists the commits whose parents a shallow clone lacks.
+_SHALLOW: Final = "shallow"
 #: The folders in which git keeps the state of an unfinished rebase.
 _REBASE_FOLDERS: Final = ("rebase-merge", "rebase-apply")
 
@@ -42,6 +44,7 @@ class Branches:
         self._had_tables = self._has_tables()
         self._before = self._read()
         self._lost_stashes = self._stashes() if f"logs/{STASH}" in lost else set()
+        self._lost_ends = set(self._text(_SHALLOW).split()) if _SHALLOW in lost else set()
 
     def _has_tables(self) -> bool:
         return format_of_refs(self._folder / "config") == "reftable"
@@ -83,6 +86,12 @@ class Branches:
 
     def repair(self) -> None:
         """Call this after the peer's changes were applied. Raises OSError, ValueError."""
+        if self._lost_ends - (ends := set(self._text(_SHALLOW).split())):
+            # Without its line, git would look for the parents of a commit that only this computer has fetched.
+            write_file(
+                self._folder / _SHALLOW,
+                "".join(f"{end}\n" for end in sorted(ends | self._lost_ends)).encode("utf-8", "surrogateescape"),
+            )
         if not (self._folder / "HEAD").exists() or not (repairs := self._repairs()):
             return
         if self._has_tables():

@@ -22,7 +22,7 @@ __all__ = ["RepositoryUpdate"]
 #: that of a linked worktree.
 _PLACE: Final = re.compile(
     r"(?P<module>modules/.+?/)??(?P<worktree>worktrees/[^/]+/)?"
-    r"(?P<name>HEAD|config|packed-refs|(?:refs|reftable|logs|objects)/.+)"
+    r"(?P<name>HEAD|config|packed-refs|shallow|(?:refs|reftable|logs|objects)/.+)"
 )
 #: Files that only make git faster. They list packs or commits, and ``git fsck`` fails if one of those is missing.
 _CACHES: Final = (
