@@ -142,8 +142,9 @@ def lan():
 def finish(lan, has_arrived):
     for _ in range(300):
         lan.run_for(1)
-        if has_arrived():
-            return
+        with suppress(zyre.Timeout):  # a first read waits only 30 s
+            if has_arrived():
+                return
     pytest.fail("the data have not arrived")
 
 
