@@ -66,8 +66,8 @@ def state(node):
 
 def document(node):
     pytest.importorskip("pycrdt", reason="the extra documents is not installed")
-    text = node.document("notes")["text"]
-    return lambda number, size: text.insert(0, "x" * size + "!"), lambda: str(text).count("!")
+    notes = node.document("notes")
+    return lambda number, size: notes["text"].insert(0, "x" * size + "!"), lambda: str(notes["text"]).count("!")
 
 
 def eventlog(node):
