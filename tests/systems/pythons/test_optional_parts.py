@@ -28,7 +28,7 @@ REQUIRED = {
         cpu_count curdir devnull dup2? environ fdopen fs(decode|encode|path) [fl]?stat stat_result fsync ftruncate
         get_terminal_size getcwd gete?uid getpid [gs]etpriority kill(pg)? linesep (sym|un|read)link listdir lseek
         makedirs mkdir name open path (path)?sep read register_at_fork rename replace scandir strerror supports_fd
-        sysconf statvfs urandom utime write abort fork waitpid WIFSIGNALED pipe set_blocking""",
+        sysconf statvfs urandom utime write abort fork waitpid WIFSIGNALED pipe set_blocking pread major minor""",
     "resource": "RLIMIT_(CORE|DATA|NOFILE) RLIM_INFINITY [gs]etrlimit",
     "select": "select poll POLL(IN|OUT|ERR|HUP)",
     "signal": """SIG(CHLD|CONT|INT|KILL|TERM|TSTP|TTIN|TTOU|_DFL|_IGN) Signals default_int_handler (get)?signal

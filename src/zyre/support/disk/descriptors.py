@@ -37,6 +37,8 @@ _MAX_UNSWEPT: Final = 32
 _MAX_KEPT: Final = 128
 #: A ``struct flock`` of Linux: type, whence, start, length and process id.
 _FLOCK: Final = struct.Struct("hhqqi4x")
+#: A Python that was built for an old C library lacks this command of fcntl(2).
+_F_OFD_GETLK: Final = 36
 
 
 class Descriptor:
@@ -212,7 +214,7 @@ def lock_holder(number: int) -> int | None:
         import fcntl
 
         with suppress(OSError):
-            answer = fcntl.fcntl(number, fcntl.F_OFD_GETLK, _FLOCK.pack(fcntl.F_WRLCK, 0, 0, 0, 0))
+            answer = fcntl.fcntl(number, _F_OFD_GETLK, _FLOCK.pack(fcntl.F_WRLCK, 0, 0, 0, 0))
             kind, *_, process = _FLOCK.unpack(answer)
             return None if kind == fcntl.F_UNLCK else int(process)
     return None
