@@ -66,8 +66,8 @@ def state(node):
 
 def document(node):
     pytest.importorskip("pycrdt", reason="the extra documents is not installed")
-    notes = node.document("notes")
-    return lambda number, size: notes["text"].insert(0, "x" * size + "!"), lambda: str(notes["text"]).count("!")
+    text = node.document("notes")["text"]
+    return lambda number, size: text.insert(0, "x" * size + "!"), lambda: str(text).count("!")
 
 
 def eventlog(node):
@@ -87,7 +87,13 @@ def newcomer(room, service, count, size):
     write(room, first, count, size)
     room.begin(lambda: second[1]() == count)
     opened = []
-    room.lan.spawn(lambda: opened.append(service(room.nodes[2])), on=room.nodes[2])
+
+    def open_it():
+        for _ in range(10):
+            with suppress(zyre.Timeout):  # a document waits for its content when it is opened
+                return opened.append(service(room.nodes[2]))
+
+    room.lan.spawn(open_it, on=room.nodes[2])
     return count * size, lambda: opened and opened[0][1]() == count
 
 

@@ -23,7 +23,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.only_on_linux("lacks other names")]
 REQUIRED = {
     "fcntl": "fcntl flock ioctl LOCK_.. F_(WR|UN)LCK",
     "mmap": "",
-    "os": """O_(APPEND|CREAT|EXCL|RDONLY|RDWR|TRUNC|WRONLY|NONBLOCK|NOFOLLOW|CLOEXEC) [RWX]_OK SEEK_(SET|END|DATA)
+    "os": """O_(APPEND|CREAT|EXCL|RDONLY|RDWR|TRUNC|WRONLY|NONBLOCK|NOFOLLOW|CLOEXEC) [RWX]_OK SEEK_(SET|CUR|END|DATA)
         PRIO_PROCESS P_PID W(EXITED|NOHANG|NOWAIT|STOPPED) PathLike DirEntry _exit access f?chmod f?chown close
         cpu_count curdir devnull dup2? environ fdopen fs(decode|encode|path) [fl]?stat stat_result fsync ftruncate
         get_terminal_size getcwd gete?uid getpid [gs]etpriority kill(pg)? linesep (sym|un|read)link listdir lseek
