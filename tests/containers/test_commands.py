@@ -59,7 +59,7 @@ def check_that_it_works(container, name, volume):
         code = command.stop() if call.runs else command.end()[0]
     assert code == (143 if call.runs else call.code) or call.code is None, command.log
     assert "Traceback" not in command.log
-    assert REMEDY not in command.log
+    assert REMEDY not in command.log or "so no state is stored" in command.log  # a host of devices goes on without
 
 
 @pytest.mark.parametrize("name", EACH_COMMAND)

@@ -187,7 +187,7 @@ def test_receivers_finish_small_files_from_each_other(folder, tmp_path, monkeypa
         sender.files.send("LAB", folder)
         # Until the sender has told the receivers of each other, they cannot finish without it.
         until(lambda: len(asked) == 2 and all(node.files._incoming[0]._sharing._neighbors._others for node in nodes))
-        sender.stop()
+        sender.stop(timeout=0)  # an orderly end would wait for the pieces
         for inbox in inboxes:
             incoming = inbox.next(PATIENCE)
             assert incoming.wait(PATIENCE)

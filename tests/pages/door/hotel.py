@@ -141,7 +141,7 @@ class Device:
 
     def passes(self, port=443, server=SERVER, kind=socket.SOCK_STREAM):
         """Whether a new connection works."""
-        with suppress(ConnectionRefusedError), self.connect(port, server, kind) as connection:
+        with suppress(ConnectionRefusedError, ConnectionResetError), self.connect(port, server, kind) as connection:
             return echoes(connection)
         return False
 
