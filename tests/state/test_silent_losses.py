@@ -151,6 +151,18 @@ def extend_a_text(state, work):
     state["text"] = text + "er"
 
 
+def shorten_a_text(state, work):
+    text = state["text"]
+    work()
+    state["text"] = text[1:].upper()
+
+
+def replace_a_text_by_a_sentence(state, work):
+    text = state["text"]
+    work()
+    state["text"] = f"The text that stood here before had {len(text)} letters."
+
+
 def assign_a_changed_list(state, work):
     items = state["items"]
     items.append(1)
@@ -170,6 +182,8 @@ def assign_a_changed_list(state, work):
         read_all_items,
         read_a_copy,
         extend_a_text,
+        shorten_a_text,
+        replace_a_text_by_a_sentence,
         assign_a_changed_list,
     ],
 )

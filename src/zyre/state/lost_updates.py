@@ -13,10 +13,12 @@ from typing import Final
 
 from zyre.state.wire import Item, Slot
 
-__all__ = ["OwnUpdates", "is_choice", "is_same_assignment"]
+__all__ = ["OwnUpdates", "is_choice", "is_rewrite", "is_same_assignment"]
 
 #: A replica remembers its latest update of this many keys, and this many losses. Each takes about 200 bytes.
 _MAX_UPDATES: Final = 10_000
+#: Size in bytes, with the quotes, up to which a text counts as a name or label, such as that of a scene.
+_MAX_LABEL_BYTES: Final = 42
 
 
 class OwnUpdates:
@@ -68,6 +70,20 @@ class OwnUpdates:
 def is_choice(value: bytes) -> bool:
     """Whether an encoded value is a text, a flag or None."""
     return value.startswith(b'"') or value in (b"true", b"false", b"null")
+
+
+def is_rewrite(base: bytes | None, value: bytes) -> bool:
+    """Whether an encoded value may have been computed from ``base``, although the read was some time ago.
+
+    A flag or a short label is usually chosen or typed. But a label counts as a rewrite if it contains the old text, or
+    is part of it.
+    """
+    if not is_choice(value):
+        return True
+    if base is None or not (base.startswith(b'"') and value.startswith(b'"')) or value == b'""':
+        return False
+    old, new = base[1:-1].lower(), value[1:-1].lower()
+    return max(len(base), len(value)) > _MAX_LABEL_BYTES or old in new or new in old
 
 
 def is_same_assignment(one: bytes | None, other: bytes | None) -> bool:

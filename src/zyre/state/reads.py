@@ -11,7 +11,7 @@ from itertools import islice
 from typing import Any, Final
 from weakref import WeakKeyDictionary
 
-from zyre.state.lost_updates import is_choice
+from zyre.state.lost_updates import is_rewrite
 from zyre.state.replica import Replica, Slot
 from zyre.support.system.callers import current_task
 
@@ -97,10 +97,7 @@ class Reads:
 def _is_base(read: _Read, value: bytes, now: float) -> bool:
     """Whether a value may have been computed from a read."""
     base, read_at = read
-    if now < read_at + _MOMENT:
-        return True
-    # A text is usually chosen or typed. But if it contains the old one, it was built from it.
-    return not is_choice(value) or (base is not None and base.startswith(b'"') and base[1:-1] in value)
+    return now < read_at + _MOMENT or is_rewrite(base, value)
 
 
 class Readers(threading.local):
