@@ -24,10 +24,10 @@ def test_ready_pages_have_drawn_icons_and_other_pages_keep_their_emoji(web, brow
     (tmp_path / "plain.html").write_text("<title>Plain</title>")
     url = web("--add", tmp_path / "bell.html", "--add", tmp_path / "plain.html").url
     phone = browser.open("about:blank")
-    phone.before_load(f"""const {{ json }} = Response.prototype;
-        Response.prototype.json = async function () {{
-          const answer = await json.call(this);
-          return Array.isArray(answer) ? [...answer, {json.dumps(EARLIER_TILE)}] : answer;
+    phone.before_load(f"""const {{ text }} = Response.prototype;
+        Response.prototype.text = async function () {{
+          const answer = await text.call(this);
+          return answer.startsWith("[") ? JSON.stringify([...JSON.parse(answer), {json.dumps(EARLIER_TILE)}]) : answer;
         }};""")
     phone.go(url)
     phone.says("Plain")

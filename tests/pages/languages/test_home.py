@@ -54,10 +54,11 @@ def test_no_text_is_forgotten_or_cut_off(web, browser, guest, tmp_path):
 @pytest.mark.full
 def test_a_tile_names_an_obstacle_that_only_its_page_can_translate(web, browser):
     phone = open_in(browser, "about:blank", "de")
-    phone.before_load("""const { json } = Response.prototype;
-        Response.prototype.json = async function () {
-          const answer = await json.call(this);
-          return answer.map?.((tile) => ({ ...tile, obstacle: "The cloud is full." })) ?? answer;
+    phone.before_load("""const { text } = Response.prototype;
+        Response.prototype.text = async function () {
+          const answer = await text.call(this);
+          if (!answer.startsWith("[")) return answer;
+          return JSON.stringify(JSON.parse(answer).map((tile) => ({ ...tile, obstacle: "The cloud is full." })));
         };""")
     phone.go(web("--only", "inbox,chat").url)
     phone.says(json.loads((PAGES / "inbox/texts/de.json").read_bytes())["said-cloud-full"])
