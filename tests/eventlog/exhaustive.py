@@ -19,7 +19,7 @@ from zyre.eventlog.agreed.consensus import Ballot, Base, Consensus, Entries, Ent
 VOTERS = tuple(bytes([number]) * 16 for number in (1, 2, 3))
 EMPTY = Saved(Ballot(0, b""), Base(0, 0, VOTERS))
 #: Attributes without influence on what follows: times stand still here, and writes are on disk at once.
-IDLE = {"_deadline", "_last_seen", "_leader_until", "_chance", "outbox", "writes", "planned", "done"}
+IDLE = {"_deadline", "_last_seen", "_leader_until", "_chance", "outbox", "writes", "planned", "done", "on_confirmed"}
 
 
 #: Every message of any history, with sender and receiver, and its number. Numbers are quickly compared.

@@ -54,7 +54,6 @@ def leader(voter):
         (Append(3, 10, 1, 0, entries(2)), [], (1, 2, 2)),  # these three contradict committed entries
         (Append(3, 10, 2, 0, ()), [], (1, 2, 2)),
         (Append(3, 11, 2, 0, ()), [], (1, 2, 2)),
-        (Install(3, Base(12, 2, VOTERS)), [Stored(3, 12, False)], (2,)),
         (Install(3, Base(12, 3, VOTERS)), [Stored(3, 12, False)], ()),
         (Ask(3, 13, 2, True), [Vote(3, False, True)], (1, 2, 2)),  # this term has begun already
     ],
@@ -63,6 +62,14 @@ def test_a_follower_keeps_the_entries_that_fit_those_of_the_leader(voter, messag
     assert answers(voter, B, message) == answer
     assert voter.entries(voter.base.place + 1, voter.last) == list(entries(*terms))
     assert voter.commit == max(11, voter.base.place)
+
+
+@pytest.mark.parametrize(("place", "confirmed", "base"), [(12, 12, 10), (20, 13, 20)])
+def test_an_install_confirms_the_entries_of_its_term(voter, place, confirmed, base):
+    commits = []
+    voter.on_confirmed = lambda: commits.append(voter.commit)
+    assert answers(voter, B, Install(3, Base(place, 2, VOTERS))) == [Stored(3, place, False)]
+    assert (commits, voter.commit, voter.base.place, voter.last) == ([confirmed], place, base, max(13, place))
 
 
 def test_a_voter_gives_one_vote_in_a_term_and_only_for_a_complete_log(voter):

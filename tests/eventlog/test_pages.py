@@ -6,6 +6,7 @@ The sizes are tiny here, so that a few hundred records fill many pages and files
 import errno
 import shutil
 from contextlib import contextmanager
+from itertools import groupby
 from random import Random
 
 import pytest
@@ -146,6 +147,76 @@ def test_a_member_that_has_missed_removed_entries_goes_on_after_the_gap(sales):
             write(log, range(300, 320))
             assert take(reading, 20) == list(range(300, 320))
             assert read(till.read(70)) == list(range(100 + lost.value.count, 320))[-70:]
+
+
+def read_with_holes(log):
+    """The numbers of all records, with one None for each hole."""
+    found = [None if isinstance(entry, Missed) else number_of(entry) for entry in entries(log.read())]
+    return [number for number, _ in groupby(found)]
+
+
+def follow_with_holes(sales, count, **limits):
+    """Let the till get ``count`` records, miss many, and get 60, twice. Returns what it should read."""
+    expected = []
+    for first in (0, 300):
+        with sales(**AGREED, keep=60) as log:
+            with sales("till", order="agreed", **limits) as till:
+                assert till.wait_complete(PATIENCE)
+                reading = till.read("now")
+                for number in range(first, first + count, 10):
+                    write(log, range(number, number + 10))
+                    take(reading, 10)
+            write(log, range(first + count, first + 300))
+            with sales("till") as till:
+                assert till.wait_complete(PATIENCE)
+                found = read_with_holes(till)
+        resumed = found[len(found) - found[::-1].index(None)]
+        assert first + count < resumed <= first + 240
+        expected += [*range(first, first + count), None, *range(resumed, first + 300)]
+        assert limits or found == expected
+    return expected
+
+
+@pytest.mark.parametrize("count", [10, 100], ids=["in memory", "in pages"])
+@pytest.mark.parametrize("files", [1, 1000], ids=["compacted", "as written"])
+@pytest.mark.slow
+def test_a_follower_keeps_its_records_from_before_a_hole(sales, monkeypatch, count, files):
+    monkeypatch.setattr("zyre.eventlog.agreed.disk._MAX_FILES", files)
+    expected = follow_with_holes(sales, count)
+    for _ in range(3):
+        with sales("till") as till:
+            assert read_with_holes(till) == expected
+
+
+@pytest.mark.slow
+def test_a_followers_own_limit_removes_records_from_before_a_hole(sales, tmp_path):
+    expected = follow_with_holes(sales, 100, keep=290)
+    for keep in (290, 290, 200, 200, 100, 100, 30, 30):
+        with sales("till", keep=keep) as till:
+            found = read_with_holes(till)
+        assert (found, len(found) - found.count(None)) == (expected[-len(found) :], keep)
+    assert not any(b"sale 0010" in path.read_bytes() for path in (tmp_path / "till").rglob("0*"))
+
+
+def test_a_hole_is_reported_if_a_writer_has_begun_within_it(sales):
+    with sales(**AGREED, keep=10) as log, sales("till", order="agreed") as till:
+        write(log, range(5))
+        take(till.read(), 5)
+    with sales() as log:
+        write(log, range(5, 100))
+        with sales("till") as till:
+            assert till.wait_complete(PATIENCE)
+            assert read_with_holes(till)[:6] == [*range(5), None]
+
+
+def test_a_late_follower_has_no_hole_at_its_start(sales):
+    with sales(**AGREED, keep=10) as log:
+        write(log, range(100))
+        with sales("till", order="agreed") as till:
+            assert till.wait_complete(PATIENCE)
+            found = read(till.read())
+    with sales("till") as till:
+        assert read(till.read()) == found
 
 
 @each_kind

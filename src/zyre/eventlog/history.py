@@ -194,26 +194,16 @@ class History:
             if isinstance(batch, Batch):
                 batch.born += seconds
 
-    def clear(self) -> None:
-        """Remove all records, without loading any."""
-        for key, stream in list(self.streams.items()):
-            stream.clear()
-            if key in self.streams:
-                self._forget(key)
-        self.first = self.paged = self.next
-        self.pages.clear()
-        self.batches.clear()
-        self.records = self.size = self._tail_bytes = 0
-
     def skip(self, key: StreamKey, last: int) -> None:
         """Add a ``Gap``: the records of a stream up to number ``last`` are missing, because no member has them any
         more."""
         stream = self.stream(key)
         if stream.last == stream.unseen:
             stream.unseen = last
-        self._add_gap(key, last)
+        self.add_gap(key, last)
 
-    def _add_gap(self, key: StreamKey, last: int) -> None:
+    def add_gap(self, key: StreamKey, last: int) -> None:
+        """Like ``skip``, but readers report the gap even if it is at the start of its stream."""
         self.stream(key).last = last
         self.batches[self.next] = Gap(key, last)
         self.next += 1
@@ -222,7 +212,7 @@ class History:
         """Add a ``Gap`` for the records of a stream up to ``last``, which were lost in a damaged file. Unlike after
         ``skip``, ``fill`` can add these records later."""
         self.holes.note(key, self.stream(key).last + 1, last, self.next)
-        self._add_gap(key, last)
+        self.add_gap(key, last)
 
     def fill(self, batch: Batch) -> Batch | None:
         """Restore records that were lost in a damaged file, from a batch that another member has sent.

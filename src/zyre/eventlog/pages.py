@@ -75,9 +75,6 @@ class Pages:
     def remove_oldest(self) -> None:
         self._pages = self._pages[1:]  # a copy, because another thread may be searching the list
 
-    def clear(self) -> None:
-        self._pages = []
-
     def shift(self, seconds: float) -> None:
         """Add ``seconds`` to the ``born`` of all present pages."""
         self._shift += seconds

@@ -173,7 +173,7 @@ class EventLogs:
                 replica.history.has_failed = lambda: bool(disk.failure)
                 last = replica.consensus.last
                 summary = replica.summary(disk.has_many_files)
-                disk.begin_file(summary, 0, last, last if disk.has_many_files else replica.consensus.base.place)
+                disk.begin_file(summary, 0, last, last if disk.has_many_files else replica.removed_until)
                 disk.start()
                 store_limits(keep, disk.folder)
             self._logs[group] = log

@@ -104,12 +104,6 @@ class Stream:
             del self._batches[: self._start], self._firsts[: self._start]
             self._start = 0
 
-    def clear(self) -> None:
-        """Remove all records."""
-        self.trimmed = self.last
-        self._start = 0
-        del self._batches[:], self._firsts[:], self._pages[:], self._page_firsts[:]
-
     def page_out(self, page: Page, batches: list[Batch]) -> None:
         """Drop consecutive batches from memory, because ``page`` has them."""
         index = bisect_left(self._firsts, batches[0].first, self._start)

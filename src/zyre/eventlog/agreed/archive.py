@@ -94,8 +94,8 @@ class Archive:
     def holes(self, first: int, last: int) -> Iterator[range]:
         """Yield the ranges of the indexes from ``first`` to ``last`` that have no entries."""
         for run in self._runs:
-            if first < run.first:
-                yield range(first, run.first)
+            if hole := range(first, min(run.first, last + 1)):
+                yield hole
             first = max(first, run.last + 1)
         if first <= last:
             yield range(first, last + 1)

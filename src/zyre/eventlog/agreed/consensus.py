@@ -101,7 +101,7 @@ class Entry(NamedTuple):
 
 class Base(NamedTuple):
     """Where the retained log begins (Raft's snapshot metadata): the index and the term of the last removed entry, and
-    the voters at that point. Writing a Base to the disk discards all stored entries."""
+    the voters at that point. After a Base was written to the disk, Raft uses none of the entries before it."""
 
     place: Number
     term: Number
@@ -231,6 +231,8 @@ class Consensus:
         self.contradictions = 0
         """Number of refused messages that would have changed a committed entry. This happens only if a member has lost
         a part of the data on its disk."""
+        self.on_confirmed: Callable[[], object] = lambda: None
+        """Called if an ``Install`` has advanced ``commit``. After the call, these entries may be unavailable."""
         self._entries = list(saved.entries)
         self._configurations = [(saved.base.place, saved.base.voters), *saved.changes]
         """The history of the membership: for each change, the index of its entry and the new list of voters."""
@@ -592,16 +594,19 @@ class Consensus:
         self._send_when_durable(sender, Stored(self.term, message.base.place, False))
 
     def _install(self, base: Base) -> None:
+        if base.place <= self.commit:
+            return
+        # If we have an entry of the base's term, the same leader has written both, so ours is committed, too.
+        known = min(base.place, self.last)
+        if known > self.commit and self._term_at(known) == base.term:
+            self.commit = known
+            self.on_confirmed()
         if base.place > self.commit:
-            is_known = base.place <= self.last and self._term_at(base.place) == base.term
-            later = tuple(self.entries(base.place + 1, self.last)) if is_known else ()
             self._entries, self._released = [], base.place
             self._configurations = []
             self._set_base(base)
             self.commit = base.place
             self.write(base)
-            if later:
-                self._store(base.place + 1, later)
 
     def committed_after(self, place: int) -> Append | Install:
         """Return a message with the committed entries after the index ``place``, which another member can pass to

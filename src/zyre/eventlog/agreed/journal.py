@@ -10,11 +10,13 @@ This is Raft's write-ahead log. The files contain one record for each write, in 
     ENTRIES    place of the first entry, 8 | entries, as in an APPEND
     BASE       all entries were removed; new ones follow after the base: base, as in an INSTALL
     TRIM       only the entries up to the base were removed: base, as in an INSTALL
+    SKIP       the entries after this place and up to the base were missed; earlier ones are kept, see
+               zyre.eventlog.agreed.stretches: place, 8 | base, as in an INSTALL
     COMMIT     place of the last entry that is known to be committed, 8 | lived time in milliseconds, 8, see
                zyre.services.storage.lived_time; earlier versions wrote none
 
-Each new file repeats the current values of all these facts, except for the entries. So an old file can be deleted as
-soon as its entries are not needed any more.
+Each new file repeats the current values of all these facts, except for ENTRIES and SKIP. So an old file can be deleted
+as soon as its entries are not needed any more.
 """
 
 from __future__ import annotations
@@ -26,11 +28,12 @@ from zyre.errors import DecodeError
 from zyre.eventlog.agreed.archive import Archive, Location
 from zyre.eventlog.agreed.consensus import Ballot, Base, Entries, Entry, Member, Saved, Write
 from zyre.eventlog.agreed.founding import NO_CHOICE, Choice
+from zyre.eventlog.agreed.stretches import Stretch, trimmed
 from zyre.eventlog.agreed.wire import CHOICE_FIELDS, REMOVED_FIELDS, Removed, decode_entry, encode_entry
 from zyre.eventlog.wire import StreamKey
 from zyre.wire.fields import Cursor
 
-__all__ = ["Commit", "Memory", "Seen", "Start", "Trim", "encode_write", "entries_in", "is_about_membership"]
+__all__ = ["Commit", "Memory", "Seen", "Skip", "Start", "Trim", "encode_write", "entries_in", "is_about_membership"]
 
 _START: Final = 1
 _SEEN: Final = 2
@@ -40,6 +43,7 @@ _ENTRIES: Final = 5
 _BASE: Final = 6
 _TRIM: Final = 7
 _COMMIT: Final = 8
+_SKIP: Final = 9
 #: In ENTRIES, the entries begin after the kind and the place.
 _ENTRIES_START: Final = 9
 #: To save memory, commits share one time if they are within this fraction of the age limit: a minute of a day. The
@@ -70,6 +74,15 @@ class Trim(NamedTuple):
     base: Base
 
 
+class Skip(NamedTuple):
+    """A record on the disk: this member has missed the entries after the index ``last``, up to ``base``. ``streams``
+    has the number of each stream's last record up to ``base``."""
+
+    last: int
+    base: Base
+    streams: dict[StreamKey, int]
+
+
 class Commit(NamedTuple):
     """A record on the disk: the entries up to the index ``place`` are committed. ``born`` is the time of that commit,
     as lived time (the seconds for which the files have been in use)."""
@@ -92,6 +105,8 @@ def encode_write(write: Write, streams: Mapping[StreamKey, int]) -> bytes:
         return b"%c" % _BASE + REMOVED_FIELDS.encode(Removed(write, dict(streams)))
     if isinstance(write, Trim):
         return b"%c" % _TRIM + REMOVED_FIELDS.encode(Removed(write.base, dict(streams)))
+    if isinstance(write, Skip):
+        return b"%c" % _SKIP + write.last.to_bytes(8, "big") + REMOVED_FIELDS.encode(Removed(write.base, write.streams))
     if isinstance(write, Choice):
         return b"%c" % _CHOICE + CHOICE_FIELDS.encode(write)
     if isinstance(write, Seen):
@@ -126,6 +141,7 @@ class Memory:
         self.choice = NO_CHOICE
         self.ballot = Ballot(0, b"")
         self.streams: dict[StreamKey, int] = {}
+        self.stretches: list[Stretch] = []
         self.lived = 0.0
         """The lived time at the start of the node."""
         self.commits: list[Commit] = []
@@ -149,19 +165,23 @@ class Memory:
             while self._changes and self._changes[-1][0] >= first:
                 self._changes.pop()
             self._changes += ((index, entry.voters) for index, entry in enumerate(entries, first) if entry.voters)
-            self._last = first + len(entries) - 1
+            self._last = max(first + len(entries) - 1, self._base.place)
             if location is None:
                 self.archive.hold(first, entries)
             else:
                 self.archive.add(first, len(entries), location)
-        elif kind in (_BASE, _TRIM):
-            self._base, self.streams = cursor.value(REMOVED_FIELDS.form.take)
-            self._last = max(self._last, self._base.place) if kind == _TRIM else self._base.place
-            self._changes = [change for change in self._changes if self._base.place < change[0] <= self._last]
-            if kind == _BASE:
-                self.archive.clear()
-            else:
-                self.archive.trim(self._base.place)
+        elif kind == _BASE:
+            self._last, self.stretches = 0, []
+            self._set_base(*cursor.value(REMOVED_FIELDS.form.take))
+            self.archive.clear()
+        elif kind == _TRIM:
+            base, streams = cursor.value(REMOVED_FIELDS.form.take)
+            self.stretches = trimmed(self.stretches, base.place, streams)
+            if base.place >= self._base.place:
+                self._set_base(base, streams)
+            self.archive.trim(base.place)
+        elif kind == _SKIP:
+            self._skip(Skip(cursor.number8("place"), *cursor.value(REMOVED_FIELDS.form.take)))
         elif kind == _BALLOT:
             self.ballot = Ballot(cursor.number8("term"), cursor.raw(cursor.left, "vote"))
         elif kind == _CHOICE:
@@ -182,9 +202,22 @@ class Memory:
         else:
             raise DecodeError(f"unknown kind {kind}")
 
+    def _set_base(self, base: Base, streams: dict[StreamKey, int]) -> None:
+        self._base, self.streams = base, streams
+        self._last = max(self._last, base.place)
+        self._changes = [change for change in self._changes if base.place < change[0] <= self._last]
+
+    def _skip(self, skip: Skip) -> None:
+        if skip.base.place > self._base.place:  # otherwise the record was repeated after a failed write
+            if skip.last > self._base.place:
+                self.stretches.append(Stretch(self._base, self.streams, skip.last))
+            self.archive.hold(skip.last + 1, ())
+            self._last = 0
+            self._set_base(skip.base, skip.streams)
+
     def note_written(self, record: bytes, location: Location) -> None:
         """Update ``archive`` for a record that this run has written."""
-        if record[0] in (_ENTRIES, _BASE, _TRIM):
+        if record[0] in (_ENTRIES, _BASE, _TRIM, _SKIP):
             self.add(record, location)
 
     def saved(self) -> Saved:
@@ -195,6 +228,9 @@ class Memory:
             raise DecodeError(f"entry {hole.start} is missing")
         if not base.voters and self.choice.is_founded:
             base = base._replace(voters=tuple(voter.member for voter in self.choice.voters))
+        for stretch in self.stretches:  # Raft does not rely on these entries, and readers notice missing records
+            for hole in list(self.archive.holes(stretch.first, stretch.last)):
+                self.archive.fill(hole, 0)
         self.archive.publish()
         first = max(base.place + 1, self.archive.start_of(min(self._commit, self._last)))
         entries = list(self.archive.entries(first, self._last))

@@ -114,8 +114,7 @@ class AgreedLog(EventLog):
         if records:
             self._disk.write(records, count)
         if self._disk.is_full:
-            consensus = replica.consensus
-            self._disk.begin_file(replica.summary(), count, consensus.last, consensus.base.place)
+            self._disk.begin_file(replica.summary(), count, replica.consensus.last, replica.removed_until)
 
     def wake_readers(self, is_over: bool) -> None:
         """Pass pending writes to the disk thread, then wake the readers. The caller must hold the lock of the state

@@ -18,17 +18,18 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from itertools import islice
+from itertools import islice, pairwise
 from typing import Final
 
 from zyre.core.timers import NEVER
 from zyre.errors import DecodeError, StoreError
 from zyre.eventlog.agreed import wire
 from zyre.eventlog.agreed.ages import Ages
-from zyre.eventlog.agreed.consensus import Append, Consensus, Entries, Entry, Install, Member, Role, Write
+from zyre.eventlog.agreed.consensus import Append, Base, Consensus, Entries, Entry, Install, Member, Role, Write
 from zyre.eventlog.agreed.followers import Followers
 from zyre.eventlog.agreed.founding import Founding, Voter
-from zyre.eventlog.agreed.journal import Commit, Memory, Seen, Start, Trim, encode_write
+from zyre.eventlog.agreed.journal import Commit, Memory, Seen, Skip, Start, Trim, encode_write
+from zyre.eventlog.agreed.stretches import Stretch, trimmed
 from zyre.eventlog.agreed.wire import Offer
 from zyre.eventlog.history import History, Keep
 from zyre.eventlog.pages import Page
@@ -136,9 +137,10 @@ class AgreedReplica(ReplicaProtocol):
         self._starts = memory.starts + 1
         self._streams = dict(memory.streams)
         """For each stream, the number of its last record in the entries up to ``_applied``."""
-        self._base_streams = memory.streams
+        self._base_streams = dict(memory.streams)
         """For each stream, the number of its last record in the removed entries."""
         saved = memory.saved()
+        self._stretches = memory.stretches[:]
         self.consensus = Consensus(memory.member or new_member(), saved, chance, now, memory.archive.entries)
         self._start_term, self._start_last = self.consensus.term, self.consensus.last
         self._founding = Founding(Voter(self.consensus.own, name), size, memory.choice)
@@ -177,7 +179,9 @@ class AgreedReplica(ReplicaProtocol):
         self._old_until = 0
         self._known_commit = -1
         self._committed = self.consensus.commit
+        self.consensus.on_confirmed = self._apply_confirmed
         self.consensus.write(Start(self.consensus.own, self._starts))
+        self._restore_stretches()
         self._finish(now)
 
     # -- time --------------------------------------------------------------------------------------------------------
@@ -353,10 +357,10 @@ class AgreedReplica(ReplicaProtocol):
 
     def _on_passed(self, peer: PeerId, cursor: Cursor, now: float) -> None:
         flags, message, streams = wire.decode_passed(cursor)
-        before = self.consensus.base.place
+        before = self.consensus.base
         self._followers.receive(peer, flags, message, now)
-        if self.consensus.base.place != before:
-            self._skip(streams)
+        if self.consensus.base.place > self._applied:
+            self._skip(before, streams)
         elif isinstance(message, Append) and flags & wire.COMPLETE:
             self._note_commit(message.commit)
 
@@ -615,17 +619,36 @@ class AgreedReplica(ReplicaProtocol):
 
     def _apply(self) -> None:
         """Add the records of newly committed entries to the history, from which programs read."""
+        if self._applied != self.consensus.commit:
+            self._apply_entries()
+            self.trim()
+
+    def _apply_confirmed(self) -> None:
+        if self._known_commit < 0:
+            self._old_until = self.consensus.commit
+        self._apply_entries()
+
+    def _apply_entries(self) -> None:
         consensus = self.consensus
-        if self._applied == consensus.commit:
-            return
-        for index, entry in enumerate(consensus.entries(self._applied + 1, consensus.commit), self._applied + 1):
+        self._add_all(self._applied + 1, consensus.entries(self._applied + 1, consensus.commit))
+        self._applied = consensus.commit
+
+    def _restore_stretches(self) -> None:
+        """Add the records from before the Raft log's base to the history, with the gaps between them."""
+        for stretch in self._stretches:
+            self._add_gaps(stretch.streams)
+            self._add_all(stretch.first, self._archive.entries(stretch.first, stretch.last))
+        self._add_gaps(self._base_streams)
+        if self._stretches:
+            self.trim()
+
+    def _add_all(self, first: int, entries: Iterable[Entry]) -> None:
+        for index, entry in enumerate(entries, first):
             try:
                 if entry.content:
                     self._add(index, decode_records(entry.content))
             except DecodeError:  # A faulty leader has committed a malformed entry. All members skip it in the same way.
                 self.consensus.contradictions += 1
-        self._applied = consensus.commit
-        self.trim()
 
     def _add(self, index: int, batch: Batch) -> None:
         last = self._streams.get(batch.key, 0)
@@ -665,23 +688,29 @@ class AgreedReplica(ReplicaProtocol):
             batches.append(batch)
         return batches
 
-    def _skip(self, streams: dict[StreamKey, int]) -> None:
-        """Skip the records in entries that the leader has removed before this member got them; readers raise
-        ``Missed`` for them. ``streams`` has the number of the last skipped record of each stream."""
-        is_joining = self._known_commit < 0 or self._applied < self._old_until
-        if self.history.pages:  # their entries are gone
-            self.history.clear()
-        for batch in self.history.batches.values():
-            if isinstance(batch, Batch):
-                batch.where = None, *batch.where[1:]
+    def _add_gaps(self, streams: dict[StreamKey, int]) -> None:
+        """Continue each stream after the record whose number is in ``streams``."""
+        history = self.history
+        # After earlier records, a gap is a loss even for a reader that has never seen its stream.
+        skip = history.add_gap if history.records else history.skip
         for key, last in streams.items():
-            if last > self.history.stream(key).last:
-                self.history.skip(key, last)
-                if is_joining:
-                    self.old[key] = last
-        self._streams, self._base_streams = dict(streams), dict(streams)
-        self._removed.clear()
-        self._applied = self.consensus.base.place
+            if last > history.stream(key).last:
+                skip(key, last)
+        self._streams = dict(streams)
+
+    def _skip(self, before: Base, streams: dict[StreamKey, int]) -> None:
+        """Skip the records in entries that the leader has removed before this member got them; readers raise
+        ``Missed`` for them. ``before`` is the previous base, and ``streams`` has the number of the last skipped record
+        of each stream."""
+        base, writes = self.consensus.base, self.consensus.writes
+        writes[writes.index(base)] = Skip(self._applied, base, streams)  # a plain Base would discard our entries
+        if self._applied > before.place:
+            self._stretches.append(Stretch(before, self._base_streams, self._applied))
+        if self._known_commit < 0 or self._applied < self._old_until:
+            self.old.update(streams)
+        self._add_gaps(streams)
+        self._base_streams = dict(streams)
+        self._applied = base.place
         while self._pending and self._pending[0].end <= self.agreed:
             self._pending.popleft()
 
@@ -691,22 +720,35 @@ class AgreedReplica(ReplicaProtocol):
         if len(self._removed) >= _MIN_TRIM_ENTRIES:
             self._trim_entries()
 
+    @property
+    def removed_until(self) -> int:
+        """Index of the last entry before those that this member keeps."""
+        return (self._stretches[0] if self._stretches else self.consensus).base.place
+
     def _note_removed(self, batch: Batch) -> None:
-        if (index := batch.where[1]) > self.consensus.base.place:
+        if (index := batch.where[1]) > self.removed_until:
             self._removed.append((index, batch.born, batch.key, batch.end))
             if len(self._removed) >= _MAX_TRIM_ENTRIES:
                 self._trim_entries()
 
     def _trim_entries(self) -> None:
-        try:
-            self.consensus.trim(self._removed[-1][0])
-        except StoreError:  # readers report it
-            return
-        for _, _, key, end in self._removed:
-            self._base_streams.pop(key, None)
-            self._base_streams[key] = end
-            if len(self._base_streams) > _MAX_TRACKED_STREAMS:
-                del self._base_streams[next(iter(self._base_streams))]
+        index = self._removed[-1][0]
+        if index > (start := self.consensus.base.place):
+            try:
+                self.consensus.trim(index)
+            except StoreError:  # readers report it
+                return
+            streams = self._base_streams
+        else:
+            stretch = next(stretch for stretch in self._stretches if index <= stretch.last)
+            start, streams = stretch.base.place, dict(stretch.streams)
+        for place, _, key, end in self._removed:
+            if place > start:
+                streams.pop(key, None)
+                streams[key] = end
+                if len(streams) > _MAX_TRACKED_STREAMS:
+                    del streams[next(iter(streams))]
+        self._stretches = trimmed(self._stretches, index, streams)
         self._removed.clear()
 
     @property
@@ -759,10 +801,10 @@ class AgreedReplica(ReplicaProtocol):
             return
         message, streams = found
         self._waits.end(member)
-        before = consensus.base.place
+        before = consensus.base
         consensus.receive(member, message, now)
-        if consensus.base.place != before:  # after an INSTALL
-            self._skip(streams)
+        if consensus.base.place > self._applied:  # after an INSTALL
+            self._skip(before, streams)
         elif isinstance(message, Append) and consensus.leader == member:
             self._note_commit(message.commit)
 
@@ -835,21 +877,25 @@ class AgreedReplica(ReplicaProtocol):
         """Return the records with which a new file must begin. With ``is_complete``, they also contain all entries, so
         that the other files can be deleted."""
         consensus = self.consensus
-        entries = consensus.entries(consensus.base.place + 1, consensus.last) if is_complete else ()
+        stretches = [*self._stretches, Stretch(consensus.base, self._base_streams, consensus.last)]
         writes: list[Write] = [
             Start(consensus.own, self._starts),
             *(Seen(member, *incarnation) for member, incarnation in self._seen.items()),
             self._founding.choice,
             consensus.ballot,
-            *(
-                (consensus.base, *_one_by_one(consensus.base.place + 1, entries))
-                if is_complete
-                else (Trim(consensus.base),)
-            ),
+            *(self._all_entries(stretches) if is_complete else (Trim(stretches[0].base),)),
             *(self._ages.summary(self._commit_times()) if is_complete else ()),
             Commit(consensus.commit, self._ages.lived),
         ]
-        return [encode_write(write, self._base_streams) for write in writes]
+        return [encode_write(write, stretches[0].streams) for write in writes]
+
+    def _all_entries(self, stretches: list[Stretch]) -> Iterator[Write]:
+        """Yield the writes for the entries of ``stretches``. The last of these is the Raft log."""
+        yield stretches[0].base
+        for stretch, following in pairwise(stretches):
+            yield from _one_by_one(stretch.first, self._archive.entries(stretch.first, stretch.last))
+            yield Skip(stretch.last, following.base, following.streams)
+        yield from _one_by_one(stretches[-1].first, self.consensus.entries(stretches[-1].first, stretches[-1].last))
 
     def _commit_times(self) -> Iterator[tuple[int, float]]:
         yield from (removed[:2] for removed in self._removed)
