@@ -57,6 +57,9 @@ class WebLimits:
     """Size of a shared state in bytes up to which pages may add to it. Each phone loads all of it."""
     records: int = 10_000
     """Number of the latest records of an event log that pages can read."""
+    log: int = 1 << 30
+    """Size in bytes up to which all pages together may append to an event log. That is about five million lines of a
+    chat."""
     shown: int = 4096
     """Size limit in bytes of the fields that a page shows with its name. All other pages get each change of them."""
     upload: int = 16 << 30

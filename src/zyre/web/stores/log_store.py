@@ -29,6 +29,7 @@ from zyre.node.base import BaseNode
 from zyre.payload import codec_of
 from zyre.state.guest_writes import DONE, Outcome
 from zyre.state.values import encode_value
+from zyre.support.disk.free_space import disk_space
 from zyre.web.edition import Edition
 from zyre.web.frames import Record, json_text
 from zyre.web.limits import WebLimits
@@ -48,6 +49,13 @@ _MEMBER_POLL_INTERVAL: Final = 0.5
 #: A record that lies further in the future is assumed to have a wrong date itself.
 _MAX_CLOCK_SETBACK: Final = 2 * 86400.0
 _RANK_STEP: Final = 1e-5
+#: Pages leave this many bytes of the disk free, or a twentieth of a small disk. That is half of what uploads leave at
+#: least, so that a chat goes on when photos have filled the disk.
+_KEEP_FREE_BYTES: Final = 50 << 20
+
+
+class _LogFull(Exception):
+    """Pages have appended as much as ``WebLimits.log`` allows."""
 
 
 class LogStore(Store):
@@ -68,6 +76,8 @@ class LogStore(Store):
         self._unread: set[str] = set()
         """The ids of records that were appended, but are not in the index yet."""
         self._aged = AgedRecords()
+        self._guest_bytes = 0
+        """Size of all records of pages that this node has seen. The log's own limits may have removed some."""
         self._last_rank = 0.0
         self._has_gap = False
         """Whether this node has missed records since the last one in the index."""
@@ -115,12 +125,17 @@ class LogStore(Store):
         for place, record in enumerate(_kept_records(reading)):
             heapq.heappush(latest, (_rank_of(record), place, record))
             if len(latest) > self._limits.records:
-                self._aged.add(_guest_of(heapq.heappop(latest)[2]).get("id", ""))
+                oldest = heapq.heappop(latest)[2]
+                guest = _guest_of(oldest)
+                self._aged.add(guest.get("id", ""))
+                self._guest_bytes += sum(map(len, oldest.content)) if guest else 0
         return [record for _, _, record in sorted(latest)]
 
     def _note(self, record: LogRecord) -> None:
         item = {"id": f"{record.writer} {record.life} {record.number}", "name": record.name, "uuid": record.writer}
-        item |= _guest_of(record)
+        item |= (guest := _guest_of(record))
+        if guest and item["id"] not in self._unread:  # ``_append`` has counted the others
+            self._guest_bytes += sum(map(len, record.content))
         self._unread.discard(item["id"])
         if item["id"] in self.index:  # a duplicate: its gateway died, and the page retried at another one
             return
@@ -158,6 +173,8 @@ class LogStore(Store):
                     outcomes.append(DONE)
                 except (StoreError, NoMajority) as error:
                     outcomes.append(Outcome("disk", f"Not saved: {error}."))
+                except _LogFull as error:
+                    outcomes.append(Outcome("size", str(error)))
                 except UsageError as error:
                     outcomes.append(Outcome("value", str(error)))
             try:
@@ -178,11 +195,16 @@ class LogStore(Store):
         if self._last_rank > self._node.clock.now() + 1:  # the event log itself compensates for smaller jumps
             about["rank"] = self._last_rank = self._last_rank + _RANK_STEP
         frames = (encode_value("record", value), json.dumps(about).encode())
+        size, limit = sum(map(len, frames)), self._limits.log
+        if min(self._guest_bytes, log._replica.history.size) + size > limit:
+            raise _LogFull(f"Not saved: the log is full. Its limit is {limit:,} bytes, which the host can raise.")
         self._unread.add(id)
+        self._guest_bytes += size
         try:
             receipt = await log.append_async(*frames)
         except BaseException:
             self._unread.discard(id)
+            self._guest_bytes -= size
             raise
         self._receipt = max(receipt, self._receipt or receipt, key=lambda one: one.number)
 
@@ -196,9 +218,17 @@ def _kept_records(reading: Reading) -> Iterator[LogRecord]:
 
 
 def _require_room(log: EventLog) -> None:
-    """Raise StoreError if the latest records could not be written to the disk."""
-    if log._disk is not None and log._disk.failure:
+    """Raise StoreError if the latest records could not be written to the disk, or if the disk is nearly full."""
+    if log._disk is None:
+        return
+    if log._disk.failure:
         raise StoreError(f"the disk of the host cannot be written ({log._disk.failure})")
+    try:
+        space = disk_space(log._disk.folder)
+    except OSError:  # the write reports a missing folder
+        return
+    if space is not None and space.free < min(_KEEP_FREE_BYTES, space.total // 20):
+        raise StoreError("the disk of the host is nearly full")
 
 
 async def _wait_until_safe(log: EventLog, receipt: Receipt) -> None:
