@@ -107,6 +107,57 @@ def test_a_member_that_changes_sides_does_not_make_a_second_majority(lan, apart)
         assert sum(door(node).held for node in nodes) <= 1
 
 
+@pytest.mark.parametrize("end", ["stop", "crash"])
+@pytest.mark.parametrize(("together", "apart"), [(0, 0), (0, NOTICED), (AGREED, NOTICED)])
+def test_votes_outlast_voters_that_change_sides_and_end(lan, together, apart, end):
+    a, b, c, d, e = nodes = meet(lan, "abcde", 1)
+    lan.run_for(together)
+    lan.partition([d, e])
+    lan.run_for(apart)
+    lease = 30 if together else 5
+    first, second = (node.group("ALL").lock("door", lease=lease) for node in (a, d))
+    first.acquire()
+    regroup(lan, [a], nodes[1:])
+    lan.run_until(lambda: all(b.uuid in one.peers and c.uuid in one.peers for one in (d, e)))
+    lan.run_for(1)
+    for node in (b, c):
+        node.stop() if end == "stop" else lan.kill(node)
+    assert first.held
+    second.acquire(lease + NOTICED)
+    assert not first.held
+
+
+def test_votes_outlast_voters_that_change_sides_and_fall_silent(lan):
+    a, b, c, d, e = meet(lan, "abcde", 300)
+    first, second = (node.group("ALL").lock("door", lease=200) for node in (a, d))
+    lan.partition([d, e])
+    first.acquire()
+    regroup(lan, [a], [b], [c, d, e])
+    second.acquire(400)
+    assert not first.held
+
+
+def test_a_new_member_that_holds_the_lock_votes_for_no_other(lan):
+    others = meet(lan, "cde", AGREED)
+    a, b = meet(lan, "ab", LEASE - 0.5)  # too new to vote
+    door(a).acquire()
+    for node in others:
+        node.stop()
+    lan.run_for(0.6)
+    lan.spawn(door(b).acquire, on=b)
+    for _ in range(100):
+        lan.run_for(0.05)
+        assert not (door(a).held and door(b).held)
+
+
+@pytest.mark.parametrize("crashes", [1, 3])
+def test_crashes_do_not_delay_a_lock_if_no_other_member_can_hold_it(lan, crashes):
+    a, *others = meet(lan, "abcde", AGREED)
+    for node in others[:crashes]:
+        lan.kill(node)
+    assert a.group("ALL").lock("door", lease=30).acquire(5)
+
+
 def test_newcomers_do_not_turn_a_minority_into_a_majority(lan):
     a, b, c = meet(lan, "abc")
     lan.partition([a, b], [c])

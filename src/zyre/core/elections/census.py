@@ -12,7 +12,7 @@ from typing import Final, NamedTuple, TypeAlias
 
 from zyre.core.elections.election_messages import Elections
 from zyre.core.elections.known_members import MAX_VIEWS, Absence, KnownMembers
-from zyre.core.elections.lease_state import LEADER
+from zyre.core.elections.lease_state import LEADER, Claim
 from zyre.core.elections.voters import is_voter, lease_item
 from zyre.core.part import Handler, Part, ReportHandler, Shared
 from zyre.core.peers.groups import Arrival, Departure
@@ -82,9 +82,18 @@ class Census(Part):
     # -- majorities ----------------------------------------------------------------------------------------------
 
     def is_majority(self, group: str, name: str, voters: Set[PeerId]) -> bool:
-        """Whether ``voters`` may grant the lease ``name``."""
+        """Whether ``voters`` are a majority of the members that count for the lease ``name``."""
         count = self._count_for(group, name)
         return count is None or count.known.is_majority(voters, self._present(count.key))
+
+    def may_grant(self, claim: Claim, voters: Set[PeerId], now: float) -> bool:
+        """Whether ``voters`` may grant or renew a lease of this node."""
+        if (count := self._count_for(claim.group, claim.name)) is None:
+            return True
+        known, present = count.known, self._present(count.key)
+        return known.is_majority(voters, present) and (
+            claim.held or known.rules_out_holder({self._own, *voters}, present, now - claim.seconds)
+        )
 
     def awaited_members(self, group: str, name: str) -> list[str]:
         """The names of the silent members, if the present ones are no majority without them."""
@@ -161,7 +170,11 @@ class Census(Part):
         # A stranger that comes and goes must not delay a change.
         arrived = sorted(members)
         has_changed = bool(arrived or silent) or any(not view.isdisjoint(gone) for view in known.views)
-        known.end(peer for peer, last in gone.items() if last is None)
+        ended = [peer for peer, last in gone.items() if last is None]
+        # The latest arrivals are in no view yet. A large cluster does without them, because listing it takes long.
+        if ended and not (known.views and self._directory.listed):
+            known.retire([frozenset(known.everyone(self._present(count.key)).union(gone))], now)
+        known.end(ended, now)
         if silent:
             known.miss(silent, self._present(count.key))
             self._await_entries(self)
@@ -238,7 +251,7 @@ class Census(Part):
             and (absence.successor in present or directory.state_of(peer) is READY or peer in directory.listed)
         ]
         if ended:
-            known.end(ended)
+            known.end(ended, now)
             self._review(count, now)
             self._tell(count, self._connected(count.key).values(), now)
 
@@ -298,14 +311,14 @@ class Census(Part):
         views, absent, ended = list(map(_unpack, told.views)), _unpack(told.absent), _unpack(told.ended)
         known, present, partners = count.known, self._present(key), _unpack(told.partners)
         before = known.views[:], set(known.absent)
-        known.end(ended.intersection(known.absent))
+        known.end(ended.intersection(known.absent), now)
 
         is_newcomer = not known.absent and all(view == {self._own} for view in known.views)
         shrunk_at = -NEVER if told.age == leases.NEVER_SHRUNK else now - told.age / 1000
         # Ignore the views of a member that has its history with others. It could make a healthy group wait for them.
         has_met = any(record.peer in view for view in known.views) or any(self._own in view for view in views)
         if is_newcomer or (has_met and shrunk_at > known.shrunk_at + self._step / 2):
-            known.adopt(views, absent, partners, present)
+            known.adopt(views, absent, partners, present, now)
             known.is_hearsay |= is_newcomer
             known.shrunk_at = shrunk_at
             self._await_entries(self)

@@ -10,6 +10,9 @@ members that it knows. The views keep newcomers from turning the smaller side of
 Members do not change their views at the same moment, so a change has two steps. First, each member adds the new view to
 its old ones. Later, when all members of the new view must have done that, each member deletes the old ones. If a
 partition interrupts the change, any two members still have a view in common, and only one side has a majority of it.
+
+A vote outlasts its voter: the holder uses it until the lease ends. So a view that has lost members is kept as a
+*former view*, and for the duration of one lease a new holder must also rule out a majority of that view.
 """
 
 from __future__ import annotations
@@ -28,6 +31,8 @@ MAX_VIEWS: Final = 8
 #: Maximum number of members that are remembered as ended, and as having been silent. A member that returns after more
 #: changes than this may wait for members that have long ended.
 _MAX_REMEMBERED: Final = 1024
+#: Maximum number of former views. One change can leave all views behind, and the set of all members.
+_MAX_FORMER_VIEWS: Final = 2 * MAX_VIEWS
 _PAIR: Final = 2
 
 
@@ -65,15 +70,41 @@ class KnownMembers:
     is_hearsay: bool = False
     """Whether this node is a newcomer that has its views from another member."""
 
+    former: dict[frozenset[PeerId], float] = field(default_factory=dict)
+    """The former views, oldest first, each with the time until which it counted."""
+
     def copy(self) -> KnownMembers:
         absent = {peer: replace(absence) for peer, absence in self.absent.items()}
-        return replace(self, views=self.views[:], absent=absent, ended=dict(self.ended), outdated=dict(self.outdated))
+        ended, outdated, former = dict(self.ended), dict(self.outdated), dict(self.former)
+        return replace(self, views=self.views[:], absent=absent, ended=ended, outdated=outdated, former=former)
 
     def everyone(self, present: Set[PeerId]) -> set[PeerId]:
         return {*present, *self.absent}
 
     def is_majority(self, voters: Set[PeerId], present: Set[PeerId]) -> bool:
         return all(2 * len(view & voters) > len(view) for view in (*self.views, self.everyone(present)))
+
+    def rules_out_holder(self, voters: Set[PeerId], present: Set[PeerId], since: float) -> bool:
+        """Whether no other member can hold a lease from a view that has counted after the time ``since``. ``voters``
+        must include this node. A holder votes for no rival, so it is a member that has neither voted nor ended."""
+        return all(
+            2 * len(view & voters) >= len(view) or not view.union(present, self.absent).difference(voters, self.ended)
+            for view, until in self.former.items()
+            if until > since
+        )
+
+    def retire(self, views: Iterable[frozenset[PeerId]], now: float) -> None:
+        """Keep ``views`` as former views."""
+        former = self.former
+        for view in views:
+            former.pop(view, None)
+            former[view] = now
+            if len(former) > _MAX_FORMER_VIEWS:
+                oldest, second, *_ = former
+                if oldest > second:  # members end one by one, and the larger view can stand for both
+                    former[oldest] = former.pop(second)
+                else:
+                    del former[oldest]
 
     @property
     def partners(self) -> set[PeerId]:
@@ -103,7 +134,7 @@ class KnownMembers:
                 if absence.host == host:
                     absence.successor = peer
 
-    def end(self, peers: Iterable[PeerId]) -> None:
+    def end(self, peers: Iterable[PeerId], now: float) -> None:
         """Stop counting members that have left or crashed."""
         peers = sorted(peers)
         for peer in peers:
@@ -111,6 +142,7 @@ class KnownMembers:
             self.outdated.pop(peer, None)
             _remember(self.ended, peer)
         if peers:
+            self.retire((view for view in self.views if not view.isdisjoint(peers)), now)
             self.views = [rest for view in self.views if (rest := view.difference(peers))]
 
     def propose(self, present: Set[PeerId], now: float) -> None:
@@ -123,12 +155,19 @@ class KnownMembers:
         """Take the second step of a change: only the present members count from now on."""
         if self.absent:
             self.shrunk_at = now
+        self.retire((view for view in self.views if view != present), now)
         self.views, self.absent, self.is_hearsay = [frozenset(present)], {}, False
 
     def adopt(
-        self, views: Iterable[frozenset[PeerId]], absent: Set[PeerId], partners: Set[PeerId], present: Set[PeerId]
+        self,
+        views: Iterable[frozenset[PeerId]],
+        absent: Set[PeerId],
+        partners: Set[PeerId],
+        present: Set[PeerId],
+        now: float,
     ) -> None:
         """Replace the views with those of a member that knows better."""
+        self.retire(self.views, now)
         self.views = [rest for view in views if (rest := view.difference(self.ended))]
         missing = sorted(set(absent).union(*self.views).difference(present, self.ended))
         self.absent = {peer: self.absent.get(peer) or Absence(peer[:6]) for peer in missing}

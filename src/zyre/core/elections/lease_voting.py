@@ -375,14 +375,14 @@ class Leases(Part):
             # report the loss.
             return
         present = 1 + sum(1 for _ in self._voting_peers(claim))
-        if not self.satisfies_census(claim, claim.granted | {voter}):
+        if not self.satisfies_census(claim, claim.granted | {voter}, now):
             claim.granted.add(voter)
         elif claim.count(voter, present) and now < claim.held_until:
             self._win(claim, now)
 
-    def satisfies_census(self, claim: Claim, voters: Set[PeerId]) -> bool:
+    def satisfies_census(self, claim: Claim, voters: Set[PeerId], now: float) -> bool:
         """Whether ``voters`` are a majority of the known members. A claim with a stated size does not need that."""
-        return bool(claim.size) or self._census.is_majority(claim.group, claim.name, voters)
+        return bool(claim.size) or self._census.may_grant(claim, voters, now)
 
     def _win(self, claim: Claim, now: float) -> None:
         milliseconds = int((claim.held_until - now) * 1000)
@@ -438,7 +438,8 @@ class Leases(Part):
         if claim.name != LEADER and voter_state.backs(record.peer, claim.term):
             granted = voter_state.back(record.peer, claim.term, seconds, now, may_vote=True)
         else:
-            granted = voter_state.vote(record.peer, claim.term, seconds, now, self.may_vote(seconds, now))
+            may_vote = self.may_vote(seconds, now) and not (own is not None and own.held)
+            granted = voter_state.vote(record.peer, claim.term, seconds, now, may_vote)
         vote = leases.Vote(claim.group, claim.name, claim.term, claim.attempt, granted, voter_state.highest)
         self._delivery.send(record, leases.VOTE, encode_extension(vote))
 

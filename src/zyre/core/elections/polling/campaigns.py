@@ -54,7 +54,7 @@ class LeaseRecords(Protocol):
     def claim_of(self, group: str, name: str) -> Claim | None: ...
     def voter_state(self, group: str, name: str) -> VoterState: ...
     def may_vote(self, seconds: float, now: float) -> bool: ...
-    def satisfies_census(self, claim: Claim, voters: Set[PeerId]) -> bool: ...
+    def satisfies_census(self, claim: Claim, voters: Set[PeerId], now: float) -> bool: ...
     def next_term(self, claim: Claim, now: float) -> int: ...
     def ask_at(self, claim: Claim, at: float) -> None: ...
     def take(self, claim: Claim) -> None: ...
@@ -96,7 +96,7 @@ class Campaigns(Polls):
         campaign = self._campaigns.get((claim.group, claim.name))
         if claim.held:
             self._poll(topic, claim, now)
-        elif not self._is_enough(claim, electorate.able | {self._own}):
+        elif not self._is_enough(claim, electorate.able | {self._own}, now):
             self._back_off(claim, now + _RETRY_INTERVAL, now)
         elif campaign is not None and now >= campaign.began_at + min(claim.seconds, _STALL_TIMEOUT):
             # The campaign has gone on too long without a majority. Release its votes, because another claimant may be
@@ -164,7 +164,7 @@ class Campaigns(Polls):
         campaign.successor = tally.rival if is_complete else tally.rival or campaign.successor
         vote = self._leases.voter_state(topic.group, topic.name)
         vote.seen = max(vote.seen, tally.highest)
-        if not own.is_won and self._is_majority(claim, tally.voters) and claim.extend(own.began_at, now):
+        if not own.is_won and self._is_majority(claim, tally.voters, now) and claim.extend(own.began_at, now):
             if claim.name == LEADER:
                 left = int((claim.held_until - now) * 1000)
                 self._spread(topic, Outcome(*own.poll[:4], HOLDS, claim.term, left, None), None)
@@ -174,18 +174,18 @@ class Campaigns(Polls):
         elif is_complete and not claim.held and campaign.polls < _MAX_QUICK_POLLS:
             self._leases.ask_at(claim, now + _SPREAD_TIME)
 
-    def _is_majority(self, claim: Claim, voters: bytes) -> bool:
+    def _is_majority(self, claim: Claim, voters: bytes, now: float) -> bool:
         electorate = self._large.electorate(claim.group)
         needed = claim.needed(electorate.voters)
         if len(voters) < needed * UUID_BYTES:
             return False
         # Count distinct identities, because a member that has forgotten a poll replies to it a second time.
         named = set(voters.hex(" ", UUID_BYTES).upper().split())
-        return self._is_enough(claim, {peer for peer in (self._own, *electorate.able) if peer in named})
+        return self._is_enough(claim, {peer for peer in (self._own, *electorate.able) if peer in named}, now)
 
-    def _is_enough(self, claim: Claim, voters: Set[PeerId]) -> bool:
+    def _is_enough(self, claim: Claim, voters: Set[PeerId], now: float) -> bool:
         needed = claim.needed(self._large.electorate(claim.group).voters)
-        return len(voters) >= needed and self._leases.satisfies_census(claim, voters)
+        return len(voters) >= needed and self._leases.satisfies_census(claim, voters, now)
 
     def release(self, claim: Claim) -> None:
         """Free the votes that polls have won for a claim."""
@@ -224,7 +224,9 @@ class Campaigns(Polls):
     def _vote(self, topic: Topic, origin: PeerId, term: int, seconds: float, holds: bool, now: float) -> Tally:
         topic.favour(origin, now + min(seconds, _STALL_TIMEOUT if holds else self._favour), is_held=holds)
         vote = self._leases.voter_state(topic.group, topic.name)
-        if (vote.back if holds else vote.vote)(origin, term, seconds, now, self._leases.may_vote(seconds, now)):
+        own = self._leases.claim_of(topic.group, topic.name)
+        may_vote = self._leases.may_vote(seconds, now) and (own is None or not own.held or origin == self._own)
+        if (vote.back if holds else vote.vote)(origin, term, seconds, now, may_vote):
             return Tally(1, voters=self._own.octets)
         return Tally(1, vote.highest)
 
