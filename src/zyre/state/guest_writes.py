@@ -76,7 +76,7 @@ class GuestWrite(NamedTuple):
     """Sequence number of the write within its page. It lets us recognise a retried write even in a different batch. If
     it is 0, retries are recognised only by the number of the batch."""
     bases: Mapping[str, int] = MappingProxyType({})
-    """For each key that the guest has read just before this write, the timestamp of the item that it has read or its
+    """For each key that the guest has read before this write, the timestamp of the item that it has read or its
     ``short_version``, or 0 if the key was missing. If another writer has changed the key since, nothing is written."""
 
 
@@ -287,7 +287,11 @@ class _Judgement:
         if short_version(base) == (0 if item.value is None else short_version(item.time)):
             return False
         author = author_of(self._replica, slot, item)
-        return author is None or author.uuid != self._batch.uuid
+        if author is None or author.uuid != self._batch.uuid:
+            return True
+        # The tabs of a browser are one guest. An item that is later than this page's last batch is from another tab.
+        receipt = self._replica.get((RECEIPTS, self._batch.writer))
+        return receipt is None or receipt.time < item.time
 
     def _is_late(self, write: GuestWrite, slot: Slot) -> bool:
         """Whether a guest's write is outdated for one key, because someone else has written to that key later. This

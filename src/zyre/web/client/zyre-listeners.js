@@ -16,6 +16,30 @@ export function safely(action) {
   }
 }
 
+let calls = 0;
+let presentCall = 0;
+
+/** Returns the number of the listener's call that is running, or 0 outside of listeners. */
+export const listenerCall = () => presentCall;
+
+/**
+ * Calls a function that displays data. Its reads of a state count only for its own writes: see zyre-reads.js.
+ * @template Result
+ * @param {() => Result} action
+ */
+export function asListener(action) {
+  const outer = presentCall;
+  presentCall = ++calls;
+  try {
+    return action();
+  } finally {
+    presentCall = outer;
+  }
+}
+
+/** @type {(listener: Subscription["listener"], changes: any[]) => void} */
+const notify = (listener, changes) => safely(() => asListener(() => listener(changes)));
+
 /**
  * Returns a store, a function that announces changes, and one that subscribes to the changes without the data.
  * Listeners are called once for all changes of one step.
@@ -41,7 +65,7 @@ export function makeStore(read, everything = () => [], onChange = undefined) {
     /** @type {Subscription} */
     const own = { listener, changes: null };
     subscriptions = [...subscriptions, own];
-    safely(() => listener(everything()));
+    notify(listener, everything());
     return () => {
       own.changes = null;
       subscriptions = subscriptions.filter((other) => other !== own);
@@ -53,7 +77,7 @@ export function makeStore(read, everything = () => [], onChange = undefined) {
     for (const own of subscriptions) {
       const { listener, changes } = own;
       own.changes = null;
-      if (changes) safely(() => listener(changes));
+      if (changes) notify(listener, changes);
     }
   };
 

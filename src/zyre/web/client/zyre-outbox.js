@@ -201,6 +201,7 @@ export class Outbox {
 
   /** Waits as long as the gateway answers writes, and then ends the promises of the others. */
   async close() {
+    for (const queue of this.#queues.values()) queue.close();
     this.#isClosed = true;
     this.#watch.stop();
     this.#cancelLoading(new RoomError("left", CLOSED));

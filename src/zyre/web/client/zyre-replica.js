@@ -1,7 +1,8 @@
 // A page's copy of a shared state: it applies the gateway's items to the sections, and turns calls into writes.
+import { mayBeIgnored } from "./zyre-farewell.js";
+import { readOnly } from "./zyre-read-only.js";
 import { Section } from "./zyre-section.js";
-import { fromBase64, Mirror } from "./zyre-store.js";
-import { freeze } from "./zyre-values.js";
+import { fromBase64, Mirror, RoomError, toBase64 } from "./zyre-store.js";
 
 /** @import { Context } from "./zyre-outbox.js" */
 /** @import { CountItem } from "./zyre-tally.js" */
@@ -22,6 +23,8 @@ export class Replica {
   #sections = new Map();
   /** @type {Map<string, { page: string, part: [number, number] }>} this page's part of each counter, with unsent amounts */
   #parts = new Map();
+  /** @type {Map<string, number | undefined>} the `until` with which the page has last opened each map */
+  deadlines = new Map();
   #latest = 0; // time of the latest item or write, in microseconds
   /** @type {Section | undefined} the next item is mostly of the same one */
   #last;
@@ -39,6 +42,9 @@ export class Replica {
       encode: (write) => this.#encode(write),
       adopt: (write) => this.#show(write),
       settle: (ended, time) => this.#settle(ended, time),
+      close: () => {
+        for (const section of this.#sections.values()) section.bytes.close();
+      },
     });
     this.#writes = writes;
     this.loaded = loaded;
@@ -46,9 +52,44 @@ export class Replica {
 
   section(name = "") {
     if (this.#last?.name === name) return this.#last;
-    this.#last = this.#sections.get(name) ?? new Section(name, this.#context.onChange);
+    this.#last = this.#sections.get(name) ?? this.#newSection(name);
     this.#sections.set(name, this.#last);
     return this.#last;
+  }
+
+  /** @param {string} name */
+  #newSection(name) {
+    const { link, onChange } = this.#context;
+    return new Section(name, onChange, (key, bytes, base) =>
+      mayBeIgnored(link, this.#setBytes(name, key, bytes, base)),
+    );
+  }
+
+  /**
+   * Writes an array that the page has changed in place.
+   * @type {(name: string, key: string, bytes: Uint8Array, base: number) => Promise<boolean>}
+   */
+  async #setBytes(name, key, bytes, base) {
+    const until = this.deadlines.get(name);
+    const section = this.section(name);
+    try {
+      this.#context.outbox.checkOpen();
+      this.checkInTime(section, until);
+    } catch (error) {
+      section.bytes.forget([key]); // the next read gets the unchanged value
+      throw error;
+    }
+    return this.set(section, [[key, toBase64(bytes), "base64"]], key.length + bytes.length, until, { [key]: base });
+  }
+
+  /**
+   * Throws if a map is closed.
+   * @param {Section} section
+   * @param {number} [until]
+   */
+  checkInTime(section, until) {
+    if (until === undefined || this.#context.room.clock.now() <= until) return;
+    throw new RoomError("closed", `Too late: ${JSON.stringify(section.name.slice(1))} is closed.`);
   }
 
   /**
@@ -56,13 +97,13 @@ export class Replica {
    * @param {Pair[]} values
    * @param {number} size
    * @param {number} [until]
+   * @param {Record<string, number>} [bases]
    */
-  set(section, values, size, until) {
+  set(section, values, size, until, bases = section.takeBases(values)) {
     const moment = this.#moment();
     // After a sleep, the write can turn out to be too late. It must not replace one that was in time.
     const isInDoubt = moment.stamp.doubt && until !== undefined;
     const slot = isInDoubt ? undefined : JSON.stringify([section.name, values.map(([key]) => key)]);
-    const bases = section.basesOf(values);
     const content = { section: section.name, values, size, bases, ...moment, ...(isInDoubt && { until }) };
     const [write, promise] = this.#writes.add(content, slot);
     this.#show(write);
@@ -98,6 +139,7 @@ export class Replica {
     const toFrame = () => {
       const { values, reads } = choose() ?? {};
       if (!reads) return;
+      section.takeBases(values ?? []); // the condition replaces them
       const condition = (reads.has(null) ? [null] : [...reads]).map((key) => [key, section.version(key)]);
       return { section: section.name, values, at: this.#moment().at, reads: condition };
     };
@@ -135,7 +177,7 @@ export class Replica {
     const section = this.section(write.section);
     this.#latest = Math.max(this.#latest, write.at ?? 0);
     for (const [key, value, coding] of this.#pairsOf(write)) {
-      section.show(key, { value: coding ? fromBase64(value) : freeze(value), name, uuid, write });
+      section.show(key, { value: coding ? fromBase64(value) : readOnly(value), name, uuid, write });
     }
   }
 
@@ -154,7 +196,7 @@ export class Replica {
       }
       const [place, key, time, flags, name, uuid, json] = fields;
       const section = this.section(place);
-      const value = flags & BYTES ? fromBase64(json) : freeze(json);
+      const value = flags & BYTES ? fromBase64(json) : readOnly(json);
       const item = json === undefined ? undefined : { value, time, name, uuid: uuid || undefined };
       stale?.get(section)?.delete(key);
       this.#latest = Math.max(this.#latest, time);

@@ -1,18 +1,20 @@
 // One section of a shared state: its plain keys, a map, or the parts of a counter.
 //
 // A page shows the gateway's items, and above them its own writes that are not answered yet.
+import { LentBytes } from "./zyre-bytes.js";
 import { toJson } from "./zyre-json.js";
+import { guardOf, readOnlyProperty } from "./zyre-read-only.js";
+import { Reads } from "./zyre-reads.js";
 import { Snapshots } from "./zyre-snapshots.js";
 import { makeStore } from "./zyre-store.js";
 import { Tally } from "./zyre-tally.js";
-import { setOwn } from "./zyre-values.js";
 
 /** @import { Pair, Write } from "./zyre-unsent.js" */
-/** @typedef {{ value: any, name?: string, uuid?: string }} Written */
-/** @typedef {Written & { time: number }} Item */
+/** @import { Version } from "./zyre-reads.js" */
+/** @typedef {Version & { name?: string, uuid?: string, property?: PropertyDescriptor }} Item */
 
 const VERSIONS = 2 ** 48; // the version of a section is the sum of its times, modulo this
-const COMPUTED = ["number", "bigint", "object"];
+const MISSING = { value: undefined, time: 0 };
 
 /** @type {(one: unknown, other: unknown) => boolean} */
 const isEqual = (one, other) => one === other || toJson(one) === toJson(other);
@@ -22,12 +24,13 @@ export class Section {
   items = new Map();
   /** @type {Snapshots | undefined} */
   #confirmed;
-  /** @type {Map<string, Written & { write: Write }>} not answered yet; the value of a deletion is undefined */
+  /** @type {Map<string, Item & { write: Write }>} not answered yet; the value of a deletion is undefined */
   #own = new Map();
   /** @type {string[] | undefined} the sorted keys, with some that were deleted since; undefined after a new key */
   #sorted;
   #version = 0;
-  #wasRead = false; // in the present step of the page's script
+  #reads = new Reads();
+  #guard = guardOf(Object, (key) => this.#reads.note(key, this.#missing(key)));
   #touch;
   #onChange;
   /** @type {Tally | undefined} */
@@ -36,9 +39,11 @@ export class Section {
   /**
    * @param {string} name
    * @param {() => void} onChange
+   * @param {ConstructorParameters<typeof LentBytes>[0]} onChangedBytes
    */
-  constructor(name, onChange) {
+  constructor(name, onChange, onChangedBytes) {
     this.name = name;
+    this.bytes = new LentBytes(onChangedBytes);
     this.isCounter = name.startsWith("+");
     const sum = () => this.keys().reduce((sum, key) => sum + this.get(key), 0);
     const everything = () => (this.isCounter ? [] : this.keys().map((key) => this.#change(key)));
@@ -62,31 +67,49 @@ export class Section {
   get confirmed() {
     if (this.#confirmed) return this.#confirmed;
     this.#confirmed = new Snapshots();
-    for (const [key, { value }] of this.items) this.#confirmed.set(key, value);
+    for (const [key, item] of this.items) this.#confirm(key, item);
     return this.#confirmed;
+  }
+
+  /**
+   * @param {string} key
+   * @param {Item} [item]
+   */
+  #confirm(key, item) {
+    this.#confirmed?.set(key, item?.value instanceof Uint8Array ? () => this.bytes.lend(key, item) : item?.value);
   }
 
   /** Returns the data for the page's script. */
   read() {
-    if (!this.#wasRead) queueMicrotask(() => (this.#wasRead = false));
-    this.#wasRead = true;
+    this.#reads.noteData();
     return this.store.data;
   }
 
+  /** @param {(data: any, changes: any[]) => void} listener */
+  subscribe(listener) {
+    this.#reads.noteListener();
+    return this.store.subscribe(listener);
+  }
+
   /**
-   * Returns the times of the items from which a write may have been computed, as in `set({ n: data.n + 1 })`. We can't
-   * see which keys of a plain object were read, so this covers each number, list and object that follows a read.
+   * Returns the times of the items from which a write may have been computed, as in `set({ n: data.n + 1 })`. No write
+   * of a later step rests on the reads of these keys so far.
    * @param {Pair[]} values
    */
-  basesOf(values) {
-    if (!this.#wasRead) return undefined;
-    const computed = values.filter(([, value]) => value !== null && COMPUTED.includes(typeof value));
-    /** @param {string} key */
-    const baseOf = (key) => {
-      const earlier = this.#own.get(key)?.write.bases; // that write hides the items that have arrived since
-      return earlier && Object.hasOwn(earlier, key) ? earlier[key] : this.version(key);
-    };
-    return computed.length ? Object.fromEntries(computed.map(([key]) => [key, baseOf(key)])) : undefined;
+  takeBases(values) {
+    this.bytes.forget(values.map(([key]) => key));
+    const bases = values.flatMap((pair) => {
+      const [key] = pair;
+      const version = this.#reads.take(pair, this.get(key) === undefined ? this.#missing(key) : undefined);
+      return version ? [[key, version.time]] : [];
+    });
+    return bases.length ? Object.fromEntries(bases) : undefined;
+  }
+
+  /** @param {string} key */
+  #missing(key) {
+    const own = this.#own.get(key);
+    return own && own.value === undefined ? own : MISSING;
   }
 
   /** @param {string} key */
@@ -95,13 +118,25 @@ export class Section {
   }
 
   #data() {
-    /** @type {Record<string, unknown>} */
-    const data = {};
+    const data = Object.create(this.#guard);
     for (const key of this.#sortedKeys()) {
-      const value = this.get(key);
-      if (value !== undefined) setOwn(data, key, value);
+      const item = this.#own.get(key) ?? this.items.get(key);
+      if (item?.value === undefined) continue;
+      item.property ??= this.#propertyOf(key, item);
+      Object.defineProperty(data, key, item.property);
     }
     return data;
+  }
+
+  /**
+   * @param {string} key
+   * @param {Item} item
+   */
+  #propertyOf(key, item) {
+    return readOnlyProperty(() => {
+      this.#reads.note(key, item);
+      return item.value instanceof Uint8Array ? this.bytes.lend(key, item) : item.value;
+    });
   }
 
   /** Sorted, so that all phones show the same order. */
@@ -131,7 +166,8 @@ export class Section {
     if (!before) this.#sorted = undefined;
     if (item) this.items.set(key, item);
     else this.items.delete(key);
-    this.#confirmed?.set(key, item?.value);
+    this.#confirm(key, item);
+    if (!item) this.bytes.release(key);
     this.#tally?.touch();
     this.#version = (this.#version + (item?.time ?? 0) + VERSIONS - ((before?.time ?? 0) % VERSIONS)) % VERSIONS;
     const isLost = loser && before?.uuid === loser && item?.uuid !== loser;
@@ -141,12 +177,15 @@ export class Section {
   /**
    * Shows a value that is not answered yet, unless a later write is shown.
    * @param {string} key
-   * @param {Written & { write: Write }} own
+   * @param {Omit<Item, "time"> & { write: Write }} own
    */
   show(key, own) {
     if ((this.#own.get(key)?.write.at ?? 0) > (own.write.at ?? 0)) return;
     if (!this.items.has(key)) this.#sorted = undefined;
-    this.#own.set(key, own);
+    // The write hides the items that arrive before its answer, so a write that is computed from it has the same base.
+    const { bases = {} } = own.write;
+    const time = Object.hasOwn(bases, key) ? bases[key] : (this.#own.get(key)?.time ?? this.version(key));
+    this.#own.set(key, { ...own, time });
     this.#announce(key);
   }
 
@@ -163,13 +202,17 @@ export class Section {
     const isLostUpdate = hasFailed && write.bases; // two increments of one number have equal results
     if (isLostUpdate || !isEqual(own.value, this.get(key))) {
       this.#announce(key, hasFailed ? { lost: own.value } : undefined);
+    } else {
+      own.time = this.version(key); // `data` keeps this entry
     }
   }
 
   /** @param {string} key */
   #change(key) {
-    const { value, name, uuid } = this.#own.get(key) ?? this.items.get(key) ?? {};
-    return { key, value, name, uuid };
+    const item = this.#own.get(key) ?? this.items.get(key);
+    const change = { key, value: item?.value, name: item?.name, uuid: item?.uuid };
+    if (!(item?.value instanceof Uint8Array)) return change;
+    return Object.defineProperty(change, "value", { get: () => this.bytes.lend(key, item) });
   }
 
   /**
@@ -179,6 +222,6 @@ export class Section {
   #announce(key, more) {
     const change = this.#change(key);
     this.#tally?.touch();
-    this.#touch(this.isCounter ? [] : [more ? { ...change, ...more } : change]);
+    this.#touch(this.isCounter ? [] : [Object.assign(change, more)]);
   }
 }

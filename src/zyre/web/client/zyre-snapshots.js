@@ -2,6 +2,7 @@
 //
 // Copying 45,000 keys for each decision would stall a phone. So snapshots share one base, have their own few changes
 // above it, and fill themselves only if the page lists their keys.
+import { refuse } from "./zyre-read-only.js";
 import { setOwn } from "./zyre-values.js";
 
 const MOST_CHANGES = 256; // each snapshot copies the changes; with more, one copy of the base is cheaper
@@ -10,7 +11,10 @@ const MOST_CHANGES = 256; // each snapshot copies the changes; with more, one co
 /** @typedef {{ base: Map<string, unknown>, changes: Map<string, unknown> }} Layers undefined in `changes` deletes */
 
 /** @type {(layers: Layers, key: string) => unknown} */
-const valueIn = ({ base, changes }, key) => (changes.has(key) ? changes : base).get(key);
+function valueIn({ base, changes }, key) {
+  const value = (changes.has(key) ? changes : base).get(key);
+  return typeof value === "function" ? value() : value;
+}
 
 /** @type {(target: Record<string, unknown>, layers: Layers) => Data} */
 function fill(target, layers) {
@@ -58,7 +62,7 @@ function lazyView(layers, onRead, hasMethods) {
     preventExtensions: () => Reflect.preventExtensions(filled()),
     defineProperty: (_, key, description) => Reflect.defineProperty(filled(), key, description),
     deleteProperty: (_, key) => Reflect.deleteProperty(filled(), key),
-    set: () => false,
+    set: refuse,
     setPrototypeOf: () => false,
   });
 }
@@ -71,7 +75,7 @@ export class Snapshots {
 
   /**
    * @param {string} key
-   * @param {unknown} value undefined deletes
+   * @param {unknown} value undefined deletes; a function returns the value at each read
    */
   set(key, value) {
     const { base, changes } = this.#layers;

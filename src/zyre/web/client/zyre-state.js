@@ -1,5 +1,6 @@
 // room.state(): the calls of a shared state, its maps and its counters, and the checks of their arguments.
 import { knownOptions, reportArgument } from "./zyre-arguments.js";
+import { isUntouched } from "./zyre-bytes.js";
 import { encode } from "./zyre-connection.js";
 import { mayBeIgnored } from "./zyre-farewell.js";
 import { Replica } from "./zyre-replica.js";
@@ -70,7 +71,8 @@ const decide = (replica, section, isHidden, choose) =>
         const [pairs] = checkPatch(patch || {});
         // In { ...now, key: value }, most values are not new, and may belong to others.
         /** @param {string} key */
-        const isOld = (key) => reads.has(key) && section.items.has(key) && patch[key] === section.items.get(key)?.value;
+        const isOld = (key) =>
+          reads.has(key) && section.items.has(key) && isUntouched(patch[key], section.items.get(key)?.value);
         return { values: pairs.filter(([key]) => !isOld(key)), reads };
       } catch (error) {
         reject(error);
@@ -90,9 +92,8 @@ function mapOf({ room, link, outbox, crowd }, replica, section, until) {
   const isHidden = (key) =>
     Boolean(crowd && section.name) && (key === null || (ownerOf(key) ?? room.uuid) !== room.uuid);
   const isClosed = () => until !== undefined && room.clock.now() > until;
-  const checkInTime = () => {
-    if (isClosed()) throw new RoomError("closed", `Too late: ${JSON.stringify(section.name.slice(1))} is closed.`);
-  };
+  const checkInTime = () => replica.checkInTime(section, until);
+  replica.deadlines.set(section.name, until);
   /** @param {any} patch */
   const write = async (patch) => {
     outbox.checkOpen();
@@ -127,7 +128,7 @@ function mapOf({ room, link, outbox, crowd }, replica, section, until) {
     get tally() {
       return section.tally.store;
     },
-    subscribe: section.store.subscribe,
+    subscribe: section.subscribe.bind(section),
     follow: section.follow,
     set,
     clear,

@@ -19,6 +19,7 @@ import { inOrder, nameOf } from "./zyre-unsent.js";
  * @property {(write: Write) => object} encode returns the write for a frame
  * @property {boolean} [isOrdered] whether the order of arrival counts, so that the writes of all tabs must be merged
  * @property {(write: Write) => void} [adopt] shows a write of another page
+ * @property {() => void} [close] makes the last writes before the room closes
  * @property {(ended: Map<Write | object, Failure | undefined>, time: number) => void} [settle] gets the writes and decisions that have left the queue
  */
 
@@ -171,6 +172,11 @@ export class Writes {
     this.#merges++;
     this.adopt(await stored);
     this.#merges--;
+  }
+
+  /** Lets the store make its last writes. */
+  close() {
+    this.#kind.close?.();
   }
 
   /** Makes further writes as a new page, which has no part in any counter yet. */

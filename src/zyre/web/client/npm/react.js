@@ -15,6 +15,7 @@ import {
 } from "react";
 import { RoomError } from "../zyre.js";
 import { knownOptions } from "../zyre-arguments.js";
+import { asListener } from "../zyre-listeners.js";
 import { acquire, CONNECTING } from "./shared-rooms.js";
 
 /** @import { Counter, Log, Section, Store } from "../zyre.js" */
@@ -63,7 +64,8 @@ function Status() {
  * @param {{subscribe: (listener: () => void) => () => void} | undefined} source
  * @param {() => Value} read */
 function useSnapshot(source, read) {
-  return useSyncExternalStore(source?.subscribe ?? subscribeToNothing, read, read);
+  const display = () => asListener(read);
+  return useSyncExternalStore(source?.subscribe ?? subscribeToNothing, display, display);
 }
 
 function useProvider() {
