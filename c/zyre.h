@@ -20,7 +20,7 @@
 #endif
 enum { ZYRE_MAX_HOSTS = 4, ZYRE_MAX_KEYS = 8, ZYRE_MAX_SUBSCRIPTIONS = 15, ZYRE_MAX_FUNCTIONS = 16 };
 enum { ZYRE__PORT = 5667, ZYRE__STEP_MS = 100, ZYRE__SEARCH_MS = 500, ZYRE__PING_MS = 2000, ZYRE__REPLY_MS = 4000 };
-enum { ZYRE__LOAD_MS = 10000, ZYRE__UPDATE_MS = 500 }; /* a write so soon after a read rests on that value */
+enum { ZYRE__LOAD_MS = 10000 };
 
 typedef struct zyre_device zyre_device;
 
@@ -69,13 +69,19 @@ typedef struct {
 } zyre__record;
 
 typedef struct {
+    int64_t version;
+    uint32_t at;
+    bool is_valid;
+} zyre__key_read;
+
+typedef struct {
     const char *name;
     zyre_on_change *handler;
     char json[ZYRE_LONGEST + 1]; /* empty without a value */
     int64_t last_write; /* the number of our last record that wrote the key */
-    int64_t version, read_version; /* of the host's last value, and of the one that zyre_get has returned */
-    uint32_t read_at;
-    bool was_read, is_untold; /* since the last write; the handler has not seen the value */
+    int64_t version; /* of the host's last value */
+    zyre__key_read read; /* the last zyre_get since the last write */
+    bool is_untold; /* the handler has not seen the value */
 } zyre__key;
 
 struct zyre_device {
@@ -536,8 +542,15 @@ static inline void zyre__change(zyre__key *key, const char *json) {
 static inline void zyre__tell(zyre_device *device, zyre__key *key) {
     bool is_untold = key->is_untold;
     key->is_untold = false;
-    if (is_untold && key->handler)
-        key->handler(device, key->name, *key->json ? key->json : NULL);
+    if (!is_untold || !key->handler) return;
+    zyre__key_read reads[ZYRE_MAX_KEYS]; /* the handler's reads are not those of the code that it interrupts */
+    for (size_t i = 0; i < ZYRE_MAX_KEYS; i++) {
+        reads[i] = device->keys[i].read;
+        device->keys[i].read.is_valid = false;
+    }
+    key->handler(device, key->name, *key->json ? key->json : NULL);
+    for (size_t i = 0; i < ZYRE_MAX_KEYS; i++)
+        device->keys[i].read = reads[i];
 }
 
 static inline void zyre__handle_value(zyre_device *device, const zyre__record *record) {
@@ -702,9 +715,9 @@ static inline const char *zyre_get(zyre_device *device, const char *key) {
         device->config.on_problem(device, device->error);
         break;
     }
-    found->was_read = device->is_loaded || found->version || !*found->json; /* otherwise it is our own first write */
-    found->read_version = found->version;
-    found->read_at = zyre__now(device);
+    found->read.is_valid = device->is_loaded || found->version || !*found->json; /* or else it is our first write */
+    found->read.version = found->version;
+    found->read.at = zyre__now(device);
     return *found->json ? found->json : NULL;
 }
 
@@ -714,11 +727,11 @@ static inline bool zyre_set(zyre_device *device, const char *key, const char *js
     if (!found) return zyre__fail(device, "the key is not followed; call zyre_follow first");
     zyre__writer out = zyre__begin(device, "write");
     zyre__print(&out, ",\"group\":$,\"key\":$,\"at\":#", device->config.group, key, (int64_t)zyre__now(device));
-    if (found->was_read && zyre__time_left(device, found->read_at, ZYRE__UPDATE_MS))
-        zyre__print(&out, ",\"base\":#", found->read_version);
+    if (found->read.is_valid)
+        zyre__print(&out, ",\"base\":#,\"read\":#", found->read.version, (int64_t)found->read.at);
     if (!zyre__post(device, &out, json)) return false;
     found->last_write = device->last_posted;
-    found->was_read = false;
+    found->read.is_valid = false;
     zyre__change(found, json ? json : "");
     zyre__tell(device, found);
     return true;

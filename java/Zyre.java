@@ -32,8 +32,6 @@ public final class Zyre implements AutoCloseable {
     private static final int MAX_RUNNING_CALLS = 8;
     private static final int MAX_ERROR_CHARS = 300;
     private static final int TIMEOUT_SECONDS = 10;
-    /** A write that follows a read of its key within this time rests on the value that was read. */
-    private static final int UPDATE_MS = 500;
     private static final int SEARCH_MS = 500;
     private static final int CONNECT_MS = 2000;
     private static final int PING_MS = 2000;
@@ -274,8 +272,9 @@ public final class Zyre implements AutoCloseable {
             Packet write = new Packet(object("type", "write", "group", group, "key", key, "at", ticks()), frame);
             long[] read = lastRead.get();
             lastRead.remove();
-            if (read != null && ticks() - read[1] < UPDATE_MS) {
+            if (read != null) {
                 write.head.put("base", read[0]);
+                write.head.put("read", read[1]);
             }
             synchronized (lock) {
                 lastWrite = postWhenRoom(write);

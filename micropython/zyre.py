@@ -60,11 +60,11 @@ _SEARCH_MS = const(500)
 _BACKOFF_MS = const(100)  # added to the pause after each failed search, to spare radio and battery
 _LONGEST_PAUSE_MS = const(2000)
 _STEP_MS = const(10)
-_UPDATE_MS = const(500)  # a write that follows a read of its key so soon rests on that value
 
 #: Bytes of a heap in which a collection is quick, and garbage would push small objects into the last large gap.
 _SMALL_HEAP = const(100_000)
-#: Characters from which a list or dict is too large to be watched for changes in a small heap.
+#: Free bytes of heap that records need, with the gaps between objects. With fewer, long lists and dicts are forgotten.
+_RESERVE = const(8000)
 _LONG_JSON = const(64)
 _HEAP = gc.mem_free() + gc.mem_alloc()
 _tidy_heap = gc.collect if _HEAP < _SMALL_HEAP else lambda: None
@@ -392,20 +392,27 @@ class State:
         source, lent = self._values.get(key), self._lent.get(key)
         if lent and lent[2] == source:
             return lent[0]
+        lent = None  # frees the old object before the new one is made
+        self._lent.pop(key, None)
         value = self._decode(key, default)
         if source is not None and isinstance(value, (list, dict)):
             self._lent[key] = [value, json.dumps(value), source, self._versions.get(key, 0)]
         return value
 
-    def _save(self, must_make_room: bool = False) -> None:
-        """Write the lists and dicts that the program has changed in place. To make room, forget the long ones."""
-        for key, lent in list(self._lent.items()) if self._lent else ():
-            if must_make_room and len(lent[1]) > _LONG_JSON:
-                self._lent.pop(key, None)
+    def _save(self, may_forget: bool = False) -> None:
+        """Write the lists and dicts that the program has changed in place. In a full heap, forget the long ones."""
+        for key in self._values:
+            if not (lent := self._lent.get(key)):
+                continue
             if (text := json.dumps(lent[0])) != lent[1]:
                 lent[1] = lent[2] = text
                 self._reads[key] = lent[3], time.ticks_ms()
                 self._send(key, (_to_json(lent[0]),))
+            if may_forget and len(text) > _LONG_JSON and gc.mem_free() < _RESERVE:
+                gc.collect()
+                if gc.mem_free() < _RESERVE:
+                    self._lent.pop(key, None)
+                    self._device._report("heap full: read " + key + " again to change it")
 
     def _decode(self, key: str, default: object) -> object:
         value = self._values.get(key)
@@ -442,9 +449,9 @@ class State:
         if key not in self._values or len(_to_frame(value)) > self.longest:
             raise ValueError("not in keys=, or too long for room=")
         head = {"type": "write", "group": self.group, "key": key, "bytes": isinstance(value, bytes)}
-        head["at"] = now = time.ticks_ms()
-        if (read := self._reads.pop(key, None)) and abs(time.ticks_diff(now, read[1])) < _UPDATE_MS:
-            head["base"] = read[0]
+        head["at"] = time.ticks_ms()
+        if key in self._reads:
+            head["base"], head["read"] = self._reads.pop(key)
         self._device._session.post(head, frames, (self.group, key))
         self._change(key, value)
         self._device._flush(False)
@@ -455,7 +462,9 @@ class State:
             self._tell(key)
 
     def _tell(self, key: str) -> None:
+        reads, self._reads = self._reads, {}  # the function's reads are not those of the code that it interrupts
         self._device._call(self._function, (key, self._decode(key, None)))
+        self._reads = reads
 
     def _receive(self, head: dict, content: list) -> None:
         """Take a value. The program hears of the first ones together, because its function may read other keys."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final, NamedTuple
 
-__all__ = ["DeviceClock"]
+__all__ = ["DeviceClock", "seconds_between"]
 
 #: The counter of a MicroPython board wraps around after this many milliseconds, which are 12 days.
 _PERIOD_MS: Final = 1 << 30
@@ -12,6 +12,11 @@ _PERIOD_MS: Final = 1 << 30
 _MAX_HELLO_DELAY: Final = 60.0
 #: We assume that a device's counter runs at most this many times as fast as our clock.
 _MAX_SPEED: Final = 2
+
+
+def seconds_between(earlier: int, later: int) -> float:
+    """Return the time between two values of a device's counter."""
+    return (later - earlier) % _PERIOD_MS / 1000
 
 
 class DeviceClock(NamedTuple):
@@ -26,4 +31,4 @@ class DeviceClock(NamedTuple):
         connected = now - self.arrived_at
         if (ticks - self.ticks - 1) % _PERIOD_MS < (connected * _MAX_SPEED + _MAX_HELLO_DELAY) * 1000:
             return None
-        return (self.ticks - ticks) % _PERIOD_MS / 1000 + connected
+        return seconds_between(ticks, self.ticks) + connected

@@ -11,9 +11,10 @@ from typing import Final
 
 from zyre.conversion.arrays.plain import plain_frames
 from zyre.devices.admission import KEY_ADVICE, Rights
-from zyre.devices.clock import DeviceClock
+from zyre.devices.clock import DeviceClock, seconds_between
 from zyre.devices.handover import Handover
 from zyre.devices.hello import Hello, Slot, texts_field
+from zyre.devices.late_writes import SentValues
 from zyre.devices.mailbox import Delivery, Mailbox, first_number, message_delivery
 from zyre.devices.retained import DeviceValues
 from zyre.devices.states import DeviceStates
@@ -95,6 +96,7 @@ class Session:
         """The keys that the device has written, each with its last JSON."""
         self._updated: set[Slot] = set()
         """The keys that the device has read and then written, while no other writer has replaced that value."""
+        self._sent = SentValues()
         self._clock: DeviceClock | None = None
         self._senders: deque[str] = deque(maxlen=_MAX_RECENT_SENDERS)
 
@@ -297,12 +299,15 @@ class Session:
             raise UsageError(f"the hello has not named the key {slot.key!r}")
         author = GuestBatch(self.guest.uuid, self.guest.name, self.hello.life, number, ())
         is_bytes = head.get("bytes") is True
-        age = self._clock.age(int(number_field(head, "at")), now) if self._clock and "at" in head else None
-        base = int(number_field(head, "base", -1))
+        at, base = int(number_field(head, "at", 0)), int(number_field(head, "base", -1))
+        age = self._clock.age(at, now) if self._clock and "at" in head else None
+        delay = seconds_between(int(number_field(head, "read", at)), at)
         self._written[slot] = b""
-        (self._updated.discard if base < 0 else self._updated.add)(slot)
         try:
-            await self._states.write(author, slot, decode_value(content, is_bytes), age, None if base < 0 else base)
+            value = decode_value(content, is_bytes)
+            is_update = base >= 0 and self._sent.is_update(slot, value, base, delay)
+            (self._updated.add if is_update else self._updated.discard)(slot)
+            await self._states.write(author, slot, value, age, base if is_update else None)
             self._written[slot] = content[0] if content and not is_bytes else b""
         finally:
             # The device ignores updates of this key while its write is pending, so send the current value. If the write
@@ -374,6 +379,7 @@ class Session:
             delivery = value_delivery(slot, value, self._slots[slot], self._written.get(slot, b""))
             if self._clock is not None:
                 delivery.head["version"] = 0 if value is DELETED else short_version(time)
+                self._sent.note(slot, short_version(time), value)
             return delivery
         except UsageError as error:
             return self._refusal(f"the new value of {slot.key!r} is left out: {error}")

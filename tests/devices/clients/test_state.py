@@ -84,6 +84,43 @@ def test_a_lost_update_is_reported_and_undone(hall, puppet):
     assert sum("refused:" in line and "write" in line for line in bulb.lines) == 1
 
 
+@pytest.mark.parametrize(
+    ("old", "other", "own", "is_update"), [(1, 5, 2, True), ("a", "ab", "ac", True), ("red", "blue", "green", False)]
+)
+def test_a_late_write_is_an_update_unless_it_is_a_choice(hall, puppet, old, other, own, is_update):
+    hall.state["level"] = old
+    hall.on()
+    bulb = puppet("bulb", hall.address)
+    assert bulb.do("get", "level") == old
+    hall.state["level"] = other
+    bulb.wait(lambda: bulb.changes("level") == [old, other])
+    time.sleep(0.6)
+    bulb.do("set", "level", json.dumps(own))
+    if is_update:
+        bulb.expect_problem("'level' was changed by another writer")
+    until(lambda: hall.state["level"] == (other if is_update else own))
+
+
+def test_a_read_in_a_change_handler_hides_no_lost_update(host, laptop, board):
+    home = laptop.state("HOME")
+    home["n"] = 1
+    bulb = board("""
+        home = bulb.state("HOME", keys=["n"])
+        shown = []
+        home.on_change(lambda key, value: shown.append(home["n"]))
+        n = home["n"]
+        print("has read")
+        while 5 not in shown:
+            bulb.run(0.1)
+        home["n"] = n + 1
+        bulb.run()
+    """)
+    bulb.expect("has read")
+    home["n"] = 5
+    bulb.expect("'n' was changed by another writer")
+    assert home["n"] == 5
+
+
 def test_a_board_hears_of_its_first_values_when_it_has_all(host, laptop, board):
     laptop.state("HOME").update(light=True, level=7)
     bulb = board("""
@@ -95,9 +132,10 @@ def test_a_board_hears_of_its_first_values_when_it_has_all(host, laptop, board):
     assert sorted(bulb.lines) == ["level True 7 None", "light True 7 None"]
 
 
-def test_a_board_writes_a_list_that_it_has_changed_in_place(host, laptop, board):
+@pytest.mark.parametrize("first", ["tea", "tea" * 30])
+def test_a_board_writes_a_list_that_it_has_changed_in_place(host, laptop, board, first):
     home = laptop.state("HOME")
-    home["todo"] = ["tea"]
+    home["todo"] = [first]
     bulb = board("""
         home = bulb.state("HOME", keys=["todo"])
         home["todo"].append("milk")
@@ -107,13 +145,26 @@ def test_a_board_writes_a_list_that_it_has_changed_in_place(host, laptop, board)
         bulb.sync()
         while len(home["todo"]) < 4:
             bulb.run(0.1)
-        home["todo"].remove("tea")
+        home["todo"].pop(0)
         bulb.close()
     """)
-    until(lambda: home.copy() == {"todo": ["tea", "milk", "eggs"]})
-    home["todo"] = ["tea", "milk", "eggs", "jam"]
+    until(lambda: home.copy() == {"todo": [first, "milk", "eggs"]})
+    home["todo"] = [first, "milk", "eggs", "jam"]
     until(lambda: home.copy() == {"todo": ["milk", "eggs", "jam"]})
     assert not bulb.lines
+
+
+def test_a_board_says_when_it_has_no_room_to_watch_a_list(host, laptop, board):
+    laptop.state("HOME")["todo"] = ["tea" * 30]
+    bulb = board("""
+        import gc
+        todo = bulb.state("HOME", keys=["todo"])["todo"]
+        ballast = None
+        while (gc.collect(), gc.mem_free())[1] > 6500:
+            ballast = (ballast, bytes(40))
+        bulb.run()
+    """)
+    bulb.expect("heap full: read todo again")
 
 
 def test_the_command_keeps_a_state_when_all_nodes_restart(running, node, port):
