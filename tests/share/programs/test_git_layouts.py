@@ -283,3 +283,50 @@ def test_a_repository_that_cannot_work_here_waits_and_says_so(hall, tmp_path, na
     fill(desk / "shop/.git", {name: text, "refs/heads/main": b"1" * 40})
     hall.until(lambda: reason in hall.folders[1].status.problems.get("shop/.git", ""))
     assert subjects(laptop / "shop") == ["prices"]
+
+
+def until_received(hall, desk, laptop, layout, subject):
+    def has_arrived():
+        return run_git(laptop / layout.place, "log", "-1", "--format=%s").stdout.strip() == subject
+
+    hall.until(lambda: content(desk / "shop/.git/objects").keys() <= content(laptop / "shop/.git/objects").keys())
+    hall.until(has_arrived)
+    hall.finish_changes()
+
+
+@FORMATS
+@pytest.mark.parametrize("layout", [PLAIN, WORKTREE], ids=["main", "linked"])
+def test_a_folder_that_only_receives_keeps_its_own_commits(hall, tmp_path, layout, refs):
+    (layout := layout._replace(refs=refs)).create(fill(tmp_path / "desk"))
+    git(tmp_path / "desk" / layout.place, "branch", "old")
+    desk, laptop = hall.share("desk"), hall.share("laptop", direction="receive")
+    until_equal(hall, desk, laptop)
+    hall.folders[1].close()
+    add(layout, laptop, "cake")
+    git(laptop / layout.place, "branch", "mine")
+    add(layout, laptop, "tart")
+    git(laptop / layout.place, "switch", "-q", "--detach")
+    add(layout, laptop, "pie")
+    hall.share("laptop", direction="receive")
+    until_received(hall, desk, laptop, layout, "prices")
+    assert subjects(laptop / "shop") == ["cake", "pie", "prices", "tart"]
+
+    git(desk / "shop", "branch", "-qD", "old")
+    add(layout, desk, "tea")
+    until_received(hall, desk, laptop, layout, "tea")
+    hall.folders[2].close()
+    add(layout, desk, "coffee")
+    git(desk / "shop", "gc", "-q")
+    hall.share("laptop", direction="receive")
+    until_received(hall, desk, laptop, layout, "coffee")
+    assert subjects(laptop / "shop") == ["cake", "coffee", "pie", "prices", "tart", "tea"]
+    assert subjects(desk / "shop") == ["coffee", "prices", "tea"]
+    assert "mine cake" in branches(laptop / "shop")
+    assert "old prices" not in branches(laptop / "shop")
+
+    with patch.object(hall.folders[3]._keeper.disk, "perform") as perform:
+        for _ in range(5):
+            hall.until(lambda: True)
+            hall.finish_changes()
+    perform.assert_not_called()
+    assert not hall.folders[3].status.problems

@@ -197,12 +197,15 @@ def _name(key: bytes) -> str:
 # -- writing ----------------------------------------------------------------------------------------------------------
 
 
-def encode_stack(stack: Stack) -> tuple[str, bytes]:
+def encode_stack(stack: Stack, first_index: int = 0) -> tuple[str, bytes]:
     """Return the name and the content of one table with all refs and reflogs. Raises ValueError if they are too large.
 
-    The result depends only on ``stack``, so computers that write the same refs cause no new conflict.
+    If the table is to follow others in a list, ``first_index`` must be above their update indexes. The result depends
+    only on the arguments, so computers that write the same refs cause no new conflict.
     """
-    refs = [(_key(name), ref.kind, _number(ref.update_index) + ref.value) for name, ref in stack.refs.items()]
+    refs = [
+        (_key(name), ref.kind, _number(ref.update_index - first_index) + ref.value) for name, ref in stack.refs.items()
+    ]
     logs = [
         (_key(name) + b"\0" + (_LAST_INDEX - index).to_bytes(8), _OBJECT, entry.value)
         for name, log in stack.logs.items()
@@ -211,7 +214,7 @@ def encode_stack(stack: Stack) -> tuple[str, bytes]:
     version, hash_name = (1, b"") if stack.hash_bytes == _SHA1_BYTES else (2, b"s256")
     try:
         # The block size 0 says that blocks are not padded.
-        table = header = struct.pack(">4sB3xQQ", _MAGIC, version, 0, stack.last_index) + hash_name
+        table = header = struct.pack(">4sB3xQQ", _MAGIC, version, first_index, stack.last_index) + hash_name
         for records in batched(sorted(refs), _RECORDS_PER_BLOCK, strict=False):
             table += _block(_REF_BLOCK, records, len(header) if table == header else 0)
         logs_at = len(table) if logs and refs else 0
@@ -220,7 +223,7 @@ def encode_stack(stack: Stack) -> tuple[str, bytes]:
     except OverflowError, struct.error:
         raise ValueError("the refs do not fit into a table") from None
     table += _with_checksum(header + _POSITIONS.pack(0, 0, 0, logs_at, 0))
-    return f"0x{0:012x}-0x{stack.last_index:012x}-{zlib.crc32(table[:-_CHECKSUM_BYTES]):08x}.ref", table
+    return f"0x{first_index:012x}-0x{stack.last_index:012x}-{zlib.crc32(table[:-_CHECKSUM_BYTES]):08x}.ref", table
 
 
 def _block(kind: bytes, records: Sequence[tuple[bytes, int, bytes]], header_bytes: int) -> bytes:

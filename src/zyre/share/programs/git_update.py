@@ -5,14 +5,15 @@ from __future__ import annotations
 import logging
 import re
 from collections.abc import Callable, Sequence
+from functools import partial
 from pathlib import Path
 from typing import Final
 
 from zyre.share.programs.git_branches import Branches
 from zyre.share.programs.git_files import NotReady, format_of_refs, read_text
 from zyre.share.programs.git_paths import TABLE_LIST, prefix_of
-from zyre.share.programs.git_stacks import StackMerge, listed_tables, read_stack
-from zyre.share.replica import Task
+from zyre.share.programs.git_stacks import OwnRefs, StackMerge, listed_tables, read_stack
+from zyre.share.replica import Replica, Task
 from zyre.support.disk.busy_files import remove_file
 from zyre.support.folders.left_out import reason_of
 
@@ -53,7 +54,8 @@ class RepositoryUpdate:
         self._homes = {task: prefix_of(repository) + (place["module"] or "") for task, place in self._places.items()}
         """For each task, the prefix of the repository or submodule that it changes."""
         self._branches: dict[str, Branches] = {}
-        self._merges: list[StackMerge] = []
+        self._merges: dict[Task, StackMerge] = {}
+        self._own_refs: dict[Task, OwnRefs] = {}
 
     def files_to_lock(self) -> list[str]:
         paths = {
@@ -65,28 +67,25 @@ class RepositoryUpdate:
         paths |= {home + TABLE_LIST for home in self._homes.values()}  # conflict branches are written there
         return [self._locate(path) for path in sorted(paths)]
 
-    def begin(self, *, may_merge: bool) -> list[Task]:
-        """Return the tasks to perform. Raises NotReady if they would leave a repository that git cannot use here.
-
-        ``may_merge`` is False in a folder that only receives, where a merged list of tables would be undone at once.
-        """
-        merges: dict[Task, StackMerge] = {}
+    def begin(self, replica: Replica) -> list[Task]:
+        """Return the tasks to perform. Raises NotReady if they would leave a repository that git cannot use here."""
         try:
             for task, place in self._places.items():
                 if task.path in self._staged:
                     self._check(task, place["name"])
-                    if place["name"] == TABLE_LIST and task.keep is not None and may_merge:
-                        merges[task] = self._merge(task)
+                    if place["name"] == TABLE_LIST and task.replaces is not None:
+                        self._compare_stacks(task, replica)
         except (OSError, ValueError) as error:
             raise NotReady(reason_of(error)) from None
         for home in set(self._homes.values()):
             tasks = {task.path.removeprefix(home): task for task in self._batch}
             lost = [name for name, task in tasks.items() if task.keep is not None]
             self._branches[home] = Branches(home, self._locate, tasks.keys(), lost)
-        self._merges = list(merges.values())
-        for merge in self._merges:
+        for merge in self._merges.values():
             merge.write()
-        return [task for task in self._batch if not (task in merges and merges[task].has_additions)]
+        skipped = {task for task, merge in self._merges.items() if merge.has_additions}
+        skipped |= {task for task, refs in self._own_refs.items() if refs.is_up_to_date}
+        return [task for task in self._batch if task not in skipped]
 
     def _folder(self, home: str) -> Path:
         return Path(self._locate(f"{home}HEAD")).parent
@@ -111,15 +110,24 @@ class RepositoryUpdate:
         path = f"{list_task.path.rpartition('/')[0]}/{name}"
         return self._staged.get(path) or Path(self._locate(path))
 
-    def _merge(self, task: Task) -> StackMerge:
-        theirs = read_stack(self._staged[task.path], lambda name: self._table(task, name))
-        their_mtime_ns = task.version.mtime_ns if task.version else 0
-        return StackMerge(self._folder(self._homes[task]), Path(self._locate(task.path)), theirs, their_mtime_ns)
+    def _compare_stacks(self, task: Task, replica: Replica) -> None:
+        """Prepare to keep the refs that would be lost if the peer's list of tables replaced ours."""
+        home, ours, theirs = self._folder(self._homes[task]), Path(self._locate(task.path)), self._staged[task.path]
+        if not replica.sends:
+            folder = task.path.rpartition("/")[0]
+            if own := [name for name in listed_tables(ours) if f"{folder}/{name}" not in replica.records]:
+                stack = read_stack(theirs, partial(self._table, task))
+                self._own_refs[task] = OwnRefs(home, ours, own, stack, listed_tables(theirs))
+        elif task.keep is not None and task.version is not None:
+            stack = read_stack(theirs, partial(self._table, task))
+            self._merges[task] = StackMerge(home, ours, stack, task.version.mtime_ns)
 
     def finish(self) -> None:
         """Save the commits that have lost their branch, and tell the user. Raises OSError, ValueError."""
-        for merge in self._merges:
+        for merge in self._merges.values():
             merge.finish()
+        for refs in self._own_refs.values():
+            refs.finish()
         for home, branches in self._branches.items():
             branches.repair()
             for advice in branches.advice():

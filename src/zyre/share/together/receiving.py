@@ -110,7 +110,7 @@ class Staging:
             # Check again, because git may have committed before we had the locks.
             if not all(can_replace(task) for task in batch if not is_object(task.path)):
                 return False
-            tasks = [task for task in update.begin(may_merge=self._replica.sends) if not is_object(task.path)]
+            tasks = [task for task in update.begin(self._replica) if not is_object(task.path)]
             try:
                 results = self._perform_all(tasks, perform)
             finally:
