@@ -11,6 +11,8 @@ from dataclasses import dataclass
 from functools import lru_cache
 from typing import Any, Final, Literal, TypeAlias
 
+from zyre.security.pasted_text import as_typed
+
 __all__ = [
     "EVERY_DOCUMENT",
     "EVERY_FUNCTION",
@@ -22,6 +24,7 @@ __all__ = [
     "steady_time",
     "PASS",
     "link_id",
+    "plain_key",
     "stretched",
 ]
 
@@ -66,9 +69,15 @@ def stretched(key: str, purpose: bytes) -> bytes:
     return hashlib.pbkdf2_hmac("sha256", key.encode("utf-8", "replace"), purpose, _ROUNDS)
 
 
+def plain_key(key: str) -> str:
+    """Return the form in which keys are compared, so that a pasted key equals a typed one that looks the same."""
+    # A key without visible characters must not equal the empty key, which a page without a link presents.
+    return (key.strip() if key.isascii() else as_typed(key)) or key
+
+
 def link_id(key: str) -> str:
     """Return the id of a link: a hash with which another node can verify the key, but cannot present it."""
-    return HIDDEN + stretched(key, b"zyre link").hex()
+    return HIDDEN + stretched(plain_key(key), b"zyre link").hex()
 
 
 Rights: TypeAlias = Literal["all", "own", "nothing"]

@@ -17,6 +17,7 @@ from typing import Any, Final
 
 from zyre.errors import StoreError
 from zyre.support.disk.checked_text import read_records, write_records
+from zyre.web.access.invitation import plain_key
 
 __all__ = ["LinkHistory", "last_key", "links_in_use", "seal_of"]
 
@@ -45,6 +46,7 @@ class LinkHistory:
     token: str = field(default_factory=_new_token)
     ended_tokens: tuple[str, ...] = ()
     ended_keys: frozenset[str] = frozenset()
+    """In the form of ``plain_key``."""
 
 
 @contextmanager
@@ -64,8 +66,9 @@ def links_in_use(
     except OSError as error:
         raise StoreError(f"the links cannot be stored in {path}: {error.strerror}") from None
     ended = {other: record["keys"] for other, record in records.items() if record["ended"]}
+    ended_keys = frozenset(plain_key(key) for old in ended.values() for key in old).difference(map(plain_key, keys))
     try:
-        yield LinkHistory(is_passing, token, tuple(ended), frozenset().union(*ended.values()).difference(keys))
+        yield LinkHistory(is_passing, token, tuple(ended), ended_keys)
     finally:
         if is_passing:
             with suppress(OSError):  # if the write fails, the next start assumes that this run has crashed

@@ -13,7 +13,7 @@ from dataclasses import replace
 from typing import Final, NamedTuple
 from urllib.parse import unquote
 
-from zyre.web.access.invitation import HIDDEN, Invitation, drop_expired, link_id, steady_time
+from zyre.web.access.invitation import HIDDEN, Invitation, drop_expired, link_id, plain_key, steady_time
 from zyre.web.access.link_history import LinkHistory
 from zyre.web.access.own_limits import within_own
 from zyre.web.access.received_links import Right
@@ -66,6 +66,8 @@ class Access:
 
     def __init__(self, invitations: Iterable[Invitation]) -> None:
         self.invitations = {invitation.key: invitation for invitation in invitations}
+        self._pasted = {plain_key(key): key for key in self.invitations if plain_key(key) != key}
+        """The keys of ``invitations`` that differ from their plain form, by that form."""
         self.site = ServedSite("", (), self.invitations, SiteRules(), LinkHistory())
         self.has_tickets = any(invitation.once for invitation in self.invitations.values())
         """Whether there are links that work once."""
@@ -82,6 +84,8 @@ class Access:
                 if key not in self.invitations:
                     self._holders.pop(key, None)
         self.has_tickets |= invitation.once
+        if (plain := plain_key(invitation.key)) != invitation.key:
+            self._pasted[plain] = invitation.key
         self.invitations[invitation.key] = invitation
 
     def set_groups(self, groups: frozenset[str]) -> None:
@@ -100,8 +104,10 @@ class Access:
     def admit(self, key: str, holder: Holder, group: str = "") -> Grant:
         """Return the grant for the key in a link. Raises NotAdmitted."""
         key = key if key in self.invitations else unquote(key)  # browsers encode umlauts as %...
+        if key not in self.invitations and (key := plain_key(key)) not in self.invitations:
+            key = self._pasted.get(key, key)
         is_own, received = key in self.invitations, self.site.received.rights
-        if not is_own and (not received or key.startswith(HIDDEN) or key in self.site.history.ended_keys):
+        if not is_own and (not received or key.startswith(HIDDEN) or plain_key(key) in self.site.history.ended_keys):
             raise NotAdmitted(_INVALID, code="link-invalid")
         grant = Grant(key if is_own or key in received else link_id(key), is_own, group)
         self.check(grant, holder)

@@ -23,6 +23,7 @@ from zyre.errors import StoreError
 from zyre.support.disk.checked_text import read_or_give_up, write_checked
 from zyre.support.disk.filelock import lock
 from zyre.support.disk.textfiles import home_advice, user_path
+from zyre.web.access.invitation import plain_key
 from zyre.web.access.link_history import last_key
 from zyre.web.access.new_links import new_key
 from zyre.web.edition import Edition
@@ -45,6 +46,10 @@ class SiteStore(NamedTuple):
     replaced: tuple[str, ...] = ()
     """The link keys of the previous run, if this run has replaced them by new ones."""
     claim: Claim = Claim()
+    chosen_key: str | None = None
+    """The key that the user has chosen. If the last run's key looks the same, it is that one, because pages store their
+    data under it.
+    """
 
     @property
     def lineage(self) -> Path | None:
@@ -91,8 +96,10 @@ def open_site_store(
             if is_fresh:
                 _empty(data)
                 write_claim(folder / _LINEAGE, claim := claim.renewed())
-            has_new_keys |= key is not None and last_key(folder / _HISTORY) not in (None, key)
-            store = SiteStore(data, *_keys(folder / "zyre-links.secret", has_new_keys), claim)
+            if key is not None and (last := last_key(folder / _HISTORY)) is not None:
+                key = last if plain_key(last) == plain_key(key) else key
+                has_new_keys |= key != last
+            store = SiteStore(data, *_keys(folder / "zyre-links.secret", has_new_keys), claim, key)
         except BlockingIOError:
             raise StoreError(f"the store {given} is in use by another 'zyre web'") from None
         except OSError as error:
@@ -100,7 +107,7 @@ def open_site_store(
                 raise StoreError(f"the store {given} cannot be used: {error.strerror}") from None
             problem = f"{_HOME} cannot be used ({error.strerror}), so the shared state is not stored"
             warn(f"zyre: {problem}{home_advice(error)}")
-            store = SiteStore(None, new_key(), new_key(), claim=Claim().renewed() if is_fresh else Claim())
+            store = SiteStore(None, new_key(), new_key(), (), Claim().renewed() if is_fresh else Claim(), key)
         yield store
 
 

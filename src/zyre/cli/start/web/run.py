@@ -180,7 +180,7 @@ def _links(
     earlier runs that had other keys; see ``links_in_use``."""
     if settings.key is not None and settings.keep_link is False:
         _log.warning("--new-link keeps the text of --key valid; to end that link, give all computers another text")
-    is_wanted = settings.keep_link is not None or keys[0] in (settings.key, store.guest_key)
+    is_wanted = settings.keep_link is not None or keys[0] in (store.chosen_key, store.guest_key)
     return links_in_use(store.history, keys, store.replaced, is_passing=not (is_wanted or has_files))
 
 
@@ -220,7 +220,7 @@ def run_folder(
             # Save the site's edition now, so that a later run with --fresh can recognize this run's edits as old.
             Edition(kept.data).try_to_save()
         is_kept = settings.keeps_link(path.is_file() or bool(app_groups(path)))
-        key = settings.key if settings.key is not None else kept.guest_key if is_kept else new_key()
+        key = kept.chosen_key if kept.chosen_key is not None else kept.guest_key if is_kept else new_key()
         host_key = kept.host_key if settings.seconds is None or is_kept else new_key()
         history = stack.enter_context(_links(settings, kept, (key, host_key), files is not None))
         wifi = stack.enter_context(settings.network())
@@ -295,7 +295,7 @@ def run_pages(
         guest_key, host_key = (
             (kept.guest_key, kept.host_key) if settings.keeps_link(is_lasting) else (new_key(), new_key())
         )
-        key = guest_key if settings.key is None else settings.key
+        key = guest_key if kept.chosen_key is None else kept.chosen_key
         history = stack.enter_context(_links(settings, kept, (key, host_key), is_lasting or name == "photos"))
         wifi = stack.enter_context(settings.network(*interfaces))
         node = settings.node(name, (), str(data / "node.db") if own else None)
@@ -303,8 +303,8 @@ def run_pages(
         stack.enter_context(node)
         is_encrypted = settings.encrypt or settings.tls is not None
         rules = SiteRules(circles_of(node), screen.notice)
-        former_key = "" if history.ended_keys and settings.key is None else settings.key or kept.guest_key
-        rounds = kept.rounds if key in (settings.key, kept.guest_key) else None
+        former_key = "" if history.ended_keys and settings.key is None else kept.chosen_key or kept.guest_key
+        rounds = kept.rounds if key in (kept.chosen_key, kept.guest_key) else None
         surroundings = Surroundings(node, data, key, screen.result, is_direct, is_encrypted, rules, former_key, rounds)
         pages = _start_programs(stack, surroundings, ready, own)
         invitation = new_invitation(seconds=settings.seconds, guests=settings.guests, key=key, functions=functions)
