@@ -5,6 +5,7 @@ import os
 import shutil
 import socket
 import subprocess
+import sys
 
 import httpx
 import pytest
@@ -92,3 +93,32 @@ def test_rclone_backs_up_with_the_dates(web, tmp_path):
     subprocess.run(["rclone", "copy", tmp_path / "phone", ":webdav:Camera", *server], timeout=PATIENCE, **options)
     assert files(tmp_path / "inbox" / "Camera") == files(tmp_path / "phone")
     assert {path.stat().st_mtime for path in (tmp_path / "inbox").rglob("*.jpg")} == {1_720_000_000}
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux tells who has a file")
+def test_a_file_that_a_program_writes_is_locked(web, tmp_path):
+    (tmp_path / "logs").mkdir()
+    host = web("inbox", tmp_path)
+    account = host.record("webdav")
+    with httpx.Client(base_url=account["url"], auth=("zyre", account["password"]), **LOCAL) as client:
+
+        def to(name):
+            return {"Destination": f"{client.base_url}{name}"}
+
+        assert client.put("draft", content=b"draft").is_success
+        with (tmp_path / "logs/today").open("ab", buffering=0) as log:
+            log.write(b"one")
+            answers = [
+                client.put("logs/today", content=b"other"),
+                client.put("logs/today", content=b"one"),
+                client.delete("logs/today"),
+                client.delete("logs"),
+                client.request("MOVE", "logs/today", headers=to("yesterday")),
+                client.request("MOVE", "draft", headers=to("logs/today")),
+                client.request("COPY", "draft", headers=to("logs/today")),
+            ]
+            assert [answer.status_code for answer in answers] == [423] * len(answers)
+            log.write(b" two")
+        assert files(tmp_path) == {"draft": b"draft", "logs/today": b"one two"}
+        assert client.put("logs/today", content=b"other").is_success

@@ -10,19 +10,27 @@ import re
 import stat
 import threading
 import unicodedata
-from contextlib import suppress
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from datetime import datetime
 from email.utils import mktime_tz, parsedate_tz
 from pathlib import Path
 from typing import IO, Any, Final
 
-from wsgidav.dav_error import HTTP_BAD_REQUEST, HTTP_CONFLICT, HTTP_FORBIDDEN, HTTP_INSUFFICIENT_STORAGE, DAVError
+from wsgidav.dav_error import (
+    HTTP_BAD_REQUEST,
+    HTTP_CONFLICT,
+    HTTP_FORBIDDEN,
+    HTTP_INSUFFICIENT_STORAGE,
+    HTTP_LOCKED,
+    DAVError,
+)
 from wsgidav.dav_provider import _DAVResource
 from wsgidav.fs_dav_provider import FileResource, FilesystemProvider, FolderResource
 
 from zyre.errors import DecodeError
 from zyre.files.names import Places
-from zyre.support.disk.busy_files import remove_file, rename_file
+from zyre.support.disk.busy_files import FileBusy, remove_file, rename_file
 from zyre.support.disk.file_attributes import copy_file, if_supported, move_file
 from zyre.support.disk.holes import SparseFile
 from zyre.support.disk.modes import file_mode, mode_of
@@ -32,7 +40,7 @@ from zyre.support.folders.left_out import LeftOut
 from zyre.support.folders.other_names import refuse_short_names
 from zyre.support.folders.walk import Walk
 from zyre.support.system.dates import set_file_time
-from zyre.web.pages.inbox.storage import Storage
+from zyre.web.pages.inbox.storage import Storage, refuse_if_in_use
 
 __all__ = ["ANSWER_HEADERS", "STAND_INS", "Provider", "is_forbidden", "request"]
 
@@ -97,6 +105,15 @@ def _as_on_disk(folder: Path, name: str) -> Path:
     return folder / next((form for form in forms if os.path.lexists(folder / form)), name)
 
 
+@contextmanager
+def _locked_if_in_use() -> Iterator[None]:
+    """Respond with the status 423 if a program uses a file. wsgidav would turn FileBusy into an internal error."""
+    try:
+        yield
+    except FileBusy:
+        raise DAVError(HTTP_LOCKED, "A program on the computer has this file open. Try again later.") from None
+
+
 class _Entry(_DAVResource):  # type: ignore[misc]
     """The part that files and folders have in common."""
 
@@ -116,6 +133,7 @@ class _Entry(_DAVResource):  # type: ignore[misc]
             # in the same request.
             super().set_property_value(name, value, dry_run=dry_run)
 
+    @_locked_if_in_use()
     def delete(self) -> None:
         if not self.path.strip("/"):
             raise DAVError(HTTP_FORBIDDEN)
@@ -139,7 +157,9 @@ class _Entry(_DAVResource):  # type: ignore[misc]
     def handle_copy(self, dest_path: str, *, depth_infinity: bool) -> bool:
         return self._is_also(dest_path)
 
+    @_locked_if_in_use()
     def handle_move(self, dest_path: str) -> bool:
+        refuse_if_in_use(self.place)
         if self._is_also(dest_path):
             rename_file(self.place, self.place.with_name(Path(dest_path.translate(_ORIGINALS)).name))
             self.provider.storage.contents.expire()
@@ -152,6 +172,7 @@ class _Entry(_DAVResource):  # type: ignore[misc]
         self.move_recursive(dest_path)
         return True
 
+    @_locked_if_in_use()
     def move_recursive(self, dest_path: str) -> None:
         storage, target = self.provider.storage, self.provider.place_of(dest_path, self.environ)
         if self.is_collection:
@@ -199,6 +220,7 @@ class _File(_Entry, FileResource):  # type: ignore[misc]
         finally:
             remove_file(self._draft)
 
+    @_locked_if_in_use()
     def _store(self) -> None:
         headers, storage = self.environ[ANSWER_HEADERS], self.provider.storage
         # The Finder uploads with chunked encoding, and announces the length in this header.

@@ -25,10 +25,12 @@ from zyre.support.disk.file_attributes import move_file
 from zyre.support.disk.modes import folder_modes, make_folders, narrow, narrow_to_replaced
 from zyre.support.disk.syncing import sync_folder
 from zyre.support.disk.user_files import have_same_content
+from zyre.support.folders.in_use import is_in_use, must_wait
 from zyre.support.folders.names import is_litter
+from zyre.support.folders.walk import Walk
 from zyre.web.pages.inbox.contents import Contents
 
-__all__ = ["Storage"]
+__all__ = ["Storage", "refuse_if_in_use"]
 
 _REPLACED: Final = ".zyre-replaced"
 #: Random file names that a browser invents for a chosen photo. The same photo gets a different name each time.
@@ -39,8 +41,17 @@ def _is_same(one: Path, other: Path) -> bool:
     return one.is_file() and have_same_content(one, other)
 
 
+def refuse_if_in_use(place: Path) -> None:
+    """Raise FileBusy if a program on this computer uses a file, or any file in a folder."""
+    files = (place / name for name, _ in Walk(place)) if place.is_dir() else (place,)
+    if used := next(filter(is_in_use, files), None):
+        raise must_wait(used)
+
+
 class Storage:
-    """The ``folder`` of one account. ``on_file`` is called after a file has arrived. All calls raise OSError."""
+    """The ``folder`` of one account. ``on_file`` is called after a file has arrived. All calls raise OSError, and
+    FileBusy instead of replacing or removing a file that a program uses.
+    """
 
     def __init__(self, folder: Path, contents: Contents, on_file: Callable[[], None]) -> None:
         self.folder, self.contents, self._on_file = folder, contents, on_file
@@ -53,6 +64,8 @@ class Storage:
             narrow_to_replaced(source, place)
             if place.exists() and not _is_same(place, source):
                 self.remove(place)
+            else:
+                refuse_if_in_use(place)
             move_file(source, place)
             self.contents.note(source)
             if self.contents.note(place) and not was_complete:
@@ -78,6 +91,7 @@ class Storage:
         instead."""
         inbox = self.contents.folder
         with self._guard:
+            refuse_if_in_use(place)
             if is_folder := place.is_dir():
                 with suppress(OSError):  # fails if the folder is not empty
                     place.rmdir()
