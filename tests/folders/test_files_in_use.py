@@ -162,3 +162,29 @@ def test_a_subscription_waits_for_a_writer(tmp_path):
             assert inbox.take_closed() == []
         (closed,) = inbox.take_closed()
         assert not inbox.delete(*closed).exists()
+
+
+@pytest.mark.parametrize("change", ["deleted", "changed"])
+@pytest.mark.parametrize("stays_open", [True, False])
+def test_a_file_that_is_opened_right_after_the_check_stays(change, stays_open, hall, monkeypatch):
+    a, b = hall.share("a", {"plan": b"old", "other": b""}), hall.share("b")
+    hall.until(lambda: content(a) == content(b))
+    trash, logs = hall.folders[1]._keeper.disk.trash, []
+    take = trash._take
+
+    def open_and_take(*arguments):
+        if not logs:
+            logs.append((b / "plan").open("ab"))
+            logs[0].write(b" and mine")
+            if not stays_open:
+                logs[0].close()
+        return take(*arguments)
+
+    monkeypatch.setattr(trash, "_take", open_and_take)
+    (a / "plan").unlink()
+    fill(a, CHANGES[change])
+    hall.until(lambda: logs)
+    hall.finish_changes()
+    logs[0].close()
+    expected = {b"", b"old and mine", *CHANGES[change].values()}
+    hall.until(lambda: content(a) == content(b) and set(content(a).values()) == expected)

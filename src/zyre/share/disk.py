@@ -481,19 +481,17 @@ class Disk:
         target = self.path(task.path)
         inherited = None if content is None else self._modes.pop(content, None)
         self._require_whole(task.path, target, task.replaces)
-        mode = self._require(target, task.replaces)
+        old = self._require(target, task.replaces)
         self._written.add(task.path)
         version = task.version
-        is_only_mode = version is not None and content is None and task.keep is None
-        if task.replaces is not None and not is_only_mode:
+        if task.keep is not None:  # otherwise the trash checks whether the file is in use
             require_unused(target)
-        if task.keep is not None:
             self._keep(target, task.keep)
         if version is None:
             if task.keep is not None:
                 remove_file(target)
             elif task.replaces is not None:
-                self.trash.delete(target, deleter)
+                self.trash.delete(target, deleter, old)
             self.places.forget(task.path)
             self._give_name(self.places.displaced_by(task.path))
             self.removed.add(target)
@@ -505,7 +503,8 @@ class Disk:
             with if_supported():
                 set_file_time(content, version.mtime_ns)
             about = os.stat(content)
-        if mode is not None and content is not None:
+        mode = old.st_mode if old else 0
+        if content is not None:
             mode &= ~0o7000  # content from a peer must not inherit the setuid, setgid or sticky bit
         mode = _mode_for(version, stat.S_IMODE(mode or inherited or self._usual_mode))
         if self.has_modes and mode != stat.S_IMODE(about.st_mode):
@@ -668,8 +667,8 @@ class Disk:
             self.subfolders.create(os.path.dirname(target))
             return _rename(content, target)
 
-    def _require(self, target: str, file: Present | None) -> int | None:
-        """Check that ``target`` is as the last scan found it, so that it may be replaced. Returns its ``st_mode``, or
+    def _require(self, target: str, file: Present | None) -> os.stat_result | None:
+        """Check that ``target`` is as the last scan found it, so that it may be replaced. Returns its stat result, or
         None.
 
         ``file`` is the expected state, or None if no file is expected. Raises Changed if it differs, and
@@ -683,7 +682,7 @@ class Disk:
             return None
         if file is not None:
             self._check(about, file)
-            return about.st_mode
+            return about
         if stat.S_ISREG(about.st_mode):
             raise Changed
         if not stat.S_ISDIR(about.st_mode):

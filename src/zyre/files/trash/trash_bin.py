@@ -9,7 +9,7 @@ import os
 import stat
 import threading
 import time
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Final
@@ -28,12 +28,13 @@ from zyre.files.trash.batches import (
     encode_note,
 )
 from zyre.services.storage.lived_time import LivedTime
-from zyre.support.disk.busy_files import FileBusy, link_file, remove_file, rename_file
+from zyre.support.disk.busy_files import FileBusy, link_file, remove_file, rename_file, rename_to_new, replace_file
 from zyre.support.disk.file_attributes import copy_file
 from zyre.support.disk.free_space import disk_space
 from zyre.support.disk.holes import occupied_bytes
 from zyre.support.disk.modes import encode_modes, folder_modes
 from zyre.support.disk.syncing import sync
+from zyre.support.folders.in_use import UseWatch, is_in_use, must_wait
 from zyre.support.folders.names import OWN
 
 __all__ = ["TrashBin"]
@@ -83,29 +84,45 @@ class TrashBin:
         """
         self._check_at = self._count_at = self._warn_at = -math.inf
 
-    def delete(self, file: str | Path, by: str = "") -> None:
-        """Move a file into the trash, if it exists. ``by`` names the computer that has deleted it. Raises OSError."""
+    def delete(self, file: str | Path, by: str = "", about: os.stat_result | None = None) -> None:
+        """Move a file into the trash, if it exists. Raises FileBusy if a program uses it, and OSError.
+
+        ``by`` names the computer that has deleted it. ``about`` is its stat result, if the caller has just got one.
+        """
         with self._guard:
-            if not self._take(os.fspath(file), "deleted", by):
+            if (about := about or _stat_of_regular(file)) is None:
                 remove_file(file)
+                return
+            with UseWatch(file, about) as watch:
+                if not (kept := self._take(os.fspath(file), "deleted", by, about)):
+                    remove_file(file)
+                elif watch.was_used() and _put_back(rename_to_new, kept, file):
+                    raise must_wait(file)
 
     @contextmanager
     def replacing(self, file: str | Path, by: str = "") -> Iterator[None]:
-        """A context manager around the replacement of a file, which keeps the old version in the trash. Raises OSError.
+        """A context manager around the replacement of a file, which keeps the old version in the trash. Raises
+        FileBusy if a program uses the file, and OSError.
 
         If the disk has hard links, the old version is linked instead of moved, so the path exists at all times.
         """
         with self._guard:
-            kept = self._take(os.fspath(file), "replaced", by)
-            try:
+            if (about := _stat_of_regular(file)) is None:
                 yield
-            except OSError:
-                with suppress(OSError):
-                    if kept and not os.path.lexists(file):
-                        rename_file(kept, file)
-                    elif kept and os.path.samefile(kept, file):
-                        remove_file(kept)
-                raise
+                return
+            with UseWatch(file, about) as watch:
+                kept = self._take(os.fspath(file), "replaced", by, about)
+                try:
+                    yield
+                except OSError:
+                    with suppress(OSError):
+                        if kept and not os.path.lexists(file):
+                            rename_file(kept, file)
+                        elif kept and os.path.samefile(kept, file):
+                            remove_file(kept)
+                    raise
+                if kept and watch.was_used() and not is_in_use(file) and _put_back(replace_file, kept, file):
+                    raise must_wait(file)
 
     def note_rename(self, file: str, about: os.stat_result) -> None:
         """Record the old name of a file that is about to be renamed, as a hard link in the trash. Nothing is recorded
@@ -130,15 +147,11 @@ class TrashBin:
             self._is_synced = False
             lines.write(encode_folder(TrashedFolder(path, time.time(), self._modes_along(path))))
 
-    def _take(self, file: str, kind: str, by: str) -> str:
-        """Put a file into the trash, and return its path there. The result is empty if it is missing or no regular
-        file, or if the disk is full even after an eviction.
+    def _take(self, file: str, kind: str, by: str, about: os.stat_result) -> str:
+        """Put a regular file into the trash, and return its path there. The result is empty if the disk is full even
+        after an eviction.
         """
-        try:
-            about = os.lstat(file)
-        except FileNotFoundError, NotADirectoryError:
-            return ""
-        for is_last in (False, True) if stat.S_ISREG(about.st_mode) else ():
+        for is_last in (False, True):
             try:
                 return self._store(file, kind, by, about)
             except OSError as error:
@@ -325,6 +338,26 @@ class TrashBin:
                 lost,
                 example,
             )
+
+
+def _stat_of_regular(file: str | Path) -> os.stat_result | None:
+    """Return the stat result of a file, or None if it is missing or no regular file."""
+    try:
+        about = os.lstat(file)
+    except FileNotFoundError, NotADirectoryError:
+        return None
+    return about if stat.S_ISREG(about.st_mode) else None
+
+
+def _put_back(rename: Callable[[str, str | Path], None], kept: str, file: str | Path) -> bool:
+    """Give a file its name back, because a program has opened it just before it went into the trash. Returns False if
+    the name is taken, or if the trash is on another disk.
+    """
+    try:
+        rename(kept, file)
+    except OSError:
+        return False
+    return True
 
 
 def _link(file: str, kept: str) -> bool:

@@ -11,20 +11,21 @@ import os
 import stat
 import sys
 import time
-from typing import Final
+from typing import Final, Self
 
 from zyre.support.disk.busy_files import FileBusy, is_busy
-from zyre.support.disk.descriptors import borrow, give_back, give_back_if_alone, lock_holder
+from zyre.support.disk.descriptors import Descriptor, borrow, give_back, give_back_if_alone, lock_holder
 from zyre.support.disk.leases import is_open_elsewhere
 from zyre.support.disk.user_files import read_at
 from zyre.support.folders.writers import open_files
 
-__all__ = ["SQLITE_HEADER", "WAITS", "is_in_use", "must_wait", "require_unused"]
+__all__ = ["SQLITE_HEADER", "WAITS", "UseWatch", "is_in_use", "must_wait", "require_unused"]
 
 SQLITE_HEADER: Final = b"SQLite format 3\0"
 #: The reason that users are given.
 WAITS: Final = "another program has it open, so the change waits until it is closed"
 
+_IS_LINUX: Final = sys.platform in ("linux", "android")
 #: A list of all open files takes milliseconds. So it is reused for this many times as long as it took to make, up to a
 #: number of seconds.
 _LISTING_REUSE_FACTOR: Final = 20
@@ -52,8 +53,50 @@ def must_wait(path: str | os.PathLike[str]) -> FileBusy:
     return FileBusy(errno.EACCES, WAITS, os.fspath(path))
 
 
+class UseWatch:
+    """A context manager that notices a program that opens a file after the check, just before zyre renames the file.
+
+    Entering it raises FileBusy if the file is in use. ``about`` is the stat result of the file, which must be regular.
+    A lease cannot keep the program out: the kernel only delays its ``open``, which then returns the renamed file.
+    """
+
+    def __init__(self, path: str | os.PathLike[str], about: os.stat_result) -> None:
+        self._path, self._about = path, about
+        self._descriptor: Descriptor | None = None
+
+    def __enter__(self) -> Self:
+        if is_busy(self._path):
+            raise must_wait(self._path)
+        if _IS_LINUX:
+            try:
+                self._descriptor = borrow(self._path)
+            except OSError:
+                return self
+            if (is_open := is_open_elsewhere(self._descriptor.number)) is not False:
+                is_used = _is_used_elsewhere(self._path, self._descriptor.number)
+                if is_used or is_open is None:  # without leases, a second check would only repeat this one
+                    self.__exit__()
+                if is_used:
+                    raise must_wait(self._path)
+        return self
+
+    def was_used(self) -> bool:
+        """Whether the file, under whatever name it has now, is in use or has been written."""
+        if self._descriptor is None:
+            return False
+        if _is_used_elsewhere(self._path, self._descriptor.number):
+            return True
+        now = os.fstat(self._descriptor.number)
+        return now.st_mtime_ns != self._about.st_mtime_ns or now.st_size != self._about.st_size
+
+    def __exit__(self, *error: object) -> None:
+        if self._descriptor is not None:
+            descriptor, self._descriptor = self._descriptor, None
+            give_back(descriptor)
+
+
 def _is_regular_file_in_use(path: str | os.PathLike[str]) -> bool:
-    return is_busy(path) or (sys.platform in ("linux", "android") and _is_in_use_on_linux(path))
+    return is_busy(path) or (_IS_LINUX and _is_in_use_on_linux(path))
 
 
 def _is_in_use_on_linux(path: str | os.PathLike[str]) -> bool:
@@ -65,8 +108,6 @@ def _is_in_use_on_linux(path: str | os.PathLike[str]) -> bool:
         return False
     try:
         return _is_used_elsewhere(path, descriptor.number)
-    except OSError:  # the drive fails, which the caller's next step reports
-        return False
     finally:
         give_back(descriptor)
 
@@ -82,7 +123,10 @@ def _is_used_elsewhere(path: str | os.PathLike[str], descriptor: int) -> bool:
         is_open = has_writer is not None
     if has_writer or lock_holder(descriptor) is not None:
         return True
-    return is_open and read_at(descriptor, 0, len(SQLITE_HEADER)) == SQLITE_HEADER
+    try:
+        return is_open and read_at(descriptor, 0, len(SQLITE_HEADER)) == SQLITE_HEADER
+    except OSError:  # the drive fails, which the caller's next step reports
+        return False
 
 
 class _Listing:
