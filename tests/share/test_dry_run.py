@@ -48,7 +48,15 @@ def test_an_unexpected_exclusion_is_explained(tmp_path, name, patterns, warning)
     *entries, summary = map(json.loads, run("share", root, "photos", "--dry-run", "--json")[1])
     assert "secret.txt" in [entry["path"] for entry in entries if entry["type"] == "left out"]
     assert warning in summary["problem"]
+    assert summary["problem"].startswith(".zyreignore ")
     assert not summary["unmatched"]
+
+
+def test_locks_of_a_bare_repository_without_a_suffix_are_left_out(tmp_path):
+    sent = ["Cargo.lock", "shop/HEAD", "shop/objects/info/packs", "shop/refs/heads/main"]
+    root = fill(tmp_path / "a", dict.fromkeys([*sent, "shop/HEAD.lock", "shop/refs/heads/main.lock"], b"1"))
+    entries = map(json.loads, run("share", root, "photos", "--dry-run", "--json")[1])
+    assert sorted(entry["path"] for entry in entries if entry["type"] == "send") == sent
 
 
 def test_an_ignore_file_that_would_pause_sharing_is_an_error(tmp_path):

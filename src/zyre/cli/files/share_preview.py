@@ -10,7 +10,6 @@ from typing import Final
 from zyre.cli.common.output import Output, counted
 from zyre.cli.common.progress import readable
 from zyre.errors import InvalidConfig
-from zyre.share.ignoring.ignored_files import IGNORE_FILE
 from zyre.share.ignoring.preview import Preview, preview
 from zyre.support.disk.textfiles import user_path
 from zyre.support.plain_text import safe
@@ -63,7 +62,7 @@ def _summary(found: Preview) -> Iterator[str]:
         yield "These lines match nothing here:"
         yield from _shortened(found.unmatched, _MAX_LIST_LINES, "  ")
     if found.problem:
-        yield f"{IGNORE_FILE} {found.problem}"
+        yield found.problem
     yield "Nothing was sent or changed. With --json, each file is listed."
 
 

@@ -7,11 +7,12 @@ import stat
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from zyre.share.ignoring.ignored_files import Rules
+from zyre.share.ignoring.ignored_files import IGNORE_FILE, Rules
 from zyre.share.ignoring.kept_back import KEPT_BACK
 from zyre.share.ignoring.syncthing_syntax import OWN_LINE
 from zyre.share.ignoring.upgrade import kept_by_version_1
-from zyre.share.programs import git_paths, sqlite
+from zyre.share.programs import sqlite
+from zyre.share.programs.git_paths import Repositories
 from zyre.share.versions import folders_of
 from zyre.support.folders.names import composed, is_system_file
 from zyre.support.folders.walk import Walk
@@ -30,7 +31,7 @@ class Preview:
     unmatched: list[str] = field(default_factory=list)
     """Lines of ignore files that exclude nothing, each with its place."""
     problem: str = ""
-    """See ``Rules.problem``."""
+    """The sentence that ``Rules.problem`` ends, or an empty string."""
 
 
 def preview(root: Path, name: str) -> Preview:
@@ -48,13 +49,17 @@ def preview(root: Path, name: str) -> Preview:
         if is_folder and rules.ignores_folder(path[:-1]):
             walk.left_out[place] = ""
     rules.settle()
+    repositories = Repositories()
+    repositories.notice(path for path in entries if not path.endswith("/") and not rules.ignores(path))
     inner = {composed(place) for mark, place in walk.marks if place and mark == name}
     for path, about in entries.items():
         if any(f"{folder}/" in result.left_out for folder in folders_of(path)):
             continue
         if rules.excluding(path) and not (rules.excludes_all(path) or rules.is_kept_back(path) or path in inner):
             continue  # an exception may share some files in this folder
-        if why := (f"shared as {name!r} itself, or a copy of that" if path in inner else _reason(rules, root, path)):
+        if path in inner:
+            result.left_out[path] = f"shared as {name!r} itself, or a copy of that"
+        elif why := _reason(rules, repositories, root, path):
             result.left_out[path] = why
         elif stat.S_ISREG(about.st_mode):
             result.sent[path] = about.st_size
@@ -63,13 +68,13 @@ def preview(root: Path, name: str) -> Preview:
             result.left_out[place] = f"cannot be read: {why}" if place in walk.unread else why
     for file in rules.files:
         result.unmatched += [f"{rules.name_of(file)}, {line.place}: {line.text}" for line in file.unmatched]
-    result.problem = rules.problem
+    result.problem = rules.problem and f"{IGNORE_FILE} {rules.problem}"
     return result
 
 
-def _reason(rules: Rules, root: Path, path: str) -> str:
+def _reason(rules: Rules, repositories: Repositories, root: Path, path: str) -> str:
     """Return why a file or folder is left out, or an empty string."""
-    if git_paths.is_private(path):
+    if repositories.is_private(path):
         return "a lock or an unfinished file of git"
     if path.endswith(sqlite.SIDECARS) and sqlite.is_database(str(root / sqlite.database_of(path))):
         return "a part of a database, which is sent as one file"
