@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import errno
 import re
 from pathlib import Path
 from typing import Final, NamedTuple
 
 from zyre.support.disk.plain_files import not_plain, utf16_of
-from zyre.support.disk.textfiles import MAX_TEXT_FILE_BYTES
+from zyre.support.disk.textfiles import read_limited
 from zyre.support.disk.user_files import open_user_file
 from zyre.support.folders.names import composed, is_utf8, readable
 
@@ -42,9 +41,7 @@ def read_lines(path: Path, *, is_included: bool = False, keeps_mark: bool = Fals
     Other bytes become surrogates, because they do no harm in a comment.
     """
     with open_user_file(path) as file:
-        data = file.read(MAX_TEXT_FILE_BYTES + 1)
-    if len(data) > MAX_TEXT_FILE_BYTES:
-        raise OSError(errno.EFBIG, f"Longer than {MAX_TEXT_FILE_BYTES} bytes", str(path))
+        data = read_limited(file, path)
     if why := not_plain(data):
         raise ValueError(f"{why} (in {path.name!r})" if is_included else why)
     encoding = utf16_of(data)

@@ -8,17 +8,15 @@ from collections.abc import Callable, Iterable
 from contextlib import suppress
 from typing import Final, NamedTuple
 
+from zyre.security.pasted_text import TYPED_PUNCTUATION
 from zyre.share.ignoring.ignore_lines import Line
 
 __all__ = ["Pattern", "Patterns", "loose_pattern", "loosely"]
 
 #: Editors and phones replace quotes and hyphens by typographic ones, both in patterns and in file names. This table
-#: converts them back before a comparison.
-_PLAIN_PUNCTUATION: Final = str.maketrans(
-    dict.fromkeys("\u2018\u2019\u201a\u02bc\u00b4", "'")
-    | dict.fromkeys("\u201c\u201d\u201e", '"')
-    | dict.fromkeys("\u2010\u2011\u2013\u2014\u2212", "-")
-)
+#: converts them back before a comparison. A long dash stays one character, so that "?" still matches it, and a double
+#: prime equals two single ones.
+_PLAIN_PUNCTUATION: Final = TYPED_PUNCTUATION | str.maketrans({"\u2014": "-", "\u2033": "''"})
 _ANY_FOLDER: Final = "(?:.*/)?"
 
 

@@ -22,7 +22,7 @@ _COMMIT: Final = re.compile(r"[0-9a-f]{40}|[0-9a-f]{64}")
 #: Matches a line of a reflog. The group is the commit after the change.
 _LOGGED_COMMIT: Final = re.compile(rf"^\w+ ({_COMMIT.pattern}) ", re.MULTILINE)
 _PACKED: Final = "packed-refs"
-#: The file that lists the commits whose parents a shallow clone lacks.
+#: A shallow clone has only the latest commits. This file lists the commits at which its history is cut off.
 _SHALLOW: Final = "shallow"
 #: The folders in which git keeps the state of an unfinished rebase.
 _REBASE_FOLDERS: Final = ("rebase-merge", "rebase-apply")
@@ -116,7 +116,7 @@ class Branches:
                     repairs[conflict_ref(name, commit)] = commit
             elif file == TABLE_LIST:
                 continue  # see ``git_stacks``
-            elif file == _PACKED and file in self._lost and is_plain(name) and refs.get(name, "")[1:] == (_PACKED,):
+            elif self._is_packed_on_both_sides(name, refs) and file in self._lost and is_plain(name):
                 # All packed refs share one file, so its conflict need not be one of this ref.
                 if self._history.leads_to(commit, after[name]):
                     repairs[name] = commit
@@ -136,6 +136,10 @@ class Branches:
         for branch in self._moved_under_rebase(after):
             repairs[conflict_ref(branch, after[branch])] = after[branch]
         return {name: commit for name, commit in repairs.items() if after.get(name) != commit}
+
+    def _is_packed_on_both_sides(self, name: str, refs: Mapping[str, tuple[str, str]]) -> bool:
+        """Whether ``packed-refs`` has stored a ref before the peer's changes, and stores it in ``refs``, too."""
+        return name in refs and self._before[name][1] == refs[name][1] == _PACKED
 
     def _has_index_of(self, branch: str) -> bool:
         """Whether ``branch`` is checked out here, and git's index file is not replaced by the peer's changes."""

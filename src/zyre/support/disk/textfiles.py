@@ -12,7 +12,7 @@ import io
 import logging
 import os
 from functools import cache
-from typing import Final
+from typing import IO, Final
 
 __all__ = [
     "MAX_TEXT_FILE_BYTES",
@@ -21,6 +21,7 @@ __all__ = [
     "make_folder_of",
     "not_utf8",
     "read_bytes",
+    "read_limited",
     "read_text",
     "user_path",
 ]
@@ -82,7 +83,12 @@ def read_bytes(path: str | os.PathLike[str]) -> bytes:
     ``MAX_TEXT_FILE_BYTES``.
     """
     with open(user_path(path), "rb") as file:
-        data = file.read(MAX_TEXT_FILE_BYTES + 1)
+        return read_limited(file, path)
+
+
+def read_limited(file: IO[bytes], path: str | os.PathLike[str]) -> bytes:
+    """Like ``read_bytes``, for a file that is already open. ``path`` is its name in an error."""
+    data = file.read(MAX_TEXT_FILE_BYTES + 1)
     if len(data) > MAX_TEXT_FILE_BYTES:
         raise OSError(errno.EFBIG, f"Longer than {MAX_TEXT_FILE_BYTES} bytes", os.fspath(path))
     return data
