@@ -384,3 +384,10 @@ def test_a_byte_that_changes_before_a_film_is_complete_is_fetched_again(hall, tm
     hall.until(lambda: (b / "film").exists())
     assert changed
     assert (b / "film").read_bytes() == (a / "film").read_bytes()
+
+
+def test_a_file_that_has_the_name_of_an_ignored_folder_gets_advice(hall):
+    hall.share("a", {"logs": b"1"})
+    b = hall.share("b", {".zyreignore": b"logs/\n", "logs/today": b"2"})
+    hall.until(lambda: "Rename one of the two" in hall.folders[1].status.problems.get("logs", ""))
+    assert (b / "logs/today").read_bytes() == b"2"

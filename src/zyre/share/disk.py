@@ -57,6 +57,9 @@ __all__ = ["Disk"]
 #: Name of a temporary copy in the destination's folder. It is used if a rename or a hard link is impossible, for
 #: example onto another disk that is mounted in the shared folder.
 _NEW: Final = ".zyre-new"
+_FOLDER_IN_THE_WAY: Final = (
+    "it is a file on another computer, but a folder here, with files that are not shared. Rename one of the two"
+)
 
 
 class Disk:
@@ -74,6 +77,7 @@ class Disk:
         self.system_files: tuple[str, ...] = ()
         """Files and folders of the last scan that are never shared because of their names."""
         self._start = str(root)
+        self._prefix = os.path.join(root, "")
         self.elsewhere = Elsewhere(self._start, self.control / "elsewhere")
         self._plain = {""}
         """A cache of the folders that have no symbolic link in their paths. Each scan clears it."""
@@ -378,11 +382,11 @@ class Disk:
                 if _is_link(os.path.join(self._start, *parts[:count])):
                     raise DecodeError(f"{path} leads through a symbolic link out of the folder")
             self._plain.add(folder)
-        return os.path.join(self._start, place)
+        return self._prefix + place
 
     def locate(self, path: str) -> str:
         """Like ``path``, but without the safety checks. Use it only to inspect a file that a scan has found."""
-        return os.path.join(self._start, self.places.place_of(path))
+        return self._prefix + self.places.place_of(path)
 
     def check(self, path: str, file: Present | None) -> None:
         """Check that a file can be replaced, before its new content is fetched.
@@ -466,7 +470,9 @@ class Disk:
         file, or None if it was deleted. Raises Changed if the file has changed since the last scan."""
         if is_marker(task.path):
             return self._perform_for_folder(task)
-        with self._changing(task.path) if task.replaces is not None else nullcontext():
+        if task.replaces is None:
+            return self._perform_for_file(task, content, deleter)
+        with self._changing(task.path):
             return self._perform_for_file(task, content, deleter)
 
     def _changing(self, path: str) -> AbstractContextManager[None]:
@@ -620,7 +626,7 @@ class Disk:
 
         For example, the file ``BUILD`` blocks the folder of ``build/log``.
         """
-        for folder in folders_of(place):
+        for folder in folders_of(place) if self.places.folds else ():
             if (path := self.places.owner_of(folder)) is not None and os.path.isfile(self.path(path)):
                 self._move_here(path, self.places.numbered_place(self.places.place_of(path)))
 
@@ -659,7 +665,8 @@ class Disk:
         try:
             return _rename(content, target)
         except IsADirectoryError:
-            remove_if_empty(Path(target), self.removed)
+            if not remove_if_empty(Path(target), self.removed):
+                raise IsADirectoryError(errno.EISDIR, _FOLDER_IN_THE_WAY, target) from None
             return _rename(content, target)
         except FileNotFoundError:
             if not self.is_there:  # if the drive is unplugged, don't create folders at its mount point

@@ -54,6 +54,8 @@ _BOOT_ID: Final = "/proc/sys/kernel/random/boot_id"
 #: If we know that the index is a copy, we store this value, so that the next run still sees a mismatch if this run ends
 #: before it has handled the copy.
 _NO_INODE: Final = -1
+#: Like ``json.dumps``, but faster, because it does not look for cycles.
+_to_json: Final = json.JSONEncoder(check_circular=False).encode
 
 
 class Entry(NamedTuple):
@@ -286,7 +288,7 @@ def _with_checksum(text: str) -> bytes:
 def _encode(entry: Entry) -> bytes:
     # The last field is the local name of an existing file, or the age of a tombstone.
     last = entry.place if entry.present is not None else entry.learned
-    return _with_checksum(json.dumps([*encode_record(entry.path, entry.record), entry.present, last]))
+    return _with_checksum(_to_json([*encode_record(entry.path, entry.record), entry.present, last]))
 
 
 def _format_object(fields: dict[str, Any]) -> str:

@@ -38,7 +38,7 @@ from zyre.share.programs.git_index import index_times
 from zyre.share.programs.git_paths import may_be_pointer
 from zyre.share.replica import Replica, Task
 from zyre.share.rereading import Rereading, hides_changes
-from zyre.share.subfolders import is_marker
+from zyre.share.subfolders import folders_with, is_marker
 from zyre.share.together.receiving import Staging, divide, must_wait, needed_digest
 from zyre.share.together.repository_snapshots import Found
 from zyre.share.together.sending import SnapshotScheduler
@@ -432,7 +432,7 @@ class Keeper:
         """
         gone = sorted(path for path, file_stat in stable.items() if file_stat is None)
         moved = {file[1:]: file.digest for path in gone if (file := known.get(path)) and file.fingerprint}
-        folders = {folder for path in gone for folder in folders_of(path)}
+        folders = folders_with(gone)
         locked: set[str] = set()
         """Encrypted folders of which the key is not loaded."""
         portion: dict[str, Present | None] = {}
@@ -440,7 +440,7 @@ class Keeper:
         began = time.monotonic()
         unread = self._unread = self.disk.clashes | self._snapshot_scheduler.problems | self._links.problems
         self.has_locked_files = False
-        for path in sorted(stable, key=lambda path: not is_marker(path)):
+        for path in sorted(stable, key=is_marker, reverse=True):
             if self.closed:
                 return
             if (file_stat := stable[path]) is None:
@@ -571,7 +571,8 @@ class Keeper:
             # Don't update a git repository's refs while its objects are still to be written, or while no connected node
             # has one of its files.
             incomplete = {self._repositories.of(path) for path in (*(task.path for task in single), *self.lacking)}
-            count = sum(self._begin(task, waiting) for task in single)
+            with self.disk.trash.series():
+                count = sum(self._begin(task, waiting) for task in single)
             self._unready = {name: why for name, why in self._unready.items() if name in batches}
             for repository, batch in batches.items():
                 count += self._begin_together(repository, batch, waiting, may_apply=repository not in incomplete)

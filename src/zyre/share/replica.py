@@ -35,6 +35,7 @@ from zyre.share.versions import (
     merge,
     mode_of,
     rival_writer,
+    version_with,
     with_deleter,
     with_mode,
     without,
@@ -167,12 +168,8 @@ class Replica:
             )
         )
         mode = 0 if file is None else _mode_to_share(before, file, record)
-        for version in record.versions if is_old else ():
-            if file and before and version.digest == before.digest:
-                # Git's index keeps its own time, and so loses: an old one would undo later commits.
-                winning_ns = max(one.mtime_ns for one in record.versions) + 1
-                rival = self._rival_change(version, file, mode, now, winning_ns if mtime_ns is None else mtime_ns)
-                return self._learn(path, merge(record, rival))
+        if is_old and file and before and (rival := self._rival_change(record, before, file, mode, now, mtime_ns)):
+            return self._learn(path, merge(record, rival))
         if before is not None and (file is None or file.digest != before.digest or not known):
             # The user has edited or deleted the previous content, so remove its version from the record. Otherwise it
             # would count as a conflict with the new change.
@@ -196,10 +193,20 @@ class Replica:
         version = Version(file.digest, file.size, mtime_ns, file.executable, self.name, writer, self.clock)
         return Record({writer: self.clock}, (version,))
 
-    def _rival_change(self, displaced: Version, file: Present, mode: int, now: float, mtime_ns: int) -> Record:
-        """Return a change that conflicts with ``displaced``, instead of superseding it, so that the loser is kept as a
-        conflict copy. The change has a writer id of its own, because ours would cover our earlier changes.
+    def _rival_change(
+        self, record: Record, before: Present, file: Present, mode: int, now: float, mtime_ns: int | None
+    ) -> Record | None:
+        """Return the change for an old ``file`` that has replaced the newer ``before``, or None if ``record`` has no
+        version of ``before``.
+
+        The change conflicts with that version, instead of superseding it, so that the loser is kept as a conflict copy.
+        It has a writer id of its own, because ours would cover our earlier changes.
         """
+        if (displaced := version_with(record, before.digest)) is None:
+            return None
+        # The old file wins. Git's index comes with a time of its own, and so loses: an old one would undo commits.
+        if mtime_ns is None:
+            mtime_ns = max(version.mtime_ns for version in record.versions) + 1
         [version] = self._new_change(file, mode, now, mtime_ns).versions
         writer = with_mode(rival_writer(self.writer, displaced), mode)
         return Record({writer: version.number}, (version._replace(writer=writer),))
@@ -230,9 +237,8 @@ class Replica:
     def _place(self, path: str, file: Present | None) -> None:
         before = self.present.pop(path, None)
         if before is not None:
-            others = tuple(other for other in self._where[before.digest] if other != path)
-            if others:
-                self._where[before.digest] = others
+            if len(paths := self._where[before.digest]) > 1:
+                self._where[before.digest] = tuple(other for other in paths if other != path)
             else:
                 del self._where[before.digest]
         if file is not None:
@@ -343,9 +349,8 @@ class Replica:
             return
         files, removals = [], []
         for path in sorted(self._open):
-            task = None if ignores(path) else self._task(path)
-            if task is None:
-                if not self._is_blocked(path) and not self._is_lacking(path):
+            if (task := self._task(path)) is None or ignores(path):
+                if not self._is_blocked(path) and not (self._absent and self._is_lacking(path)):
                     self._open.discard(path)
             elif task.version is None:
                 removals.append(task)
@@ -364,28 +369,30 @@ class Replica:
         # If a file on one node has the name of a folder on another node, the file is kept as a conflict copy.
         if self._folders[path] > 0 and wanted is not None:
             return self._replace(path, record, file, None) if file is not None else None
-        if wanted is None and self._misses(record):
+        if wanted is None and self._absent and self._misses(record):
             return None
         if wanted is None:
             return Task(path, None, file) if file is not None and not self._keeps_deleted else None
         if file is not None and (file.digest, file.executable) == (wanted.digest, wanted.executable):
             return Task(path, wanted, file) if _is_more_open(file.mode, mode_of(wanted)) else None
-        if any(folder in self.present for folder in folders_of(path)):  # a file still has the name of a parent folder
+        if self._lies_in_file(path):
             return None
         return self._replace(path, record, file, wanted)
 
     def _is_blocked(self, path: str) -> bool:
         wanted = best(self.records.get(path, NOTHING))
-        return wanted is not None and (
-            self._folders[path] > 0 or any(folder in self.present for folder in folders_of(path))
-        )
+        return wanted is not None and (self._folders[path] > 0 or self._lies_in_file(path))
+
+    def _lies_in_file(self, path: str) -> bool:
+        """Whether a file still has the name of a parent folder."""
+        return not self.present.keys().isdisjoint(folders_of(path))
 
     def _replace(self, path: str, record: Record, file: Present | None, wanted: Version | None) -> Task:
         """Return the task that replaces a file by the version ``wanted``, or deletes it if ``wanted`` is None. If the
         present content has lost a conflict, or is a change that this node may not send, the task keeps a copy of it."""
         if file is None or (wanted is not None and wanted.digest == file.digest):
             return Task(path, wanted, file)
-        loser = next((version for version in record.versions if version.digest == file.digest), None)
+        loser = version_with(record, file.digest)
         if loser is None and path in self._edited:
             loser = Version(*file[:4], self.name, self.writer, 0)
         if loser is None:
@@ -436,7 +443,7 @@ class Replica:
         before = task.replaces
         if before is not None:
             record = self.records[task.path]
-            loser = next((version for version in record.versions if version.digest == before.digest), None)
+            loser = version_with(record, before.digest)
             if task.keep is not None:
                 self._place(task.keep, before)
                 if loser is not None:
@@ -460,8 +467,7 @@ def _has_new_mode(before: Present | None, file: Present | None, record: Record) 
     """Whether a file with known content needs a new version because of its mode: a user has changed the mode here, or
     has added the file with stricter permissions than the shared version has.
     """
-    version = next((one for one in record.versions if file is not None and one.digest == file.digest), None)
-    if file is None or version is None:
+    if file is None or (version := version_with(record, file.digest)) is None:
         return False
     if before is None:
         return _is_more_open(mode_of(version), file.mode)
@@ -482,7 +488,7 @@ def _mode_to_share(before: Present | None, file: Present, record: Record) -> int
 def _hash(path: str, record: Record) -> int:
     if record == NOTHING:
         return 0
-    text = ascii((path, sorted(record.context.items()), [tuple(version) for version in record.versions]))
+    text = ascii((path, sorted(record.context.items()), [*map(tuple, record.versions)]))
     return int.from_bytes(blake2b(text.encode(), digest_size=8).digest())
 
 

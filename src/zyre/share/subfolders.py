@@ -21,7 +21,7 @@ from zyre.share.versions import Present, folders_of
 from zyre.support.disk.modes import NO_LIMIT, mode_of, narrow
 from zyre.support.folders.other_names import folded
 
-__all__ = ["Subfolder", "Subfolders", "folder_of", "is_marker", "marker_of", "present_marker"]
+__all__ = ["Subfolder", "Subfolders", "folder_of", "folders_with", "is_marker", "marker_of", "present_marker"]
 
 _MARKER: Final = "/.zyre-folder"
 #: The permission bits that let group and others list and enter a folder.
@@ -107,7 +107,7 @@ class Subfolders:
         empty = {path for path in new if found[path].is_empty}
         # If a folder had files until now, don't share it as an empty folder yet, because its disk may only be
         # unmounted. If the files were really deleted, ``markers_of_emptied`` creates the folder's marker.
-        empty -= _folders_with(known) if empty else set()
+        empty -= folders_with(known) if empty else set()
         wanted = (path for path in new if path in empty or path in self._closed or _is_of_maildir(path, found))
         return markers | {marker_of(path): self._file_stat(found[path], None) for path in wanted}
 
@@ -115,9 +115,9 @@ class Subfolders:
         """Return markers for the folders that still exist although all their files were deleted. Peers must get the
         markers together with the deletions, or they would delete the empty folders, too.
         """
-        folders = {folder for folder in _folders_with(deleted) if self._key(folder) in self._found}
-        emptied = folders - _folders_with(remaining) if folders else folders
-        innermost = emptied - _folders_with(emptied)
+        folders = {folder for folder in folders_with(deleted) if self._key(folder) in self._found}
+        emptied = folders - folders_with(remaining) if folders else folders
+        innermost = emptied - folders_with(emptied)
         file_stats = {
             marker_of(folder): self._file_stat(self._found[self._key(folder)], None) for folder in sorted(innermost)
         }
@@ -181,7 +181,7 @@ def _folders_between(top: str, file: str) -> list[str]:
     return folders
 
 
-def _folders_with(paths: Iterable[str]) -> set[str]:
+def folders_with(paths: Iterable[str]) -> set[str]:
     """Return all folders that have one of these paths below them."""
     return {above for folder in set(map(folder_of, paths)) if folder for above in folders_of(f"{folder}/")}
 

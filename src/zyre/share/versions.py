@@ -52,6 +52,7 @@ __all__ = [
     "original_of",
     "plain_writer",
     "rival_writer",
+    "version_with",
     "with_deleter",
     "with_mode",
     "without",
@@ -181,7 +182,7 @@ def merge(one: Record, other: Record) -> Record:
     context = dict(one.context)
     for writer, number in other.context.items():
         context[writer] = max(number, context.get(writer, 0))
-    return Record(context, _in_order(kept))
+    return Record(context, _in_order(kept) if len(kept) > 1 else tuple(kept))
 
 
 def without(record: Record, digest: str) -> Record:
@@ -192,7 +193,18 @@ def without(record: Record, digest: str) -> Record:
 def best(record: Record, absent: Container[str] = ()) -> Version | None:
     """Return the version that the file must have in the shared folder: the latest one that some peer has. ``absent``
     has the digests of contents that no peer has."""
-    return next((version for version in reversed(record.versions) if version.digest not in absent), None)
+    for version in reversed(record.versions):
+        if version.digest not in absent:
+            return version
+    return None
+
+
+def version_with(record: Record, digest: str) -> Version | None:
+    """Return the version that has a certain content, or None."""
+    for version in record.versions:
+        if version.digest == digest:
+            return version
+    return None
 
 
 def _in_order(versions: Iterable[Version]) -> tuple[Version, ...]:

@@ -12,6 +12,7 @@ import os
 import re
 from collections.abc import Iterator
 from contextlib import suppress
+from json.encoder import encode_basestring_ascii as quoted
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
@@ -88,25 +89,27 @@ class TrashedFolder(NamedTuple):
 
 def encode_folder(folder: TrashedFolder) -> bytes:
     """Return the line for a deleted folder in a batch's list. Release 1.0 ignores such lines."""
-    return _encode(folder)
+    return _with_checksum(json.dumps(folder))
 
 
 def encode_line(number: int, path: str, time: float, kind: str, by: str, about: os.stat_result) -> bytes:
     """Return the line for a file in a batch's list."""
-    since = min(about.st_mtime, about.st_ctime)
-    return _encode((number, path, time, kind, by, about.st_size, about.st_mtime, since))
+    # This line and the note are written for each file, and ``json.dumps`` would be slower.
+    times = f"{about.st_mtime!r}, {min(about.st_mtime, about.st_ctime)!r}"
+    return _with_checksum(
+        f"[{number}, {quoted(path)}, {time!r}, {quoted(kind)}, {quoted(by)}, {about.st_size}, {times}]"
+    )
 
 
 def encode_note(number: int, topic: str, text: str = "") -> bytes:
     """Return a line with extra information about the file ``number``. Release 1.0 ignores such lines."""
-    return _encode((number, topic, text))
+    return _with_checksum(f"[{number}, {quoted(topic)}, {quoted(text)}]")
 
 
-def _encode(fields: tuple[object, ...]) -> bytes:
+def _with_checksum(text: str) -> bytes:
     """Encode a line with its checksum. The line break comes first, so that a line that was cut off by a crash does not
     merge with the next one.
     """
-    text = json.dumps(fields)
     return f"\n{checksum_of(text)} {text}".encode()
 
 

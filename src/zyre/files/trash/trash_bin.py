@@ -54,6 +54,8 @@ _EXPIRY_CHECK_INTERVAL: Final = 60.0
 _WARNING_INTERVAL: Final = 3600.0
 #: Seconds for which the modes of a file's parent folders are cached.
 _MODES_CACHE_SECONDS: Final = 0.01
+#: Within a ``series``, the batch's list is opened again after this many seconds, in case a user has emptied the trash.
+_OPEN_LIST_SECONDS: Final = 0.01
 #: Bytes that are freed on a full disk, so that a new batch and its list can be created.
 _NEW_BATCH_BYTES: Final = 65536
 _APPEND: Final = os.O_WRONLY | os.O_APPEND | os.O_CREAT | getattr(os, "O_BINARY", 0)
@@ -77,12 +79,27 @@ class TrashBin:
         self._lived: LivedTime | None = None
         self._batch, self._number, self._batch_ends = "", 0, -math.inf
         self._is_synced = True
+        self._is_in_series = False
+        self._list: int | None = None
+        """The descriptor of the batch's list. It stays open only in a series, or the drive could not be ejected."""
+        self._list_expires_at = 0.0
         self._last_modes = "", "", -math.inf
         self._size: int | None = None
         """An upper bound for the bytes in the trash, or None. The trash is measured only when the disk is
         nearly full.
         """
         self._check_at = self._count_at = self._warn_at = -math.inf
+
+    @contextmanager
+    def series(self) -> Iterator[None]:
+        """A context manager around many changes in quick succession. It saves opening the batch's list for each."""
+        self._is_in_series = True
+        try:
+            yield
+        finally:
+            with self._guard:
+                self._is_in_series = False
+                self._close_list()
 
     def delete(self, file: str | Path, by: str = "", about: os.stat_result | None = None) -> None:
         """Move a file into the trash, if it exists. Raises FileBusy if a program uses it, and OSError.
@@ -96,7 +113,7 @@ class TrashBin:
             with UseWatch(file, about) as watch:
                 if not (kept := self._take(os.fspath(file), "deleted", by, about)):
                     remove_file(file)
-                elif watch.was_used() and _put_back(rename_to_new, kept, file):
+                elif watch.was_used(kept) and _put_back(rename_to_new, kept, file):
                     raise must_wait(file)
 
     @contextmanager
@@ -121,7 +138,7 @@ class TrashBin:
                         elif kept and os.path.samefile(kept, file):
                             remove_file(kept)
                     raise
-                if kept and watch.was_used() and not is_in_use(file) and _put_back(replace_file, kept, file):
+                if kept and watch.was_used(kept) and not is_in_use(file) and _put_back(replace_file, kept, file):
                     raise must_wait(file)
 
     def note_rename(self, file: str, about: os.stat_result) -> None:
@@ -143,9 +160,9 @@ class TrashBin:
     def note_folder(self, folder: str) -> None:
         """Record the name of a folder that is about to be deleted. If the disk is full, the name is not recorded."""
         path = folder[self._start :].replace(os.sep, "/")
-        with self._guard, suppress(OSError), open(self._open_list(), "ab") as lines:
-            self._is_synced = False
-            lines.write(encode_folder(TrashedFolder(path, time.time(), self._modes_along(path))))
+        with self._guard, suppress(OSError):
+            line = encode_folder(TrashedFolder(path, time.time(), self._modes_along(path)))
+            self._append(self._open_list(), line)
 
     def _take(self, file: str, kind: str, by: str, about: os.stat_result) -> str:
         """Put a regular file into the trash, and return its path there. The result is empty if the disk is full even
@@ -168,18 +185,13 @@ class TrashBin:
         return ""
 
     def _store(self, file: str, kind: str, by: str, about: os.stat_result) -> str:
+        path = file[self._start :].replace(os.sep, "/")
+        # record the modes of the parent folders, in case a restore must recreate them
+        modes = self._modes_along(folder) if (folder := path.rpartition("/")[0]) else None
         lines = self._open_list()
-        try:
-            self._number, self._is_synced = self._number + 1, False
-            path = file[self._start :].replace(os.sep, "/")
-            line = encode_line(self._number, path, time.time(), kind, by, about)
-            # record the modes of the parent folders, in case a restore must recreate them
-            if folder := path.rpartition("/")[0]:
-                line += encode_note(self._number, FOLDER_MODES, self._modes_along(folder))
-            if os.write(lines, line) != len(line):
-                raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
-        finally:
-            os.close(lines)  # an open file would keep the drive from being ejected
+        self._number += 1
+        line = encode_line(self._number, path, time.time(), kind, by, about)
+        self._append(lines, line if modes is None else line + encode_note(self._number, FOLDER_MODES, modes))
         kept = f"{self._batch}{os.sep}{OWN}{self._number}"
         if kind == "renamed":
             link_file(file, kept)
@@ -200,7 +212,27 @@ class TrashBin:
             self._last_modes = folder, modes, time.monotonic() + _MODES_CACHE_SECONDS
         return modes
 
+    def _append(self, lines: int, line: bytes) -> None:
+        self._is_synced = False
+        try:
+            if os.write(lines, line) != len(line):
+                raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
+        finally:
+            if not self._is_in_series:
+                self._close_list()
+
     def _open_list(self) -> int:
+        if self._list is None or self._number >= _BATCH_FILES or time.monotonic() >= self._list_expires_at:
+            self._close_list()
+            self._list, self._list_expires_at = self._open_current_list(), time.monotonic() + _OPEN_LIST_SECONDS
+        return self._list
+
+    def _close_list(self) -> None:
+        if self._list is not None:
+            lines, self._list = self._list, None
+            os.close(lines)
+
+    def _open_current_list(self) -> int:
         if self._number < _BATCH_FILES and time.monotonic() < self._batch_ends:
             with suppress(FileNotFoundError):  # a person has emptied the trash
                 return os.open(f"{self._batch}{os.sep}{LIST}", _APPEND, 0o600)

@@ -148,7 +148,7 @@ class SnapshotScheduler:
                 unit, _BusyPeriod(now, now, now, size)
             )
             period.changed_at = max(map(since.__getitem__, paths))
-            is_settled = all(path in settled for path in paths)
+            is_settled = all(map(settled.__contains__, paths))
             if is_settled and not (
                 unit in self._disk.databases or (period.is_restless and period.is_like_log(size, now))
             ):

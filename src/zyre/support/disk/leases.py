@@ -50,11 +50,11 @@ def is_open_elsewhere(descriptor: int, *, for_writing: bool = False) -> bool | N
     """
     if (libc := _libc()) is None:
         return None
-    import ctypes
-
     kind = _F_RDLCK if for_writing else _F_WRLCK
     if _with_lease(libc, descriptor, kind, (libc.fcntl, descriptor, _F_SETLEASE, _F_UNLCK)):
         return False
+    import ctypes
+
     with suppress(OSError):
         if ctypes.get_errno() == errno.EAGAIN and not _is_network_drive(os.fstat(descriptor).st_dev, int(time.time())):
             return True

@@ -80,13 +80,17 @@ class UseWatch:
                     raise must_wait(self._path)
         return self
 
-    def was_used(self) -> bool:
-        """Whether the file, under whatever name it has now, is in use or has been written."""
-        if self._descriptor is None:
+    def was_used(self, new_path: str) -> bool:
+        """Whether the file, which is now at ``new_path``, is in use or has been written. Call this only once."""
+        descriptor, self._descriptor = self._descriptor, None
+        if descriptor is None:
             return False
-        if _is_used_elsewhere(self._path, self._descriptor.number):
+        if _check_and_give_back(new_path, descriptor):
             return True
-        now = os.fstat(self._descriptor.number)
+        try:
+            now = os.lstat(new_path)
+        except OSError:
+            return False
         return now.st_mtime_ns != self._about.st_mtime_ns or now.st_size != self._about.st_size
 
     def __exit__(self, *error: object) -> None:
@@ -104,6 +108,11 @@ def _is_in_use_on_linux(path: str | os.PathLike[str]) -> bool:
         descriptor = borrow(path)
     except OSError:
         return False
+    return _check_and_give_back(path, descriptor)
+
+
+def _check_and_give_back(path: str | os.PathLike[str], descriptor: Descriptor) -> bool:
+    """Return whether the file of a borrowed descriptor is in use."""
     if give_back_if_alone(descriptor):  # the usual case, which needs only one lease
         return False
     try:
