@@ -51,7 +51,7 @@ def test_two_keys_with_one_text_are_refused():
         to_frames({1: "number", "1": "text"})
 
 
-@pytest.mark.parametrize("key", ["a", 'a"1', "1.5", "1" * 21, ""])
+@pytest.mark.parametrize("key", ["a", 'a"1', "01", ""])
 def test_a_tab_after_any_other_key_is_white_space(key):
     assert from_frames([f"{{\t{json.dumps(key)}\t:\t1}}".encode()]) == {key: 1}
 

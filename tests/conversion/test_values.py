@@ -26,8 +26,7 @@ from hypothesis import strategies as st
 from numpy.typing import NDArray
 
 from zyre.conversion import check_annotation, from_frames, from_plain, to_frames, to_plain
-from zyre.conversion.arrays.layout import MARK
-from zyre.conversion.frames import MAX_JSON_BYTES
+from zyre.conversion.arrays.layout import MARK, MAX_JSON_BYTES
 from zyre.errors import InvalidPayload, InvalidType, PayloadError
 
 Metres = NewType("Metres", float)
@@ -302,7 +301,7 @@ def test_a_list_of_numbers_becomes_an_array():
         (True, Literal[1, 2], "value must be one of 1, 2"),
         ([], int | str, "value must be int or str, not a list"),
         ({"left": {"left": "x", "kind": "mul"}, "kind": "add"}, Add | Mul, "value.left.left must be Add or Mul or int"),
-        ({}, Start | Stop, "value fits both Start and Stop"),
+        ({"left": 1}, Add | Mul, "value fits both Add and Mul"),
         ("2020-01-02T03:04", date, "value must be a date such as"),
         (5, Path, "value must be the text of a Path"),
         ("x", UUID, "value must be the text of a UUID"),
@@ -339,10 +338,6 @@ def test_a_message_without_a_value_is_refused_in_a_short_text(frames, text):
     with pytest.raises(PayloadError, match=text) as caught:
         from_frames(frames)
     assert len(str(caught.value)) < 400
-
-
-def test_the_type_bytes_takes_any_frame():
-    assert from_frames((memoryview(b"hello"),), bytes) == b"hello"
 
 
 @pytest.mark.parametrize("depth", [60, 5000])
@@ -421,7 +416,9 @@ class Undefined:
     part: Missing  # noqa: F821
 
 
-@pytest.mark.parametrize("annotation", [Plain, list[Plain], Box[Plain], Plain | None, Undefined, "Reading", 5])
+@pytest.mark.parametrize(
+    "annotation", [Plain, list[Plain], Box[Plain], Plain | None, Undefined, "Reading", 5, Start | Stop]
+)
 def test_an_annotation_that_no_value_can_have_is_refused_at_once(annotation):
     with pytest.raises(InvalidType, match="cannot be received as"):
         check_annotation(annotation)
@@ -442,13 +439,13 @@ def test_models_are_left_to_pydantic():
         from_plain([{"n": 0, "due": "2020-01-02"}], list[Order])
 
 
-def test_sending_and_plain_values_do_not_load_cattrs():
+def test_sending_and_plain_values_load_no_other_library():
     program = """if True:
         import dataclasses, sys
         from zyre.conversion import from_frames, to_frames
         Reading = dataclasses.make_dataclass("Reading", ["celsius"])
         assert from_frames(to_frames(Reading(1))) == {"celsius": 1}
         assert from_frames(to_frames(1), float) == 1
-        assert not {"cattrs", "attrs", "numpy", "pydantic"} & set(sys.modules)
+        assert not {"attrs", "numpy", "pydantic"} & set(sys.modules)
     """
     subprocess.run([sys.executable, "-c", program], check=True)

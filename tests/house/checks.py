@@ -82,8 +82,8 @@ BANNED_MODULES = {
 }  # fmt: skip
 #: Standard modules that some of the supported versions lack.
 OF_SOME_PYTHONS = {"annotationlib"}
-#: The only third-party package of the lower layers. It is loaded when a value with a type is first received.
-ON_FIRST_USE = {"conversion": "cattrs"}
+#: The only third-party package of the lower layers. It is loaded when a value is first converted.
+ON_FIRST_USE = {"conversion": "msgspec"}
 BANNED_CALLS = {"open", "print", "input", "eval", "exec", "__import__", "breakpoint", "hash"}
 
 

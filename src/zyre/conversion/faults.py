@@ -5,9 +5,27 @@ from __future__ import annotations
 import re
 from typing import Final
 
+from zyre.conversion.arrays.layout import MAX_JSON_BYTES
 from zyre.errors import InvalidPayload, PayloadError
 
-__all__ = ["Fault", "UnsendableValue", "WrongValue", "mismatch", "refusal", "shorten", "step_to", "type_name"]
+__all__ = [
+    "SECRET",
+    "TOO_DEEP",
+    "Fault",
+    "UnsendableValue",
+    "WrongValue",
+    "mismatch",
+    "refusal",
+    "shorten",
+    "step_to",
+    "too_large",
+    "type_name",
+]
+
+TOO_DEEP: Final = "is nested too deeply, or contains itself"
+SECRET: Final = (
+    "is a secret, and pages or strangers may receive it: to send it all the same, put .get_secret_value() into a str"
+)
 
 #: Maximum length of a key or string in an error message. A peer chooses these texts, and could make them huge.
 _MAX_SHOWN_CHARS: Final = 40
@@ -40,11 +58,12 @@ class WrongValue(PayloadError):
         return self.why
 
 
-class Fault(Exception):
+class Fault(ValueError):
     """A problem somewhere inside a value. As the exception propagates, each enclosing container prepends its index or
-    key to the path."""
+    key to the path. It is a ValueError, so that msgspec adds its own part of the path."""
 
     def __init__(self, problem: str) -> None:
+        super().__init__()
         self.problem = problem
         self._path = ""
 
@@ -58,6 +77,13 @@ class Fault(Exception):
 
 def mismatch(expected: str, found: object) -> Fault:
     return Fault(f"must be {expected}, not {_describe(found)}")
+
+
+def too_large(size: int) -> Fault:
+    return Fault(
+        f"has at least {size:,} bytes of JSON, but the limit is {MAX_JSON_BYTES:,}: "
+        "send long lists as arrays, and long texts as bytes"
+    )
 
 
 def refusal(kind: type, reason: object) -> Fault:

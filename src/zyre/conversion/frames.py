@@ -4,107 +4,151 @@ has the format of ``zyre.conversion.arrays``."""
 from __future__ import annotations
 
 from collections.abc import Sequence
+from contextlib import suppress
+from math import isfinite
 from typing import Any, Final
 
-from zyre.conversion import integer_keys
-from zyre.conversion.arrays.layout import MARK
-from zyre.conversion.faults import UnsendableValue, WrongValue, mismatch
-from zyre.conversion.integer_keys import may_have_integer_keys
-from zyre.conversion.reading import from_plain
-from zyre.conversion.writing import TOO_DEEP, simplify, to_plain
-from zyre.payload import Join, codec_of
-from zyre.support.quick_json import make_encoder
+import msgspec
 
-__all__ = ["MAX_JSON_BYTES", "from_frames", "to_frames"]
+from zyre.conversion import models, rehearsal
+from zyre.conversion.arrays.layout import MARK, MAX_JSON_BYTES
+from zyre.conversion.arrays.packing import pack_value
+from zyre.conversion.arrays.unpacking import unpack_marked
+from zyre.conversion.faults import TOO_DEEP, Fault, UnsendableValue, WrongValue, mismatch, too_large
+from zyre.conversion.marks import has_marks, read_marked, write_marked
+from zyre.conversion.reading import reader_for
+from zyre.conversion.survey import survey
+from zyre.conversion.writing import make_plain
+from zyre.payload import Join
 
-#: Maximum size of the JSON in a value. Parsing JSON holds the GIL, and can take 25 times its size in memory. Bytes and
-#: arrays do not count towards the limit.
-MAX_JSON_BYTES: Final = 16 << 20
-#: Integer keys are marked with a tab; see ``integer_keys``. Searching a frame for this one byte is several times faster
-#: than searching for the whole marker.
+__all__ = ["from_frames", "read_plain", "to_frames"]
+
+#: Each mark has a tab; see ``marks``. Searching a frame for this one byte is several times faster than searching for
+#: the whole mark.
 _TAB: Final = ord("\t")
 
-_encode: Final = make_encoder(simplify)
-_decode: Final = codec_of("json").decode
+_encode: Final = msgspec.json.Encoder(enc_hook=lambda model: msgspec.Raw(models.dump_json(model))).encode
+_decode: Final = msgspec.json.Decoder().decode
 
 
-def to_frames(value: object, name: str = "value", join: Join = b"".join) -> tuple[bytes, ...]:
-    """Encode a value as one frame. ``join`` copies arrays and bytes into it. Raises UnsendableValue."""
+def to_frames(value: object, name: str = "value", join: Join = b"".join, *, annotation: Any = Any) -> tuple[bytes, ...]:
+    """Encode a value as one frame. ``join`` copies arrays and bytes into it.
+
+    If the sender knows the receiver's ``annotation``, the value must arrive unchanged as that type.
+
+    Raises:
+    UnsendableValue: if the value cannot be sent, or would change. In its text, the value has this ``name``.
+    InvalidType: if no value can have this annotation.
+    """
+    kind = type(value)
+    if (annotation is Any or annotation is kind) and (kind is bool or (type(value) is float and isfinite(value))):
+        return (_encode(value),)
     try:
-        frame = "".join(_encode(value, 0)).encode()
+        is_json, kinds = survey(value)
+        frames = (_write(value, join, is_json=is_json),)
+        if annotation is not Any:
+            rehearsal.compare(value, from_frames(frames, annotation, name))
+        elif rehearsal.may_change(kinds):
+            rehearsal.compare(value, read_plain(frames, name))
+    except Fault as fault:
+        raise UnsendableValue(fault.path_from(name), fault.problem) from fault.__cause__
+    except WrongValue as error:
+        raise UnsendableValue(*error.args) from None
     except RecursionError:
         raise UnsendableValue(name, TOO_DEEP) from None
-    except Exception:  # the value has arrays, bytes or NaN, or an invalid part that ``to_plain`` will name
-        frame = None
-    if frame is None or may_have_integer_keys(frame):  # the fast encoder writes the keys 1 and "1" alike
-        data = to_plain(value, name)
+    return frames
+
+
+def _write(value: object, join: Join, *, is_json: bool) -> Any:
+    if is_json:
         try:
-            frame = integer_keys.write_marked(data, lambda marked: "".join(_encode(marked, 0)))
-        except TypeError, ValueError:  # JSON cannot hold it
-            return (_pack(integer_keys.with_integer_keys(data), name, join),)
-    _check_size(len(frame), name)
-    return (frame,)
-
-
-def _pack(data: object, name: str, join: Join) -> Any:
-    from zyre.conversion.arrays.packing import pack_value
-
+            return _within_limit(_encode(value))
+        except Fault:
+            raise
+        except Exception:  # a text has a lone surrogate, or a model's serializer has raised, which is named below
+            pass
+    data = make_plain(value)
+    if (frame := _as_json(data)) is not None:
+        return _within_limit(frame)
     try:
-        parts = pack_value(data)
+        return join(pack_value(data))
     except ValueError as error:
-        raise UnsendableValue(name, f"cannot be sent: {error}") from None
-    if len(parts) == 1:
-        _check_size(len(parts[0]), name)
-    return join(parts)
+        raise Fault(f"cannot be sent: {error}") from None
 
 
-def _check_size(size: int, name: str) -> None:
-    if size > MAX_JSON_BYTES:
-        raise UnsendableValue(name, f"{_too_large(size)}: send long lists as arrays, and long texts as bytes")
+def _as_json(data: object) -> bytes | None:
+    """Return plain data as JSON, or None if JSON cannot hold it."""
+    is_json, kinds = survey(data)
+    if is_json:
+        with suppress(UnicodeEncodeError):
+            return _encode(data)
+    elif not has_marks(kinds):
+        return None
+    with suppress(TypeError, ValueError):
+        return write_marked(data)
+    return None
 
 
-def _too_large(size: int) -> str:
-    return f"has {size:,} bytes of JSON, but the limit is {MAX_JSON_BYTES:,}"
+def _within_limit(frame: bytes) -> bytes:
+    if len(frame) > MAX_JSON_BYTES:
+        raise too_large(len(frame))
+    return frame
 
 
 def from_frames(frames: Sequence[bytes | memoryview], annotation: Any = Any, name: str = "value") -> Any:
-    """Decode the value of a message, as the type that ``annotation`` names. The annotation ``bytes`` also takes the
-    frame of a plain shout as it is.
+    """Decode the value of a message, as the type that ``annotation`` names.
 
     Raises:
     WrongValue: if the message has no such value. In its text, the value has this ``name``.
     InvalidType: if no value can have this annotation.
     """
+    reader, frame = reader_for(annotation, name), _only_frame(frames, name)
+    if frame[:4] == MARK:
+        return reader.read_as(name, read_plain(frames, name), has_marks=_has_marked_header(frame))
+    text = bytes(frame)
+    is_marked = _TAB in text
+    if reader.parse is not None and not is_marked and len(text) <= MAX_JSON_BYTES:
+        try:
+            return reader.parse(text)
+        except Exception:  # ``read`` decides
+            pass
+    return reader.read_as(name, read_plain((text,), name), has_marks=is_marked)
+
+
+def _has_marked_header(frame: bytes | memoryview) -> bool:
+    return _TAB in bytes(frame[8 : int.from_bytes(frame[4:8], "little")])
+
+
+def read_plain(frames: Sequence[bytes | memoryview], name: str = "value") -> Any:
+    """Decode the value of a message as plain data that keeps its marks, for ``from_plain`` or ``to_frames``. Raises
+    WrongValue."""
+    frame = _only_frame(frames, name)
+    if frame[:4] == MARK:
+        try:
+            return unpack_marked(memoryview(frame))
+        except Exception as error:
+            raise WrongValue(name, f"is not valid array data: {error}") from None
+    if len(frame) > MAX_JSON_BYTES:
+        raise WrongValue(name, too_large(len(frame)).problem)
+    text = bytes(frame)
+    try:
+        if _TAB not in text:
+            with suppress(ValueError):  # msgspec refuses lone surrogates, which JavaScript writes for half an emoji
+                return _decode(text)
+        return read_marked(text.decode())
+    except RecursionError:
+        raise WrongValue(name, "is nested too deeply") from None
+    except ValueError as error:
+        raise WrongValue(name, _why_no_json(text, error)) from None
+
+
+def _only_frame(frames: Sequence[bytes | memoryview], name: str) -> bytes | memoryview:
     if len(frames) != 1:
         raise WrongValue(name, f"must be one frame, but the message has {len(frames)}")
-    frame = frames[0]
-    if frame[:4] == MARK:
-        data = _unpack(frame, name)
-    elif annotation is bytes:
-        return bytes(frame)
-    elif len(frame) > MAX_JSON_BYTES:
-        raise WrongValue(name, _too_large(len(frame)))
-    else:
-        try:
-            text = frame if type(frame) is bytes else bytes(frame)
-            data = integer_keys.read_marked(text, _decode) if _TAB in text else _decode(text)
-        except RecursionError:
-            raise WrongValue(name, "is nested too deeply") from None
-        except ValueError as error:
-            raise WrongValue(name, _why_no_json(frame, error)) from None
-    return data if annotation is Any else from_plain(data, annotation, name)
+    return frames[0]
 
 
-def _unpack(frame: bytes | memoryview, name: str) -> Any:
-    from zyre.conversion.arrays.unpacking import unpack
-
-    try:
-        return unpack(memoryview(frame), True)
-    except Exception as error:
-        raise WrongValue(name, f"is not valid array data: {error}") from None
-
-
-def _why_no_json(frame: bytes | memoryview, error: ValueError) -> str:
-    found = bytes(frame[:200])
+def _why_no_json(frame: bytes, error: ValueError) -> str:
+    found = frame[:200]
     problem = mismatch("JSON", found if isinstance(error, UnicodeError) else found.decode(errors="replace")).problem
-    return f"{problem} ({error}); to receive frames as they are, ask for the type bytes"
+    return f"{problem} ({error})"

@@ -5,7 +5,7 @@ from __future__ import annotations
 import sys
 from typing import Final
 
-__all__ = ["CACHED_TYPES", "is_array", "is_model", "is_written_as_text"]
+__all__ = ["CACHED_TYPES", "derives_from", "is_array", "is_missing", "is_model", "is_secret", "is_written_as_text"]
 
 #: Number of types in each cache. It is bounded, because a program may create classes in a loop.
 CACHED_TYPES: Final = 1024
@@ -23,19 +23,28 @@ _WRITTEN_AS_TEXT: Final = (
 
 
 def is_written_as_text(kind: object) -> bool:
-    return any(_derives_from(kind, module, name) for module, name in _WRITTEN_AS_TEXT)
+    return any(derives_from(kind, module, name) for module, name in _WRITTEN_AS_TEXT)
 
 
 def is_model(kind: object) -> bool:
     """Whether this is a model of pydantic 2."""
-    return _derives_from(kind, "pydantic.main", "BaseModel") and hasattr(kind, "model_dump")
+    return derives_from(kind, "pydantic.main", "BaseModel") and hasattr(kind, "model_dump")
+
+
+def is_secret(kind: object) -> bool:
+    return any(derives_from(kind, "pydantic.types", name) for name in ("Secret", "SecretStr", "SecretBytes"))
 
 
 def is_array(kind: object) -> bool:
-    return _derives_from(kind, "numpy", "ndarray")
+    return derives_from(kind, "numpy", "ndarray")
 
 
-def _derives_from(kind: object, module: str, name: str) -> bool:
+def is_missing(kind: type) -> bool:
+    """Whether this is the class of ``pandas.NA`` or ``pandas.NaT``."""
+    return kind.__name__ in ("NAType", "NaTType") and kind.__module__.startswith("pandas")
+
+
+def derives_from(kind: object, module: str, name: str) -> bool:
     # If the module is not loaded, the program cannot have one of its classes.
     base = getattr(sys.modules.get(module), name, None)
     return base is not None and isinstance(kind, type) and issubclass(kind, base)

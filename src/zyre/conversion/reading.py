@@ -2,48 +2,81 @@
 
 from __future__ import annotations
 
-from functools import lru_cache
-from inspect import Parameter
-from typing import Annotated, Any, get_origin
+from collections.abc import Callable
+from contextlib import suppress
+from functools import cached_property, lru_cache
+from typing import Any
 
+import msgspec
+
+from zyre.conversion.annotations import reduce
+from zyre.conversion.checking import convert
 from zyre.conversion.faults import Fault, WrongValue, type_name
-from zyre.conversion.kinds import CACHED_TYPES
-from zyre.conversion.scalars import SCALAR_HOOKS, Hook
+from zyre.conversion.kinds import CACHED_TYPES, is_model
+from zyre.conversion.marks import has_marks
+from zyre.conversion.models import ModelReader
+from zyre.conversion.survey import survey
+from zyre.conversion.targets import Translation
 from zyre.errors import InvalidType
 
-__all__ = ["check_annotation", "from_plain"]
+__all__ = ["Reader", "check_annotation", "from_plain", "reader_for", "reader_of"]
 
 
-def from_plain(data: object, annotation: Any = Any, name: str = "value") -> Any:
-    """Return plain data as the type that ``annotation`` names.
+class Reader:
+    """Reads values of one annotation. Raises TypeError or NameError if no value can have it."""
 
-    Raises:
-    WrongValue: if the data does not fit. In its text, the value has this ``name``.
-    InvalidType: if no value can have this annotation.
-    """
+    def __init__(self, annotation: Any) -> None:
+        self._annotation = annotation
+        translation = Translation(annotation, has_marks=False)
+        self._target = translation.target
+        self.fields_hold = translation.fields_hold
+        self.parse = _parser_for(reduce(annotation), is_native=translation.is_native)
+        """Turns JSON without marks into the value in one step, if the annotation allows that. If it raises, ``read``
+        has to decide: it accepts a little more, and gives the better error."""
+
+    @cached_property
+    def _target_with_marks(self) -> Any:
+        return Translation(self._annotation, has_marks=True).target
+
+    def read(self, data: object, *, has_marks: bool = True) -> Any:
+        """Raises Fault."""
+        return convert(data, self._target_with_marks if has_marks else self._target)
+
+    def read_as(self, name: str, data: object, *, has_marks: bool) -> Any:
+        """Raises WrongValue, in which the value has this name."""
+        try:
+            return self.read(data, has_marks=has_marks)
+        except Fault as fault:
+            raise WrongValue(fault.path_from(name), fault.problem) from None
+        except RecursionError:
+            raise WrongValue(name, "is nested too deeply") from None
+
+
+def _parser_for(annotation: Any, *, is_native: bool) -> Callable[[bytes], Any] | None:
+    if is_model(annotation) and (reader := ModelReader(annotation)).reads_own_keys:
+        return reader.read_json
+    if is_native:
+        with suppress(Exception):  # msgspec has limits of its own, such as enums of floats
+            return msgspec.json.Decoder(annotation).decode
+    return None
+
+
+_cached_reader = lru_cache(CACHED_TYPES)(Reader)
+
+
+def reader_of(annotation: Any) -> Reader:
+    """Raises TypeError or NameError if no value can have this annotation."""
     try:
-        hook = _hook_for(annotation)  # the usual case, with one call less
-    except Exception:
-        hook, annotation = _prepare(annotation, name)
+        return _cached_reader(annotation)
+    except TypeError:  # the metadata in Annotated need not be hashable
+        return Reader(annotation)
+
+
+def reader_for(annotation: Any, name: str) -> Reader:
+    """Like ``reader_of``, but raises InvalidType, in which the value has this name."""
     try:
-        return hook(data, annotation)
-    except Fault as fault:
-        raise WrongValue(fault.path_from(name), fault.problem) from None
-    except RecursionError:
-        raise WrongValue(name, "is nested too deeply") from None
-
-
-def check_annotation(annotation: Any, name: str = "value") -> None:
-    """Raise InvalidType if no value can have this annotation, so that a program fails before the first message."""
-    _prepare(annotation, name)
-
-
-def _prepare(annotation: Any, name: str) -> tuple[Hook, Any]:
-    try:
-        return _hook_for(annotation), annotation
+        return reader_of(annotation)
     except Exception as error:
-        if get_origin(annotation) is Annotated:  # its metadata need not be hashable
-            return _prepare(annotation.__origin__, name)
         raise InvalidType(f"{name} cannot be received as {type_name(annotation)}: {_explain(error)}") from error
 
 
@@ -53,12 +86,23 @@ def _explain(error: Exception) -> str:
     return str(error)
 
 
-@lru_cache(CACHED_TYPES)
-def _hook_for(annotation: Any) -> Hook:
-    if annotation is Parameter.empty:
-        return SCALAR_HOOKS[Any]
-    if annotation in SCALAR_HOOKS:
-        return SCALAR_HOOKS[annotation]
-    from zyre.conversion.converter import hook_for  # only here, because importing cattrs takes 50 ms
+def check_annotation(annotation: Any, name: str = "value") -> None:
+    """Raise InvalidType if no value can have this annotation, so that a program fails before the first message."""
+    reader_for(annotation, name)
 
-    return hook_for(annotation)
+
+def from_plain(data: object, annotation: Any = Any, name: str = "value") -> Any:
+    """Return plain data as the type that ``annotation`` names.
+
+    Raises:
+    WrongValue: if the data does not fit. In its text, the value has this ``name``.
+    InvalidType: if no value can have this annotation.
+    """
+    if type(data) in (int, float, str) and (annotation is Any or annotation is type(data)):
+        return data
+    reader = reader_for(annotation, name)
+    try:
+        kinds = survey(data).kinds
+    except Fault as fault:
+        raise WrongValue(name, fault.problem) from None
+    return reader.read_as(name, data, has_marks=has_marks(kinds))

@@ -1,148 +1,119 @@
-"""Hooks for classes with named fields. cattrs generates the code for dataclasses and attrs classes."""
+"""Describes the classes with named fields: dataclasses, attrs classes, msgspec's structs and pydantic's models."""
 
 from __future__ import annotations
 
 import dataclasses
-from collections.abc import Callable, Set
-from typing import Any, NotRequired, Required, TypeAlias, TypeVar, get_args, get_origin, get_type_hints
+import inspect
+from functools import lru_cache
+from typing import Any, NamedTuple, NotRequired, Required, get_origin, get_type_hints, is_typeddict
 
-from cattrs import AttributeValidationNote, ClassValidationError, Converter
+import msgspec
 
-from zyre.conversion.containers import inner_hook
-from zyre.conversion.faults import Fault, mismatch, refusal
-from zyre.conversion.scalars import Hook
+from zyre.conversion.kinds import CACHED_TYPES, is_model
 
-__all__ = ["is_named_tuple", "is_record", "named_tuple_hook", "record_hook"]
-
-_FieldsReader: TypeAlias = Callable[[dict[str, Any]], dict[str, Any]]
+__all__ = ["Field", "fields_of", "has_own_code", "hints_of", "is_named_tuple", "is_record", "tag_of"]
 
 
-def is_record(annotation: Any) -> bool:
-    kind = get_origin(annotation) or annotation
-    marks = ("__dataclass_fields__", "__attrs_attrs__", "__required_keys__")
-    return isinstance(kind, type) and any(hasattr(kind, mark) for mark in marks)
+class Field(NamedTuple):
+    name: str
+    key: str
+    """The name in a message."""
+    parameter: str | None
+    """The name in the constructor, or None if the constructor doesn't take the field."""
+    is_required: bool
+    is_always_sent: bool = True
 
 
-def record_hook(annotation: Any, converter: Converter) -> Hook:
-    kind = get_origin(annotation) or annotation
-    if hasattr(kind, "__required_keys__"):
-        return _typed_dict_hook(annotation, converter)
-    variables = getattr(annotation, "__parameters__", ())
-    if variables:  # a generic class without arguments, which cattrs would refuse
-        annotation = annotation[(Any,) * len(variables)]
-    build: Callable[..., Any] = converter.gen_structure_attrs_fromdict(annotation)
-    late_hints = _late_hints(kind)
-    read_late_fields = _fields_reader(late_hints, frozenset(), converter)
-
-    def read_record(data: object, _: object) -> object:
-        if not isinstance(data, dict):
-            raise mismatch(f"a dict with the fields of {kind.__name__}", data)
-        fault = None
-        try:
-            record = build(data, annotation)
-        except ClassValidationError as errors:
-            fault = errors.exceptions[0]
-        if fault is not None:
-            # Raise outside of the ``except`` block. Inside it, the error's ``__context__`` would be the exception group
-            # that contains the error. With tblib, which Dask loads, that reference cycle cannot be unpickled.
-            raise _first_fault(fault, kind)
-        if late_hints:
-            for name, value in read_late_fields(data).items():
-                object.__setattr__(record, name, value)
-        return record
-
-    return read_record
+def is_record(kind: object) -> bool:
+    """Whether the instances of a class have named fields. This excludes TypedDict and NamedTuple, which are written
+    as any other dict or tuple."""
+    if not isinstance(kind, type):
+        return False
+    marks = ("__dataclass_fields__", "__attrs_attrs__", "__struct_fields__")
+    return any(hasattr(kind, mark) for mark in marks) or is_model(kind)
 
 
-def _late_hints(kind: type) -> dict[str, Any]:
-    """Return the types of a dataclass's fields with ``init=False``. cattrs skips these fields, so the sender's values
-    would be lost unless they are set after construction."""
-    fields = dataclasses.fields(kind) if dataclasses.is_dataclass(kind) else ()
-    return {field.name: get_type_hints(kind)[field.name] for field in fields if not field.init}
-
-
-def _hints_of(annotation: Any) -> dict[str, Any]:
-    """The types of a class's fields. For a generic class, its arguments replace the type variables."""
-    kind = get_origin(annotation) or annotation
-    arguments = dict(zip(getattr(kind, "__parameters__", ()), get_args(annotation), strict=False))
-    hints = get_type_hints(kind)
-    for name, hint in hints.items():
-        if isinstance(hint, TypeVar):
-            hints[name] = arguments.get(hint, Any)
-        elif get_origin(hint) and (variables := getattr(hint, "__parameters__", ())):
-            hints[name] = hint[tuple(arguments.get(variable, Any) for variable in variables)]
-    return hints
-
-
-def _first_fault(error: Exception, kind: type) -> Exception:
-    if isinstance(error, RecursionError):
-        return error
-    notes = [note for note in getattr(error, "__notes__", ()) if isinstance(note, AttributeValidationNote)]
-    if not notes:  # the class's own __post_init__ or validator has raised it
-        return refusal(kind, error)
-    if isinstance(error, Fault):
-        fault = error
-    else:
-        fault = Fault("is missing") if isinstance(error, KeyError) else refusal(kind, error)
-    return fault.within(f".{notes[-1].name}")
-
-
-def _fields_reader(hints: dict[str, Any], required: Set[str], converter: Converter) -> _FieldsReader:
-    """Make a function that returns the checked fields of a dict, without those that ``hints`` does not name."""
-    fields = [(name, inner_hook(annotation, converter), annotation) for name, annotation in hints.items()]
-
-    def read_fields(data: dict[str, Any]) -> dict[str, Any]:
-        values = {}
-        for name, hook, annotation in fields:
-            try:
-                if name in data:
-                    values[name] = hook(data[name], annotation)
-                elif name in required:
-                    raise Fault("is missing")
-            except Fault as fault:
-                fault.within(f".{name}")
-                raise
-        return values
-
-    return read_fields
-
-
-def _typed_dict_hook(annotation: Any, converter: Converter) -> Hook:
-    """Make the hook for a TypedDict. The hook of cattrs relies on ``__required_keys__``, which wrongly includes
-    NotRequired keys if the module uses ``from __future__ import annotations``."""
-    kind = get_origin(annotation) or annotation
-    marks = {name: get_origin(hint) for name, hint in get_type_hints(kind, include_extras=True).items()}
-    required = {
-        name
-        for name, mark in marks.items()
-        if mark is Required or (mark is not NotRequired and name in kind.__required_keys__)
-    }
-    read_fields = _fields_reader(_hints_of(annotation), required, converter)
-
-    def read_typed_dict(data: object, _: object) -> object:
-        if not isinstance(data, dict):
-            raise mismatch(f"a dict with the fields of {kind.__name__}", data)
-        return read_fields(data)
-
-    return read_typed_dict
-
-
-def is_named_tuple(annotation: Any) -> bool:
-    kind = get_origin(annotation) or annotation
+def is_named_tuple(kind: object) -> bool:
     return isinstance(kind, type) and issubclass(kind, tuple) and hasattr(kind, "_fields")
 
 
-def named_tuple_hook(annotation: Any, converter: Converter) -> Hook:
-    """A named tuple is sent as a list. A dict is accepted too, because people write that in a page or in the shell."""
-    kind = get_origin(annotation) or annotation
-    hints = dict.fromkeys(kind._fields, Any) | _hints_of(annotation)
-    read_fields = _fields_reader(hints, hints.keys() - kind._field_defaults.keys(), converter)
+@lru_cache(CACHED_TYPES)
+def fields_of(kind: Any) -> tuple[Field, ...]:
+    """Return the fields of a record, TypedDict or NamedTuple."""
+    if is_model(kind):
+        fields = kind.model_fields.items()
+        return tuple(Field(name, one.serialization_alias or name, name, one.is_required()) for name, one in fields)
+    if is_typeddict(kind) or hasattr(kind, "__required_keys__"):
+        return _typed_dict_fields(kind)
+    if is_named_tuple(kind):
+        return tuple(Field(name, name, name, name not in kind._field_defaults) for name in kind._fields)
+    if issubclass(kind, msgspec.Struct):
+        return _struct_fields(kind)
+    if dataclasses.is_dataclass(kind):
+        return tuple(map(_dataclass_field, dataclasses.fields(kind)))
+    return tuple(map(_attrs_field, kind.__attrs_attrs__))
 
-    def read_named_tuple(data: object, _: object) -> object:
-        if isinstance(data, list):
-            data = dict(zip(kind._fields, data, strict=False))
-        if not isinstance(data, dict):
-            raise mismatch(f"a list or dict with the fields of {kind.__name__}", data)
-        return kind(**read_fields(data))
 
-    return read_named_tuple
+def _typed_dict_fields(kind: Any) -> tuple[Field, ...]:
+    # With ``from __future__ import annotations``, ``__required_keys__`` ignores Required and NotRequired.
+    fields = []
+    for name, hint in get_type_hints(kind, include_extras=True).items():
+        mark = get_origin(hint)
+        is_required = mark is Required or (mark is not NotRequired and name in kind.__required_keys__)
+        fields.append(Field(name, name, name, is_required, is_required))
+    return tuple(fields)
+
+
+def _struct_fields(kind: Any) -> tuple[Field, ...]:
+    # ``msgspec.structs.fields`` would evaluate the annotations, which a sender doesn't need.
+    names, defaults = kind.__struct_fields__, kind.__struct_defaults__
+    defaults = (msgspec.NODEFAULT,) * (len(names) - len(defaults)) + defaults
+    fields = []
+    for name, key, default in zip(names, kind.__struct_encode_fields__, defaults, strict=True):
+        is_required = default is msgspec.NODEFAULT
+        may_be_left_out = default is msgspec.UNSET or (kind.__struct_config__.omit_defaults and not is_required)
+        fields.append(Field(name, key, name, is_required, not may_be_left_out))
+    return tuple(fields)
+
+
+def _dataclass_field(field: dataclasses.Field[Any]) -> Field:
+    has_default = field.default is not dataclasses.MISSING or field.default_factory is not dataclasses.MISSING
+    return Field(field.name, field.name, field.name if field.init else None, field.init and not has_default)
+
+
+def _attrs_field(field: Any) -> Field:
+    import attr
+
+    return Field(
+        field.name, field.name, field.alias if field.init else None, field.init and field.default is attr.NOTHING
+    )
+
+
+def hints_of(kind: Any) -> dict[str, Any]:
+    """Return the annotation of each field. Raises NameError."""
+    if is_model(kind):
+        return {name: field.annotation for name, field in kind.model_fields.items()}
+    # The class's own name is added, so that a class within a function can contain itself.
+    hints = get_type_hints(kind, localns={kind.__name__: kind}, include_extras=True)
+    declared = {field.name: field.type for field in getattr(kind, "__attrs_attrs__", ())}
+    return {field.name: hints.get(field.name, declared.get(field.name) or Any) for field in fields_of(kind)}
+
+
+def tag_of(kind: Any) -> dict[str, object]:
+    """Return the key and the value by which a tagged struct is recognised. The dict is empty for other classes."""
+    config = getattr(kind, "__struct_config__", None)
+    return {} if config is None or config.tag is None else {config.tag_field: config.tag}
+
+
+def has_own_code(kind: Any) -> bool:
+    """Whether building a dataclass, attrs class or struct runs code of the program, which may change the fields."""
+    if any(hasattr(kind, name) for name in ("__post_init__", "__attrs_post_init__", "__pydantic_validator__")):
+        return True
+    if any(field.converter or field.validator for field in getattr(kind, "__attrs_attrs__", ())):
+        return True
+    # A generated constructor has a file name such as "<string>", and so has all code of ``python -c``.
+    code = getattr(kind.__init__, "__code__", None)
+    if code is not None and not (code.co_qualname.startswith("__create_fn__") or code.co_filename.startswith("<attrs")):
+        return True
+    attributes = (inspect.getattr_static(kind, field.name, None) for field in fields_of(kind))
+    return any(inspect.isdatadescriptor(one) and not inspect.ismemberdescriptor(one) for one in attributes)

@@ -1,100 +1,107 @@
-"""The conversion hook for unions. A message does not name a class, so the data alone must decide between the
-alternatives.
-
-cattrs is not enough here: it handles only optional values, and unions of classes that each have a unique required
-field.
-"""
+"""Picks the member of a union that the sender has meant. It never guesses: a value that fits no member, or several, is
+refused. msgspec's own unions allow only one class with fields, and only one type that is written as text."""
 
 from __future__ import annotations
 
-import dataclasses
-from collections.abc import Iterable
-from types import UnionType
-from typing import Any, Literal, Union, get_args, get_origin, get_type_hints
+from contextlib import suppress
+from itertools import combinations
+from typing import Any
 
-from cattrs import BaseConverter
+from zyre.conversion.checking import convert
+from zyre.conversion.faults import Fault, mismatch, shorten, type_name
+from zyre.conversion.forms import Shape, containers_differ, examples_of, form_of, forms_of, has_shape
+from zyre.conversion.writing import make_plain
 
-from zyre.conversion.containers import inner_hook
-from zyre.conversion.faults import Fault, mismatch, type_name
-from zyre.conversion.kinds import is_model
-from zyre.conversion.records import is_record
-from zyre.conversion.scalars import Hook
-from zyre.conversion.writing import to_plain
-
-__all__ = ["is_union", "union_hook"]
+__all__ = ["UnionReader"]
 
 
-def is_union(annotation: Any) -> bool:
-    return get_origin(annotation) in (Union, UnionType)
+class _Member:
+    def __init__(self, annotation: Any, target: Any) -> None:
+        self.annotation, self.target, self.name = annotation, target, type_name(annotation)
+        self.forms = forms_of(annotation)
+        self.shape = Shape.of(annotation) if has_shape(annotation) else None
+
+    def reads_back(self, data: object) -> list[Any]:
+        """Return a list with the value that this type would write as exactly this scalar, or an empty list."""
+        with suppress(Fault):
+            plain = make_plain(value := convert(data, self.target))
+            if plain == data and isinstance(plain, float) == isinstance(data, float):
+                return [value]
+        return []
 
 
-def union_hook(annotation: Any, converter: BaseConverter) -> Hook:
-    hooks = {member: inner_hook(member, converter) for member in get_args(annotation)}
-    unchanged = {member for member in hooks if member in (type(None), bool, int, float, str, bytes)}
-    classes = [member for member in hooks if is_record(member) or is_model(member)]
-    shapes = [_Shape(member) for member in classes] if len(classes) > 1 else []
-    others = [member for member in hooks if member not in classes and member is not type(None)]
-    expected = " or ".join(map(type_name, hooks))
+class UnionReader:
+    """Raises TypeError if two members cannot be told apart."""
 
-    def read_union(data: object, _: object) -> object:
-        if type(data) in unchanged:  # so that 1 stays an int in `float | int`
-            return data
-        # Only one class is tried. Trying all would take exponential time for classes that contain each other.
-        members = [_closest(shapes, data), *others] if shapes and isinstance(data, dict) else [*classes, *others]
+    def __init__(self, annotations: list[Any], targets: list[Any]) -> None:
+        self._members = list(map(_Member, annotations, targets))
+        self._classes = {member: member.shape for member in self._members if member.shape is not None}
+        self._expected = " or ".join(member.name for member in self._members)
+        for one, other in combinations(self._members, 2):
+            if not _differ(one, other):
+                remedy = (
+                    f"give each class a field that tells them apart, such as kind: Literal[{one.name!r}] = {one.name!r}"
+                    if one.shape and other.shape
+                    else "use only one of them"
+                )
+                raise TypeError(f"{one.name} and {other.name} look the same in a message; {remedy}")
+
+    def read(self, data: Any) -> Any:
+        form = form_of(type(data))
+        members = [member for member in self._members if form in member.forms]
+        if form == "dict" and len(self._classes) > 1:
+            # Only one class is tried. Trying all would take exponential time for classes that contain each other.
+            return convert(data, self._class_for(data).target)
+        if form not in ("list", "dict") and len(members) > 1:
+            for member in members:
+                for value in member.reads_back(data):
+                    return value
         faults = []
-        for member in members:
+        # A member of another form may accept the data, too: an array takes a list of numbers.
+        for member in members or self._members:
             try:
-                return hooks[member](data, member)
+                return convert(data, member.target)
             except Fault as fault:
                 faults.append(fault)
-        # If the data has the outer form of one alternative, an error from inside that alternative is the most helpful
-        # one to report.
-        raise next((fault for fault in faults if fault.path_from("") or len(faults) == 1), mismatch(expected, data))
+        # If the data has the form of one member, the error from inside that member is the most helpful one.
+        raise faults[0] if len(members) == 1 else mismatch(self._expected, data)
 
-    return read_union
+    def _class_for(self, data: dict[Any, Any]) -> _Member:
+        keys = data.keys()
+        shapes = {member: shape for member, shape in self._classes.items() if _has_tags(data, shape)}
+        tagged = [member for member, shape in shapes.items() if not keys.isdisjoint(shape.tags)]
+        known = [member for member, shape in shapes.items() if keys <= shape.keys]
+        complete = [member for member in known if keys >= shapes[member].required]
+        exact = [member for member in known if keys >= shapes[member].always_sent]
+        # Unknown fields are ignored only after a tag. Without one, they may belong to a class that we don't know.
+        match exact or complete or known or tagged:
+            case [member]:
+                return member
+            case [one, other, *_]:
+                raise Fault(f"fits both {one.name} and {other.name}: send all fields of one of them")
+        found = shorten(", ".join(f"{key}={data[key]!r}" if self._is_tag(key) else str(key) for key in data), 100)
+        raise Fault(f"must be {self._expected}, but none of them has the fields {found}")
 
-
-class _Shape:
-    """The fields by which a class is recognised."""
-
-    def __init__(self, member: Any) -> None:
-        self.member = member
-        fields = _fields_of(get_origin(member) or member)
-        self._names = set(fields)
-        self._literals = {
-            name: to_plain(get_args(annotation))
-            for name, annotation in fields.items()
-            if get_origin(annotation) is Literal
-        }
-
-    def fit(self, data: dict[str, Any]) -> tuple[bool, int, int]:
-        """Return a sort key for how well the data fits this class. First, the Literal fields must match. Then more
-        fields in common are better, and then fewer missing fields."""
-        agrees = all(_is_among(data[name], choices) for name, choices in self._literals.items() if name in data)
-        present = sum(name in data for name in self._names)
-        return agrees, present, present - len(self._names)
+    def _is_tag(self, key: str) -> bool:
+        return any(key in shape.tags for shape in self._classes.values())
 
 
-def _is_among(data: object, choices: Iterable[object]) -> bool:
-    return any(type(choice) is type(data) and choice == data for choice in choices)
+def _has_tags(data: dict[Any, Any], shape: Shape) -> bool:
+    return all(
+        any(type(choice) is type(data[key]) and choice == data[key] for choice in choices)
+        for key, choices in shape.tags.items()
+        if key in data
+    )
 
 
-def _fields_of(kind: Any) -> dict[str, Any]:
-    if is_model(kind):
-        return {field.alias or name: field.annotation for name, field in kind.model_fields.items()}
-    hints = get_type_hints(kind)
-    if dataclasses.is_dataclass(kind):
-        return {field.name: hints[field.name] for field in dataclasses.fields(kind)}
-    return hints
-
-
-def _closest(shapes: list[_Shape], data: dict[str, Any]) -> Any:
-    first, second, *_ = sorted(shapes, key=lambda shape: shape.fit(data), reverse=True)
-    agrees, present, lacking = first.fit(data)
-    if agrees and (present or not lacking) and first.fit(data) == second.fit(data):
-        one, other = type_name(first.member), type_name(second.member)
-        raise Fault(
-            f"fits both {one} and {other}: give each class a field that tells them apart, "
-            f"such as kind: Literal[{one!r}] = {one!r}"
-        )
-    return first.member
+def _differ(one: _Member, other: _Member) -> bool:
+    """Whether each value of either member arrives as an equal value."""
+    shared = one.forms & other.forms
+    if one.shape is not None and other.shape is not None:
+        return one.shape.differs_from(other.shape)
+    if shared & {"list", "dict"}:
+        return not (one.shape or other.shape) and containers_differ(one.annotation, other.annotation)
+    examples = [*examples_of(one.annotation), *examples_of(other.annotation)] if shared else []
+    return all(
+        value == rival for data in examples for value in one.reads_back(data) for rival in other.reads_back(data)
+    )

@@ -3,67 +3,72 @@
 from __future__ import annotations
 
 import json
+import sys
 from collections import deque
 from collections.abc import Callable, Mapping, MappingView, Set
-from dataclasses import fields, is_dataclass
-from datetime import date, time, timedelta
+from datetime import date, datetime, time, timedelta
 from enum import Enum
-from functools import lru_cache
+from functools import lru_cache, partial
+from math import isfinite
 from operator import attrgetter
 from typing import Any, Final
 
-from zyre.conversion.arrays.layout import KEY_LIMIT
+import msgspec
+
+from zyre.conversion import models
 from zyre.conversion.arrays.plain import plain_number
 from zyre.conversion.arrays.sources import elements_of
-from zyre.conversion.faults import Fault, UnsendableValue, shorten, step_to
-from zyre.conversion.integer_keys import IntegerKey
-from zyre.conversion.kinds import CACHED_TYPES, is_model, is_written_as_text
+from zyre.conversion.faults import SECRET, TOO_DEEP, Fault, UnsendableValue, shorten, step_to
+from zyre.conversion.kinds import CACHED_TYPES, derives_from, is_missing, is_model, is_secret, is_written_as_text
+from zyre.conversion.marks import Marked, ScalarKey
+from zyre.conversion.records import fields_of, is_record, tag_of
+from zyre.conversion.survey import survey
+from zyre.conversion.times import write_duration, write_moment
 
-__all__ = ["TOO_DEEP", "simplify", "to_plain"]
+__all__ = ["make_plain", "to_plain"]
 
-TOO_DEEP: Final = "is nested too deeply, or contains itself"
 _LEAVES: Final = frozenset((type(None), bool, int, float, str, bytes, complex))
+#: If a field of a model is more than JSON because of these classes, pydantic's JSON would lose something.
+_LOST_IN_JSON: Final = (float, complex, bytes, bytearray, dict, datetime, time)
 
 
 def to_plain(value: object, name: str = "value") -> Any:
     """Return a value as plain data. Arrays are not copied. Raises UnsendableValue, in which the value has this name."""
     try:
-        return _to_plain(value)
+        survey(value)
+        return make_plain(value)
     except Fault as fault:
         raise UnsendableValue(fault.path_from(name), fault.problem) from fault.__cause__
     except RecursionError:
         raise UnsendableValue(name, TOO_DEEP) from None
 
 
-def simplify(value: Any) -> Any:
-    """Replace an object that JSON cannot encode with a simpler one, such as a dataclass with a dict of its fields. The
-    fields themselves are not converted.
-
-    This is the ``default`` hook of the JSON encoder, so it raises TypeError if there is no simpler form.
-    """
-    simplifier = _simplifier_of(value.__class__)
-    return plain_number(value) if simplifier is None else simplifier(value)
-
-
-def _to_plain(value: Any) -> Any:
+def make_plain(value: Any) -> Any:
+    """Like ``to_plain``, for a value that has been surveyed. Raises Fault."""
     if type(value) in _LEAVES:
         return value
-    if isinstance(value, dict):
-        return _dict_to_plain(value, step_to)
-    if isinstance(value, (list, tuple)):
-        return [_part_to_plain(item, index, step_to) for index, item in enumerate(value)]
     try:
-        simplifier = _simplifier_of(value.__class__)
-        if simplifier is None:
-            return _leaf_to_plain(value)
-        simpler = simplifier(value)
+        simplify = _simplifier_of(type(value))
+        if simplify is None:
+            return _parts_to_plain(value)
+        simpler = simplify(value)
     except Fault, RecursionError:
         raise
     except Exception as error:  # the properties and serializers of a program's class may raise anything
         raise Fault(f"cannot be sent: {error}") from error
-    if isinstance(simpler, dict) and not isinstance(value, Mapping):
+    if isinstance(simpler, dict) and is_record(type(value)):
         return _dict_to_plain(simpler, ".{}".format)
-    return _to_plain(simpler)
+    return make_plain(simpler)
+
+
+def _parts_to_plain(value: Any) -> Any:
+    if isinstance(value, dict):
+        return _dict_to_plain(value, step_to)
+    if not isinstance(value, (list, tuple)):
+        return _leaf_to_plain(value)
+    if set(map(type, value)) <= _LEAVES:
+        return list(value)
+    return [_part_to_plain(item, index, step_to) for index, item in enumerate(value)]
 
 
 def _dict_to_plain(value: dict[Any, Any], step: Callable[[Any], str]) -> dict[str, Any]:
@@ -75,28 +80,28 @@ def _dict_to_plain(value: dict[Any, Any], step: Callable[[Any], str]) -> dict[st
 
 def _part_to_plain(part: object, key: object, step: Callable[[Any], str]) -> Any:
     try:
-        return _to_plain(part)
+        return make_plain(part)
     except Fault as fault:
         fault.within(step(key))
         raise
 
 
 def _key_to_text(key: object) -> str:
-    plain = _to_plain(key)
+    plain = make_plain(key)
     if isinstance(plain, str):
         return plain
-    if isinstance(plain, int) and not isinstance(plain, bool) and abs(plain) < KEY_LIMIT:
-        return IntegerKey(int(plain))
-    if plain is None or isinstance(plain, (int, float)):
-        return json.dumps(plain)
+    if plain is None or isinstance(plain, int) or (isinstance(plain, float) and isfinite(plain)):
+        return ScalarKey(json.dumps(plain))
     raise Fault(f"has the key {shorten(repr(key))}, which JSON cannot hold: send list(the_dict.items()) instead")
 
 
 def _leaf_to_plain(value: Any) -> Any:
     if isinstance(value, (bytes, bytearray)) or (isinstance(value, memoryview) and _is_flat_bytes(value)):
         return bytes(value)
-    if isinstance(value, (str, int)):
-        return value
+    if isinstance(value, str):
+        return value if isinstance(value, Marked) else str.__str__(value)
+    if isinstance(value, int):
+        return int.__int__(value)
     if isinstance(value, float):
         return float(value)
     try:
@@ -116,39 +121,48 @@ def _is_flat_bytes(view: memoryview) -> bool:
 
 @lru_cache(CACHED_TYPES)
 def _simplifier_of(kind: type) -> Callable[[Any], Any] | None:
+    """Return the function that replaces an object with a simpler one, such as a dataclass with a dict of its fields."""
     if issubclass(kind, Enum):
         return attrgetter("value")
+    if is_missing(kind):
+        return lambda _: None
+    if is_secret(kind):
+        return _refuse_secret
     if is_model(kind):
-        return _dump_model
-    if is_dataclass(kind):
-        return _field_reader(tuple(field.name for field in fields(kind)))
-    if hasattr(kind, "__attrs_attrs__"):
-        return _field_reader(tuple(field.name for field in kind.__attrs_attrs__))
+        return partial(models.dump, mode_for=_mode_for)
+    if is_record(kind):
+        return _record_to_fields
     if issubclass(kind, (date, time)):
-        return kind.isoformat
+        return write_moment
     if issubclass(kind, timedelta):
-        return kind.total_seconds
+        return write_duration
     if is_written_as_text(kind):
         return str
-    if issubclass(kind, Mapping):
+    if kind.__module__.startswith("pydantic") or derives_from(kind, "pydantic.networks", "AnyUrl"):
+        return sys.modules["pydantic_core"].to_jsonable_python  # type: ignore[no-any-return]
+    if issubclass(kind, Mapping) and not issubclass(kind, dict):
         return dict
     if issubclass(kind, (Set, MappingView, deque, range)):
         return list
     return None
 
 
-def _field_reader(names: tuple[str, ...]) -> Callable[[Any], dict[str, Any]]:
-    def read_fields(value: object) -> dict[str, Any]:
-        values = {}
-        for name in names:  # for a few fields, a loop is faster than a comprehension
-            values[name] = getattr(value, name)
-        return values
-
-    return read_fields
+def _record_to_fields(record: Any) -> object:
+    kind = type(record)
+    fields = tag_of(kind) | {field.key: getattr(record, field.name) for field in fields_of(kind)}
+    if isinstance(record, msgspec.Struct) and record.__struct_config__.array_like:
+        return list(fields.values())
+    return {key: value for key, value in fields.items() if value is not msgspec.UNSET}
 
 
-def _dump_model(model: Any) -> Any:
-    try:
-        return model.model_dump(mode="json", by_alias=True, round_trip=True)
-    except ValueError:  # it has arrays, or bytes that are no text
-        return model.model_dump(by_alias=True, round_trip=True)
+def _mode_for(value: object) -> str | None:
+    """Return the mode of pydantic's ``model_dump`` for a field with this value, or None if we write the value."""
+    is_json, kinds = survey(value)
+    if any(map(is_record, kinds)):
+        return None
+    is_lossy = any(issubclass(kind, _LOST_IN_JSON) or kind.__module__.startswith(("numpy", "pandas")) for kind in kinds)
+    return "python" if is_lossy and not is_json else "json"
+
+
+def _refuse_secret(_: object) -> None:
+    raise Fault(SECRET)

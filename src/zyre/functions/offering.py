@@ -11,7 +11,7 @@ from contextlib import suppress
 from functools import partial
 from typing import Any, Final
 
-from zyre.conversion import from_frames, to_frames
+from zyre.conversion import read_plain, to_frames
 from zyre.errors import InvalidConfig, InvalidType, PayloadError, UsageError
 from zyre.functions.parameters import Parameters
 from zyre.functions.wire import DESCRIBE, HEADER, KIND, WRONG_ARGUMENTS, Description, check_function, unpack_arguments
@@ -87,7 +87,7 @@ class _Function:
         not logged here, because the mistake is the caller's."""
         self._offers.on_call(request)
         try:
-            plain = from_frames(request.content, Any, "the arguments") if request.content else []
+            plain = read_plain(request.content, "the arguments") if request.content else []
             return self.parameters.convert(*unpack_arguments(plain))
         except InvalidType:  # the function's annotations are wrong, which is not the caller's mistake
             raise

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Any, Final, NamedTuple
 
 from zyre.conversion import WrongValue, check_annotation, from_frames
+from zyre.conversion.arrays.layout import MARK
 from zyre.errors import ForkedNodeError, MessagesLost, NodeStopped
 from zyre.events import Shout
 from zyre.identity import GuestId, PeerId
@@ -273,7 +274,7 @@ class Reader(Feed[Any]):
         annotation, yields_values, items = self.annotation, self.yields_values, []
         for shout in batch.shouts:
             try:
-                value = from_frames(shout.content, annotation)
+                value = _bytes_of(shout.content) if annotation is bytes else from_frames(shout.content, annotation)
             except Exception as error:  # the program's own class may raise anything
                 self._reject(shout.group, name, error)
             else:
@@ -285,3 +286,8 @@ class Reader(Feed[Any]):
         why = str(error) if isinstance(error, WrongValue) else repr(error)
         if self._may_warn(text := f"a message of {sender!r} to the topic {topic!r} is skipped: {why}"):
             _log.warning("%s", text)
+
+
+def _bytes_of(frames: Sequence[bytes]) -> object:
+    """A subscriber of the type ``bytes`` also takes the frame of a plain shout, as it is."""
+    return bytes(frames[0]) if len(frames) == 1 and frames[0][: len(MARK)] != MARK else from_frames(frames, bytes)

@@ -151,7 +151,7 @@ def test_bytearrays_and_memoryviews_stay_plain_bytes():
         (IMAGE.view(type("Quantity", (np.ndarray,), {})), "numpy.asarray"),
         ({"a": {1}}, "contains a set"),
         ({(1, 2): IMAGE}, "keys must be"),
-        ({"a": IMAGE, "b": "x" * 2**20}, "long texts as bytes"),
+        ({"a": IMAGE, "b": "x" * 2**25}, "long texts as bytes"),
     ],
 )
 def test_values_that_would_not_arrive_whole_are_refused(value, advice):
@@ -207,7 +207,7 @@ INVALID = [
     b"\x89ZA\x01\xff\xff\xff\xff{}",
     framed("[" * 100_000),
     framed("[" * 200 + "]" * 200),
-    framed("{}" + " " * 2**20),
+    framed("{}" + " " * 2**25),
     *(framed(described(type)) for type in ("O", "|O8", "T", "<f16", "|V0", "<M8[0s]", "<i4,O", "", None, 1, [])),
     *(framed(described(shape=shape)) for shape in ([-1], [65], [2**62] * 4, [1] * 65, [1.0], [True], "1")),
     *(framed(described(offset=offset)) for offset in (-2, 64, 0.5, None)),

@@ -3,19 +3,25 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from datetime import date, datetime, timedelta
 from functools import lru_cache
-from json.encoder import encode_basestring_ascii as quote
+from itertools import filterfalse
 from math import isfinite
 from numbers import Integral
-from typing import Any
+from typing import Any, Final
+
+import msgspec
 
 from zyre.conversion.arrays.element_types import MAX_CACHE_ENTRIES
-from zyre.conversion.arrays.layout import ALIGNMENT, KEY_LIMIT, MARK, MAX_DEPTH, MAX_HEADER_BYTES, PREFIX
+from zyre.conversion.arrays.layout import ALIGNMENT, KEY_LIMIT, MARK, MAX_DEPTH, MAX_JSON_BYTES, PREFIX
 from zyre.conversion.arrays.sources import Elements, elements_of
+from zyre.conversion.marks import ScalarKey, quote
 
 __all__ = ["pack", "pack_value"]
+
+#: A list with up to this many elements is written one by one.
+_FEW_FLOATS: Final = 16
 
 
 def pack(value: object) -> list[bytes | memoryview] | None:
@@ -41,9 +47,9 @@ def _frame_parts(packer: _Packer, header: bytes) -> list[bytes | memoryview]:
         return [_with_whole_emoji(header) if b"\\ud" in header else header]
     start = PREFIX.size + len(header)
     start += -start % ALIGNMENT
-    if start > MAX_HEADER_BYTES:
+    if start > MAX_JSON_BYTES:
         raise ValueError(
-            f"the values beside the arrays take {start:,} bytes; the limit is {MAX_HEADER_BYTES:,}: "
+            f"the values beside the arrays take {start:,} bytes; the limit is {MAX_JSON_BYTES:,}: "
             "send long lists as one array, and long texts as bytes"
         )
     return [(PREFIX.pack(MARK, start) + header).ljust(start), *packer.data]
@@ -101,8 +107,16 @@ class _Packer:
         if depth > MAX_DEPTH:
             raise ValueError(f"it has more than {MAX_DEPTH} levels, or contains itself")
         if isinstance(value, (list, tuple)):
+            if len(value) > _FEW_FLOATS and set(map(type, value)) == {float}:
+                return self._write_floats(value)
             return "[" + ",".join([self.write(item, depth) for item in value]) + "]"
         return self.write_dict(value, depth)
+
+    def _write_floats(self, numbers: Sequence[float]) -> str:
+        """msgspec writes floats ten times as fast as ``repr``. It writes null for those that are not finite."""
+        first, *rest = msgspec.json.encode(list(numbers)).decode().split("null")
+        tags = (self.write(number, 0) for number in filterfalse(isfinite, numbers))
+        return first + "".join(map(str.__add__, tags, rest))
 
     def _write_rare(self, value: object) -> str:
         if isinstance(value, date):
@@ -139,6 +153,8 @@ def _write_array(tag: str, description: str, shape: tuple[int, ...], offset: int
 
 
 def _write_key(key: object) -> str:
+    if isinstance(key, ScalarKey):
+        return _write_key(json.loads(key))
     if isinstance(key, str):
         return quote(key)
     if isinstance(key, Integral) and abs(int(key)) < KEY_LIMIT:

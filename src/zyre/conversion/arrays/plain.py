@@ -7,12 +7,14 @@ from collections.abc import Sequence
 from numbers import Integral, Real
 from typing import Final
 
-from zyre.conversion.arrays.layout import MARK, MAX_HEADER_BYTES
+from zyre.conversion.arrays.layout import MARK
+from zyre.conversion.marks import MARK_END, without_zones
 
 __all__ = ["plain_frames", "plain_number"]
 
-#: A frame with more bytes than this must contain arrays or bytes, so it is forwarded without being inspected.
-_MAX_INSPECTED_BYTES: Final = 2 * MAX_HEADER_BYTES
+#: A frame with more bytes than this is taken to contain arrays or bytes, and is forwarded without being inspected.
+_MAX_INSPECTED_BYTES: Final = 2 << 20
+_ZONE_END: Final = b"]" + MARK_END
 
 
 def plain_number(value: object) -> bool | int | float:
@@ -22,17 +24,21 @@ def plain_number(value: object) -> bool | int | float:
         return bool(value)
     if kind in ("i", "u") and isinstance(value, Integral):
         return int(value)
-    if kind == "f" and isinstance(value, Real):
+    if kind == "f" and isinstance(value, Real) and (value != value or float(value) == value):  # else a longdouble
         return float(value)
     raise TypeError(f"Object of type {type(value).__name__} is not JSON serializable")
 
 
 def plain_frames(frames: Sequence[bytes]) -> Sequence[bytes]:
-    """Convert frames to plain JSON if they use the format for arrays only because they contain NumPy scalars. Other
-    frames are returned unchanged."""
-    if any(frame[: len(MARK)] == MARK for frame in frames):
-        return [_as_json(frame) or frame for frame in frames]
+    """Convert frames to plain JSON if they use the format for arrays only because they contain NumPy scalars, and take
+    the names of zones from their times. Other frames are returned unchanged."""
+    if any(frame[: len(MARK)] == MARK or _has_zones(frame) for frame in frames):
+        return [without_zones(frame) if _has_zones(frame) else _as_json(frame) or frame for frame in frames]
     return frames
+
+
+def _has_zones(frame: bytes) -> bool:
+    return frame[:1] in (b"{", b"[", b'"') and _ZONE_END in bytes(frame)
 
 
 def _as_json(frame: bytes) -> bytes | None:

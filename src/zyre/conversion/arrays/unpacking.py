@@ -14,8 +14,9 @@ from typing import Any, Final, TypeAlias
 
 from zyre.conversion.arrays.element_types import MAX_CACHE_ENTRIES, VIEW_FORMATS, load_numpy, parse_dtype
 from zyre.conversion.arrays.layout import KEY_LIMIT, MARK, MAX_DEPTH, check_shape, split
+from zyre.conversion.marks import read_marked, without_marks
 
-__all__ = ["unpack"]
+__all__ = ["unpack", "unpack_marked"]
 
 _parse: Final = json.JSONDecoder().raw_decode
 _CONTAINERS: Final = frozenset((dict, list))
@@ -35,11 +36,23 @@ def unpack(frame: memoryview, copy: bool) -> Any:
             return json.loads(frame.tobytes().decode())
         except ValueError:
             raise ValueError("it was sent as plain bytes or text: read it with content, view or text") from None
+    return _unpack(frame, copy, keeps_marks=False)
+
+
+def unpack_marked(frame: memoryview) -> Any:
+    """Decode a frame that begins with MARK, as plain data that keeps its marks."""
+    return _unpack(frame, True, keeps_marks=True)
+
+
+def _unpack(frame: memoryview, copy: bool, *, keeps_marks: bool) -> Any:
     header, data = split(frame)
     try:
         if header.startswith('{"$":"array"') and len(header) <= _MAX_CACHED_HEADER_CHARS and load_numpy():
             return _Unpacker(data, copy).read_elements(_locate_single(header))
-        return _Unpacker(data, copy).read(_parse(header.lstrip())[0], 0)
+        if "\t" not in header:
+            return _Unpacker(data, copy).read(_parse(header.lstrip())[0], 0)
+        value = _Unpacker(data, copy).read(read_marked(header), 0)
+        return value if keeps_marks else without_marks(value)
     except KeyError as error:
         raise ValueError(f"an object in the header lacks the key {error}") from None
 
@@ -64,7 +77,7 @@ class _Unpacker:
                 if type(item) in _CONTAINERS:
                     value[key] = self.read(item, depth + 1)
         elif type(value) is list:
-            return [self.read(item, depth + 1) for item in value]
+            return [self.read(item, depth + 1) if type(item) in _CONTAINERS else item for item in value]
         return value
 
     def _read_tagged(self, record: dict[str, Any], depth: int) -> Any:
@@ -146,7 +159,7 @@ def _read_pairs(pairs: object) -> dict[str | int, Any]:
     if type(pairs) is not list:
         raise ValueError("a dict must be a list of pairs")
     for key, _ in pairs:
-        if type(key) is not str and not (type(key) is int and abs(key) < KEY_LIMIT):
+        if not isinstance(key, str) and not (type(key) is int and abs(key) < KEY_LIMIT):
             raise ValueError("keys must be texts, or integers of up to 64 bits")
     return dict(pairs)
 

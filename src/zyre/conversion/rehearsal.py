@@ -1,0 +1,114 @@
+"""Refuses a value that would arrive changed, although the receiver has the sender's classes.
+
+The receiver builds a class with its constructor, so a ``__post_init__`` or a validator runs a second time. It also
+builds the declared class of a field, and not the subclass that the sender has put there. We cannot tell from a class
+what its code does, so the sender reads its own frame, and compares. Values without such classes skip this step.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable, Iterable, Mapping
+from functools import lru_cache
+from typing import Any, Final
+
+from zyre.conversion import models
+from zyre.conversion.arrays.packing import pack_value
+from zyre.conversion.faults import SECRET, Fault, shorten, step_to
+from zyre.conversion.kinds import CACHED_TYPES, is_model, is_secret
+from zyre.conversion.reading import reader_of
+from zyre.conversion.records import fields_of, has_own_code, is_record
+from zyre.conversion.writing import make_plain
+
+__all__ = ["compare", "may_change"]
+
+_SEQUENCES: Final = (list, tuple, deque)
+
+
+@lru_cache(CACHED_TYPES)
+def may_change(kinds: frozenset[type]) -> bool:
+    """Whether a value with parts of these classes needs a rehearsal."""
+    records = list(filter(is_record, kinds))
+    if any(models.has_own_rules(kind) if is_model(kind) else has_own_code(kind) for kind in records):
+        return True
+    bases = {base for kind in records for base in kind.__mro__[1:] if is_record(base)}
+    return bool(bases) and any(not bases.isdisjoint(_records_within(kind)) for kind in records)
+
+
+def _records_within(kind: type) -> set[type]:
+    try:
+        return reader_of(kind).fields_hold
+    except Exception:  # no receiver can build this class
+        return set()
+
+
+def compare(sent: Any, received: Any) -> None:
+    """Raise Fault if ``received`` has not all that was sent. It may be plain data, or have the declared types."""
+    if is_record(type(sent)) and not is_record(type(received)):
+        try:
+            received = reader_of(type(sent)).read(received)
+        except Exception:
+            # A receiver with this class gets the same error. One without it gets the right fields.
+            return
+    if _are_equal(sent, received):
+        return
+    if is_record(type(sent)):
+        _compare_records(sent, received)
+    elif is_record(type(received)):
+        return  # the sender has given the fields as a dict
+    elif isinstance(sent, Mapping) and isinstance(received, Mapping) and len(sent) == len(received):
+        _compare_parts(zip(sent, sent.values(), received.values(), strict=True), step_to)
+    elif isinstance(sent, _SEQUENCES) and isinstance(received, _SEQUENCES) and len(sent) == len(received):
+        _compare_parts(zip(range(len(sent)), sent, received, strict=True), step_to)
+    elif isinstance(sent, (set, frozenset)) and isinstance(received, list) and len(sent) == len(received):
+        compare(list(sent), received)
+    elif is_secret(type(sent)):
+        raise Fault(SECRET)
+    elif not _is_parsed(sent, received) and not _are_written_alike(sent, received):
+        raise Fault(
+            f"would arrive as {shorten(repr(received))} instead of {shorten(repr(sent))}. If its class converts it, do "
+            "that in a classmethod, because the receiver runs the constructor again; or send the fields as a dict"
+        )
+
+
+def _compare_records(sent: Any, received: Any) -> None:
+    kind, declared = type(sent), type(received)
+    if kind is not declared:
+        # An instance of a generic model may have been built with or without its arguments.
+        if issubclass(kind, declared) and not kind.__name__.startswith(f"{declared.__name__}["):
+            name, base = kind.__name__, declared.__name__
+            raise Fault(f"is a {name}, but would arrive as its base class {base}: declare the type as {base} | {name}")
+        return
+    names = [field.name for field in fields_of(kind)]
+    if is_model(kind):
+        names += [*(sent.__pydantic_extra__ or ()), *(sent.__pydantic_private__ or ())]
+    _compare_parts(((name, getattr(sent, name), getattr(received, name, None)) for name in names), ".{}".format)
+
+
+def _compare_parts(parts: Iterable[tuple[Any, Any, Any]], step: Callable[[Any], str]) -> None:
+    for key, sent, received in parts:
+        try:
+            compare(sent, received)
+        except Fault as fault:
+            fault.within(step(key))
+            raise
+
+
+def _are_equal(one: object, other: object) -> bool:
+    try:
+        return (one == other) is True
+    except Exception:  # they contain arrays
+        return False
+
+
+def _is_parsed(sent: object, received: object) -> bool:
+    """Whether the sender has given plain data for a richer type, such as a text for a date."""
+    return type(sent) in (str, list) and not isinstance(received, (str, list, type(None)))
+
+
+def _are_written_alike(one: object, other: object) -> bool:
+    """Compares NaN and arrays, too, and finds a date equal to its text in a field of the type Any."""
+    try:
+        return pack_value(make_plain(one)) == pack_value(make_plain(other))
+    except ValueError:
+        return False

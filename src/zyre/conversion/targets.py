@@ -1,0 +1,245 @@
+"""Translates an annotation to a *target*: the type that msgspec converts plain data to.
+
+msgspec checks the scalars, lists and fields. Where it lacks a type, or would accept less or more than the manual says,
+the target is a custom type with a small reader.
+"""
+
+from __future__ import annotations
+
+import json
+from collections import Counter, OrderedDict, abc, defaultdict, deque
+from collections.abc import Callable
+from datetime import date, datetime, time, timedelta
+from enum import Enum
+from functools import partial
+from typing import Annotated, Any, Final, Literal, NotRequired, TypedDict, Union
+
+import msgspec
+
+from zyre.conversion import leaves
+from zyre.conversion.annotations import field_types, members_of, reduce, split
+from zyre.conversion.checking import convert, custom_type
+from zyre.conversion.faults import Fault, mismatch, refusal, shorten, step_to, type_name
+from zyre.conversion.kinds import derives_from, is_array, is_written_as_text
+from zyre.conversion.marks import check_hashes, without_marks
+from zyre.conversion.models import ModelReader
+from zyre.conversion.records import fields_of, has_own_code, is_named_tuple, is_record, tag_of
+from zyre.conversion.times import read_duration, read_moment
+from zyre.conversion.unions import UnionReader
+
+__all__ = ["Translation"]
+
+type _Read = Callable[[Any], Any]
+
+_SCALARS: Final = (type(None), bool, int, float, str)
+#: The class that is built for each annotation.
+_COLLECTIONS: Final[dict[Any, Any]] = {
+    **{kind: kind for kind in (list, tuple, set, frozenset, deque)},
+    **dict.fromkeys((abc.Iterable, abc.Collection, abc.Sequence, abc.MutableSequence), list),
+    abc.Set: frozenset,
+    abc.MutableSet: set,
+}
+_MAPPINGS: Final[dict[Any, Any]] = {
+    **{kind: kind for kind in (dict, OrderedDict)},
+    **dict.fromkeys((abc.Mapping, abc.MutableMapping), dict),
+    Counter: lambda pairs: Counter(dict(pairs)),
+    defaultdict: partial(defaultdict, None),
+}
+
+
+class Translation:
+    """The target for one annotation. Raises TypeError or NameError if a part of the annotation is not supported."""
+
+    def __init__(self, annotation: Any, *, has_marks: bool) -> None:
+        self.is_native = True
+        """Whether msgspec can parse JSON straight into the annotation. It then accepts nothing that the target refuses,
+        and gives the same value."""
+        self.fields_hold: set[type] = set()
+        """The classes with fields that occur within the annotation."""
+        self._has_marks = has_marks
+        self._made: list[tuple[Any, Any]] = []
+        self.target = self._translate(annotation)
+
+    def _translate(self, annotation: Any) -> Any:
+        # msgspec would check a type variable against its bound.
+        self.is_native &= getattr(annotation, "__bound__", None) is None
+        annotation = reduce(annotation)
+        if annotation is Any:
+            return custom_type(leaves.read_any) if self._has_marks else Any
+        if annotation is str and self._has_marks:
+            return custom_type(lambda data: convert(without_marks(data), str))
+        if any(annotation is scalar for scalar in _SCALARS):
+            return annotation
+        kind, arguments = split(annotation)
+        if self._made and is_record(kind):
+            self.fields_hold.add(kind)
+        for known, target in self._made:  # an annotation need not be hashable
+            if known == annotation:
+                return target
+        # The target is known before its reader is made, because a type may contain itself.
+        target = custom_type(leaves.read_any)
+        self._made.append((annotation, target))
+        made = self._make(annotation, kind, arguments)
+        target.read = made if isinstance(made, partial) else partial(convert, target=made)
+        return target if isinstance(made, partial) else made
+
+    def _make(self, annotation: Any, kind: Any, arguments: tuple[Any, ...]) -> Any:
+        """Return a type of msgspec, or a reader as a ``partial``."""
+        if kind is Annotated:
+            return partial(_read_with_rules, self._translate(arguments[0]), arguments[1:])
+        if kind is Union:
+            return self._union(members_of(annotation))
+        if kind is Literal:
+            return partial(leaves.read_choice, arguments, "")
+        if kind is tuple and arguments and ... not in arguments:
+            return tuple[*map(self._translate, arguments)]  # type: ignore[misc]
+        if kind in _COLLECTIONS:
+            return self._collection(kind, (*arguments, Any)[0])
+        if kind in _MAPPINGS:
+            key, item = (*arguments, Any, Any)[:2]
+            self.is_native &= kind is dict and reduce(key) in (str, Any)
+            return partial(_read_mapping, _MAPPINGS[kind], self._translate(key), self._translate(item))
+        if hasattr(kind, "__pydantic_validator__") or hasattr(kind, "__get_pydantic_core_schema__"):
+            return self._model(annotation, kind)
+        if is_record(kind) or is_named_tuple(kind) or hasattr(kind, "__required_keys__"):
+            return self._record(annotation, kind)
+        return self._leaf(annotation, kind)
+
+    def _union(self, members: list[Any]) -> Any:
+        if Any in members:
+            self.is_native = False
+            return self._translate(Any)
+        others = [member for member in members if member is not type(None) and member is not msgspec.UnsetType]
+        targets = list(map(self._translate, members := [one for one in members if one is not msgspec.UnsetType]))
+        if all(target in _SCALARS for target in targets) or len(others) == 1:
+            return Union[*targets]
+        self.is_native = False
+        return partial(UnionReader(members, targets).read)
+
+    def _collection(self, kind: Any, element: Any) -> Any:
+        items = list[self._translate(element)]  # type: ignore[misc,valid-type]
+        # Sets of numbers need the check against hash flooding.
+        self.is_native &= kind in (list, tuple, abc.Sequence) or (kind in (set, frozenset) and reduce(element) is str)
+        return items if _COLLECTIONS[kind] is list else partial(_read_collection, _COLLECTIONS[kind], items)
+
+    def _model(self, annotation: Any, kind: Any) -> Any:
+        self.is_native = False
+        self._note_records(kind, set())
+        return partial(ModelReader(annotation).read)
+
+    def _note_records(self, annotation: Any, seen: set[type]) -> None:
+        kind, arguments = split(annotation)
+        if is_record(kind) and kind not in seen:
+            seen.add(kind)
+            arguments = tuple(field_types(annotation).values())
+        for argument in arguments:
+            if is_record(inner := split(argument)[0]):
+                self.fields_hold.add(inner)
+            self._note_records(argument, seen)
+
+    def _record(self, annotation: Any, kind: Any) -> Any:
+        types, fields = field_types(annotation), fields_of(kind)
+        if is_record(kind):
+            self.is_native &= all(field.parameter == field.name for field in fields) and not has_own_code(kind)
+        targets = {key: Literal[tag] for key, tag in tag_of(kind).items()}
+        targets |= {field.key: self._translate(types[field.name]) for field in fields}
+        required = {field.key for field in fields if field.is_required}
+        shape = {key: target if key in required else NotRequired[target] for key, target in targets.items()}
+        return partial(_read_record, kind, TypedDict(kind.__name__, shape), list(targets))  # type: ignore[operator]
+
+    def _leaf(self, annotation: Any, kind: Any) -> Any:
+        if kind in (datetime, date, time):
+            return partial(read_moment, kind)
+        if isinstance(kind, type) and issubclass(kind, Enum):
+            return partial(leaves.read_enum, kind)
+        self.is_native &= derives_from(kind, "uuid", "UUID") and kind.__name__ == "UUID"
+        if kind is timedelta:
+            return partial(read_duration)
+        if is_written_as_text(kind):
+            return partial(leaves.read_from_text, kind)
+        if is_array(kind):
+            return partial(leaves.read_array, leaves.element_type(annotation))
+        if derives_from(kind, "numpy", "generic"):
+            return partial(leaves.read_numpy_scalar, kind)
+        if isinstance(kind, type) and issubclass(kind, leaves.BUILT_IN):
+            return partial(leaves.read_built_in, kind)
+        raise TypeError(
+            f"{type_name(annotation)} is not a type that zyre can build; use a dataclass, or Any for unchecked data"
+        )
+
+
+def _read_with_rules(target: Any, rules: tuple[msgspec.Meta, ...], data: object) -> object:
+    value = convert(data, target)
+    convert(value, Annotated[type(value), *rules])
+    return value
+
+
+def _read_collection(kind: Any, items: Any, data: object) -> object:
+    elements = convert(data, items)
+    if kind in (set, frozenset):
+        _check_keys(elements)
+    return kind(elements)
+
+
+def _read_mapping(build: Any, key_target: Any, item_target: Any, data: object) -> object:
+    if not isinstance(data, dict):
+        raise mismatch("a dict", data)
+    keys = [key if type(key) is key_target else _read_key(key, key_target) for key in data]
+    _check_keys(keys)
+    items = []
+    for key, item in data.items():
+        try:
+            items.append(item if item_target in (Any, type(item)) else convert(item, item_target))
+        except Fault as fault:
+            fault.within(step_to(without_marks({key: 0}).popitem()[0]))
+            raise
+    mapping = build(zip(keys, items, strict=True))
+    if len(mapping) < len(data):
+        raise Fault("has two keys that mean the same")
+    return mapping
+
+
+def _read_key(key: Any, target: Any) -> object:
+    """JSON has only texts as keys. So a key may mean its text, or the number, boolean or None that it spells."""
+    meant = leaves.key_meant_by(key)
+    try:
+        return convert(meant, target)
+    except Fault as fault:
+        problem = fault.problem
+    try:
+        return convert(json.loads(meant) if isinstance(meant, str) else json.dumps(meant), target)
+    except ValueError, TypeError:
+        raise Fault(f"has a wrong key: it {shorten(problem, 300)}") from None
+
+
+def _check_keys(keys: list[Any]) -> None:
+    try:
+        check_hashes(keys)
+        set(keys)
+    except TypeError as error:
+        raise Fault(f"has an element that cannot be in a set, or be a key ({error})") from None
+    except ValueError as error:
+        raise Fault(str(error)) from None
+
+
+def _read_record(kind: Any, shape: Any, keys: list[str], data: object) -> object:
+    config = getattr(kind, "__struct_config__", None)
+    is_list = is_named_tuple(kind) or (config is not None and config.array_like)
+    if is_list and isinstance(data, list):
+        data = dict(zip(keys, data, strict=False))
+    if not isinstance(data, dict):
+        raise mismatch(f"a {'list or ' * is_list}dict with the fields of {kind.__name__}", data)
+    if config is not None and config.forbid_unknown_fields and (unknown := data.keys() - keys):
+        raise Fault("is unknown").within(f".{shorten(str(unknown.pop()))}")
+    values = convert({key: data[key] for key in keys if key in data}, shape)
+    fields = [field for field in fields_of(kind) if field.key in values]
+    try:
+        record = kind(**{field.parameter: values[field.key] for field in fields if field.parameter is not None})
+    except RecursionError:
+        raise
+    except Exception as error:  # the program's own __post_init__ or validator
+        raise refusal(kind, error) from None
+    for field in fields:
+        if field.parameter is None:
+            object.__setattr__(record, field.name, values[field.key])
+    return record
