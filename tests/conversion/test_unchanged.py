@@ -340,6 +340,8 @@ def test_a_constructor_still_normalises_the_data_of_a_page():
         list[Move] | list[Stop],
         Move | dict[str, int],
         Move | Sparse,
+        Move | Any,
+        list[complex] | list[float],
     ],
     ids=str,
 )

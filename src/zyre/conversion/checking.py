@@ -36,7 +36,7 @@ def custom_type(read: Callable[[Any], Any]) -> Any:
     return _Custom("Custom", (), {"read": staticmethod(read)})
 
 
-def _read_custom(kind: _Custom, data: object) -> object:
+def _read_custom(kind: Any, data: object) -> object:
     return kind.read(data)
 
 

@@ -12,7 +12,7 @@ from zyre.conversion.kinds import derives_from, is_array, is_model
 from zyre.conversion.records import fields_of, is_named_tuple, is_record, tag_of
 from zyre.conversion.writing import make_plain
 
-__all__ = ["Shape", "containers_differ", "examples_of", "form_of", "forms_of", "has_shape"]
+__all__ = ["Shape", "containers_differ", "examples_of", "form_of", "forms_of", "has_shape", "is_plain"]
 
 _FORMS: Final[dict[Any, str]] = {
     type(None): "None",
@@ -44,6 +44,7 @@ _TEXT_EXAMPLES: Final = {
     ("ipaddress", "IPv6Network"): "::/64",
 }
 _SCALARS: Final = (type(None), bool, int, float, str)
+_ALSO_ACCEPTED: Final = {"complex": "number", "array": "list"}
 
 
 def form_of(kind: type) -> str:
@@ -88,6 +89,14 @@ def examples_of(member: Any) -> list[Any]:
     if derives_from(kind, "pydantic.networks", "AnyUrl"):
         examples.append("https://example.org/")
     return examples[:1]
+
+
+def is_plain(annotation: Any) -> bool:
+    """Whether the values of a type are plain data already, so that reading them changes nothing."""
+    return all(
+        kind in (*_SCALARS, bytes, Any) or (kind in (list, dict) and all(map(is_plain, arguments)))
+        for kind, arguments in map(split, members_of(annotation))
+    )
 
 
 def has_shape(member: Any) -> bool:
@@ -137,10 +146,16 @@ def containers_differ(one: Any, other: Any) -> bool:
         return True
     if kind is not other_kind and length is None and other_length is None:
         return False  # both can be empty
-    if forms_of(first).isdisjoint(forms_of(other_first)):
+    if _accepted_forms(first).isdisjoint(_accepted_forms(other_first)):
         return True
     parts = (*split(one)[1], *split(other)[1])
-    return kind is other_kind and all(member in (*_SCALARS, Any, ...) for part in parts for member in members_of(part))
+    return kind is other_kind and all(part is ... or is_plain(part) for part in parts)
+
+
+def _accepted_forms(annotation: Any) -> set[str]:
+    """Return the forms that a type is written in, and those that it also accepts."""
+    forms = forms_of(annotation)
+    return forms | {_ALSO_ACCEPTED[form] for form in forms if form in _ALSO_ACCEPTED}
 
 
 def _outline(member: Any) -> tuple[Any, int | None, Any]:

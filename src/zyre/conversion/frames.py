@@ -17,7 +17,7 @@ from zyre.conversion.arrays.unpacking import unpack_marked
 from zyre.conversion.faults import TOO_DEEP, Fault, UnsendableValue, WrongValue, mismatch, too_large
 from zyre.conversion.marks import has_marks, read_marked, write_marked
 from zyre.conversion.reading import reader_for
-from zyre.conversion.survey import survey
+from zyre.conversion.survey import NotJson, survey
 from zyre.conversion.writing import make_plain
 from zyre.payload import Join
 
@@ -40,15 +40,14 @@ def to_frames(value: object, name: str = "value", join: Join = b"".join, *, anno
     UnsendableValue: if the value cannot be sent, or would change. In its text, the value has this ``name``.
     InvalidType: if no value can have this annotation.
     """
-    kind = type(value)
-    if (annotation is Any or annotation is kind) and (kind is bool or (type(value) is float and isfinite(value))):
+    if type(value) is float and isfinite(value) and annotation in (Any, float):
         return (_encode(value),)
     try:
-        is_json, kinds = survey(value)
-        frames = (_write(value, join, is_json=is_json),)
+        kinds = survey(value)
+        frames = (_write(value, join, is_json=NotJson not in kinds),)
         if annotation is not Any:
             rehearsal.compare(value, from_frames(frames, annotation, name))
-        elif rehearsal.may_change(kinds):
+        elif kinds and rehearsal.may_change(frozenset(kinds)):
             rehearsal.compare(value, read_plain(frames, name))
     except Fault as fault:
         raise UnsendableValue(fault.path_from(name), fault.problem) from fault.__cause__
@@ -78,8 +77,8 @@ def _write(value: object, join: Join, *, is_json: bool) -> Any:
 
 def _as_json(data: object) -> bytes | None:
     """Return plain data as JSON, or None if JSON cannot hold it."""
-    is_json, kinds = survey(data)
-    if is_json:
+    kinds = survey(data)
+    if NotJson not in kinds:
         with suppress(UnicodeEncodeError):
             return _encode(data)
     elif not has_marks(kinds):

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import sys
-from typing import Final
+from collections.abc import Callable
+from functools import lru_cache
+from typing import Any, Final
 
-__all__ = ["CACHED_TYPES", "derives_from", "is_array", "is_missing", "is_model", "is_secret", "is_written_as_text"]
+__all__ = ["cached_by_type", "derives_from", "is_array", "is_missing", "is_model", "is_secret", "is_written_as_text"]
 
 #: Number of types in each cache. It is bounded, because a program may create classes in a loop.
-CACHED_TYPES: Final = 1024
+_CACHED_TYPES: Final = 1024
 
 #: Classes for which ``kind(str(value)) == value``.
 _WRITTEN_AS_TEXT: Final = (
@@ -20,6 +22,10 @@ _WRITTEN_AS_TEXT: Final = (
     ("ipaddress", "IPv4Network"),
     ("ipaddress", "IPv6Network"),
 )
+
+
+def cached_by_type[Result](function: Callable[[Any], Result]) -> Callable[[Any], Result]:
+    return lru_cache(_CACHED_TYPES)(function)
 
 
 def is_written_as_text(kind: object) -> bool:

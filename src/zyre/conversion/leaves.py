@@ -3,7 +3,6 @@ argument, and raises Fault."""
 
 from __future__ import annotations
 
-import json
 from contextlib import suppress
 from enum import Enum
 from typing import Any, Final, get_args
@@ -40,7 +39,7 @@ def read_any(data: object) -> object:
 
 
 def key_meant_by(key: object) -> object:
-    return json.loads(key) if type(key) is ScalarKey else key
+    return key.meaning() if type(key) is ScalarKey else key
 
 
 def read_built_in(kind: Any, data: object) -> object:

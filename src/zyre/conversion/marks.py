@@ -61,6 +61,9 @@ class ScalarKey(Marked):
 
     __slots__ = ()
 
+    def meaning(self) -> object:
+        return int(self) if self.isdigit() else json.loads(self)
+
 
 class UnsetKey(Marked):
     """The name of a field that has its default, and that pydantic's ``exclude_unset`` would leave out."""
@@ -89,7 +92,7 @@ class ZonedText(Marked):
         return f"{self}[{self.zone}]"
 
 
-def has_marks(kinds: frozenset[type]) -> bool:
+def has_marks(kinds: set[type]) -> bool:
     """Whether plain data with parts of these classes has a mark."""
     return not kinds.isdisjoint((ScalarKey, UnsetKey, ZonedText))
 
@@ -138,8 +141,9 @@ def _from_stand_ins(data: Any) -> Any:
 def _read_key(key: str) -> str:
     if not key.endswith(_STAND_IN):
         return key
-    text = _read_text(key[:-1])
-    return text if isinstance(text, Marked) else ScalarKey(text) if _SCALAR.fullmatch(text) else UnsetKey(text)
+    if _SCALAR.fullmatch(text := key[:-1]):
+        return ScalarKey(text)
+    return zoned if isinstance(zoned := _read_text(text), ZonedText) else UnsetKey(text)
 
 
 def _read_text(text: str) -> str:
@@ -150,7 +154,7 @@ def without_marks(data: Any) -> Any:
     """Return plain data for a program that names no type: with ordinary strings, and with numbers as keys. Raises
     ValueError."""
     if type(data) is dict:
-        keys = [json.loads(key) if type(key) is ScalarKey else without_marks(key) for key in data]
+        keys = [key.meaning() if type(key) is ScalarKey else without_marks(key) for key in data]
         check_hashes(keys)
         return dict(zip(keys, map(without_marks, data.values()), strict=True))
     if type(data) is list:

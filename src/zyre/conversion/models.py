@@ -3,19 +3,17 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from datetime import datetime
-from functools import lru_cache
-from itertools import chain
 from typing import Any, Final, get_args, get_origin
 
 from zyre.conversion.faults import Fault, refusal, shorten, step_to
-from zyre.conversion.kinds import CACHED_TYPES, is_model
+from zyre.conversion.kinds import cached_by_type, is_model
 from zyre.conversion.marks import ScalarKey, UnsetKey, ZonedText
 from zyre.conversion.records import fields_of, hints_of, is_record
 from zyre.conversion.times import read_moment
 
-__all__ = ["ModelReader", "dump", "dump_json", "has_own_rules", "have_all_fields_set", "parts_of"]
+__all__ = ["ModelReader", "dump", "dump_json", "has_all_fields_set", "has_own_rules", "parts_of"]
 
 _DUMP: Final = {"by_alias": True, "round_trip": True, "warnings": False}
 _NAMES: Final = {"by_alias": True, "by_name": True}
@@ -29,18 +27,17 @@ _OWN_SETTINGS: Final = ("str_", "ser_json_", "val_")
 _WRONG_SCALARS: Final = frozenset(("bool_type", "int_type", "float_type", "string_type"))
 
 
-def have_all_fields_set(models: list[Any]) -> bool:
-    return all(model.__pydantic_fields_set__ >= model.__dict__.keys() for model in models)
+def has_all_fields_set(model: Any) -> bool:
+    return bool(model.__pydantic_fields_set__ >= model.__dict__.keys())
 
 
-def parts_of(models: list[Any]) -> Iterable[Any]:
-    names = [field.name for field in fields_of(type(models[0]))]
-    extras = chain.from_iterable(model.__pydantic_extra__.values() for model in models if model.__pydantic_extra__)
-    return chain([getattr(model, name) for name in names for model in models], extras)
+def parts_of(model: Any) -> Collection[Any]:
+    values: dict[str, Any] = model.__dict__
+    return (values | extras if (extras := model.__pydantic_extra__) else values).values()
 
 
 def dump_json(model: Any) -> bytes:
-    return model.model_dump_json(**_DUMP).encode()  # type: ignore[no-any-return]
+    return model.__pydantic_serializer__.to_json(model, **_DUMP)  # type: ignore[no-any-return]
 
 
 def dump(model: Any, mode_for: Callable[[object], str | None]) -> Any:
@@ -66,7 +63,7 @@ def dump(model: Any, mode_for: Callable[[object], str | None]) -> Any:
     return fields
 
 
-@lru_cache(CACHED_TYPES)
+@cached_by_type
 def has_own_rules(model: Any) -> bool:
     """Whether a model has validators, serializers, unions, aliases or settings by which a value may change."""
     return any(
@@ -90,10 +87,10 @@ def _dicts_in(schema: object) -> Iterator[Mapping[Any, Any]]:
 class ModelReader:
     """Reads a type of pydantic, with the rules that the program has configured for it."""
 
-    def __init__(self, annotation: Any) -> None:
+    def __init__(self, annotation: Any, *, has_marks: bool = False) -> None:
         from pydantic import TypeAdapter
 
-        self._annotation = annotation
+        self._annotation, self._has_marks = annotation, has_marks
         self._adapter: Any = TypeAdapter(annotation)
         self._adapter.rebuild(raise_errors=True)
         self.reads_own_keys = all(
@@ -103,7 +100,7 @@ class ModelReader:
         """False if a field is written under an alias that the class doesn't read."""
 
     def read_json(self, text: bytes | str) -> Any:
-        return self._adapter.validate_json(text, **_NAMES)
+        return self._adapter.validator.validate_json(text, **_NAMES)
 
     def read(self, data: object) -> Any:
         try:
@@ -112,13 +109,14 @@ class ModelReader:
             raise
         except Exception as error:  # pydantic passes on most exceptions of a program's validators
             raise _fault_of(error, get_origin(self._annotation) or self._annotation) from None
-        _restore_unset(value, data)
+        if self._has_marks:
+            _restore_unset(value, data)
         return value
 
     def _validate(self, data: object) -> Any:
         # A strict model takes a text for a date or a UUID only from JSON. So use JSON if it can hold the data.
-        exact = _with_objects(data)
-        if exact == data:
+        exact = _with_objects(data) if self._has_marks else data
+        if exact is data or exact == data:
             try:
                 text = json.dumps(data)
             except TypeError:  # it has arrays or bytes
@@ -141,14 +139,15 @@ def _with_objects(data: Any) -> Any:
         return list(map(_with_objects, data))
     if type(data) is ZonedText:
         return read_moment(datetime, data)
-    return json.loads(data) if type(data) is ScalarKey else str(data) if type(data) is UnsetKey else data
+    return data.meaning() if type(data) is ScalarKey else str(data) if type(data) is UnsetKey else data
 
 
 def _by_name(data: Any, annotation: Any) -> Any:
     """Replace the keys that the models in an annotation write by the names of their fields."""
     if is_record(annotation) and type(data) is dict:
         names, hints = {field.key: field.name for field in fields_of(annotation)}, hints_of(annotation)
-        return {names.get(key, key): _by_name(item, hints.get(names.get(key, key))) for key, item in data.items()}
+        fields: dict[Any, Any] = {names.get(key, key): item for key, item in data.items()}
+        return {name: _by_name(item, hints.get(name)) for name, item in fields.items()}
     origin = get_origin(annotation)
     is_container = isinstance(origin, type) and issubclass(origin, Iterable)
     for argument in get_args(annotation):

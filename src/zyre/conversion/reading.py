@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from contextlib import suppress
-from functools import cached_property, lru_cache
+from functools import cached_property
 from typing import Any
 
 import msgspec
@@ -12,7 +12,7 @@ import msgspec
 from zyre.conversion.annotations import reduce
 from zyre.conversion.checking import convert
 from zyre.conversion.faults import Fault, WrongValue, type_name
-from zyre.conversion.kinds import CACHED_TYPES, is_model
+from zyre.conversion.kinds import cached_by_type, is_model
 from zyre.conversion.marks import has_marks
 from zyre.conversion.models import ModelReader
 from zyre.conversion.survey import survey
@@ -26,20 +26,26 @@ class Reader:
     """Reads values of one annotation. Raises TypeError or NameError if no value can have it."""
 
     def __init__(self, annotation: Any) -> None:
-        self._annotation = annotation
+        self._annotation = reduce(annotation)
         translation = Translation(annotation, has_marks=False)
         self._target = translation.target
         self.fields_hold = translation.fields_hold
-        self.parse = _parser_for(reduce(annotation), is_native=translation.is_native)
+        self.parse = _parser_for(self._annotation, is_native=translation.is_native)
         """Turns JSON without marks into the value in one step, if the annotation allows that. If it raises, ``read``
-        has to decide: it accepts a little more, and gives the better error."""
+        has to decide."""
+        self._is_native = translation.is_native and self.parse is not None
 
     @cached_property
     def _target_with_marks(self) -> Any:
         return Translation(self._annotation, has_marks=True).target
 
-    def read(self, data: object, *, has_marks: bool = True) -> Any:
+    def read(self, data: object, *, has_marks: bool) -> Any:
         """Raises Fault."""
+        if self._is_native and not has_marks:
+            try:
+                return msgspec.convert(data, self._annotation)
+            except Exception:  # the target accepts a little more, and gives the better error
+                pass
         return convert(data, self._target_with_marks if has_marks else self._target)
 
     def read_as(self, name: str, data: object, *, has_marks: bool) -> Any:
@@ -61,7 +67,7 @@ def _parser_for(annotation: Any, *, is_native: bool) -> Callable[[bytes], Any] |
     return None
 
 
-_cached_reader = lru_cache(CACHED_TYPES)(Reader)
+_cached_reader = cached_by_type(Reader)
 
 
 def reader_of(annotation: Any) -> Reader:
@@ -102,7 +108,9 @@ def from_plain(data: object, annotation: Any = Any, name: str = "value") -> Any:
         return data
     reader = reader_for(annotation, name)
     try:
-        kinds = survey(data).kinds
+        kinds = survey(data)
     except Fault as fault:
         raise WrongValue(name, fault.problem) from None
+    except RecursionError:
+        raise WrongValue(name, "is nested too deeply") from None
     return reader.read_as(name, data, has_marks=has_marks(kinds))

@@ -4,14 +4,13 @@ from __future__ import annotations
 
 import dataclasses
 import inspect
-from functools import lru_cache
 from typing import Any, NamedTuple, NotRequired, Required, get_origin, get_type_hints, is_typeddict
 
 import msgspec
 
-from zyre.conversion.kinds import CACHED_TYPES, is_model
+from zyre.conversion.kinds import cached_by_type, is_model
 
-__all__ = ["Field", "fields_of", "has_own_code", "hints_of", "is_named_tuple", "is_record", "tag_of"]
+__all__ = ["Field", "fields_of", "has_own_code", "has_properties", "hints_of", "is_named_tuple", "is_record", "tag_of"]
 
 
 class Field(NamedTuple):
@@ -37,7 +36,7 @@ def is_named_tuple(kind: object) -> bool:
     return isinstance(kind, type) and issubclass(kind, tuple) and hasattr(kind, "_fields")
 
 
-@lru_cache(CACHED_TYPES)
+@cached_by_type
 def fields_of(kind: Any) -> tuple[Field, ...]:
     """Return the fields of a record, TypedDict or NamedTuple."""
     if is_model(kind):
@@ -115,5 +114,10 @@ def has_own_code(kind: Any) -> bool:
     code = getattr(kind.__init__, "__code__", None)
     if code is not None and not (code.co_qualname.startswith("__create_fn__") or code.co_filename.startswith("<attrs")):
         return True
+    return has_properties(kind)
+
+
+def has_properties(kind: Any) -> bool:
+    """Whether a field of a record is a property or another descriptor."""
     attributes = (inspect.getattr_static(kind, field.name, None) for field in fields_of(kind))
     return any(inspect.isdatadescriptor(one) and not inspect.ismemberdescriptor(one) for one in attributes)

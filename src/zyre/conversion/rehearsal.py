@@ -9,15 +9,16 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Iterable, Mapping
-from functools import lru_cache
 from typing import Any, Final
 
 from zyre.conversion import models
 from zyre.conversion.arrays.packing import pack_value
 from zyre.conversion.faults import SECRET, Fault, shorten, step_to
-from zyre.conversion.kinds import CACHED_TYPES, is_model, is_secret
+from zyre.conversion.kinds import cached_by_type, is_model, is_secret
+from zyre.conversion.marks import has_marks
 from zyre.conversion.reading import reader_of
 from zyre.conversion.records import fields_of, has_own_code, is_record
+from zyre.conversion.survey import survey
 from zyre.conversion.writing import make_plain
 
 __all__ = ["compare", "may_change"]
@@ -25,7 +26,7 @@ __all__ = ["compare", "may_change"]
 _SEQUENCES: Final = (list, tuple, deque)
 
 
-@lru_cache(CACHED_TYPES)
+@cached_by_type
 def may_change(kinds: frozenset[type]) -> bool:
     """Whether a value with parts of these classes needs a rehearsal."""
     records = list(filter(is_record, kinds))
@@ -43,10 +44,10 @@ def _records_within(kind: type) -> set[type]:
 
 
 def compare(sent: Any, received: Any) -> None:
-    """Raise Fault if ``received`` has not all that was sent. It may be plain data, or have the declared types."""
+    """Raise Fault if ``received`` lacks something that was sent. It may be plain data, or have the declared types."""
     if is_record(type(sent)) and not is_record(type(received)):
         try:
-            received = reader_of(type(sent)).read(received)
+            received = reader_of(type(sent)).read(received, has_marks=has_marks(survey(received)))
         except Exception:
             # A receiver with this class gets the same error. One without it gets the right fields.
             return

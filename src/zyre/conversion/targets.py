@@ -20,6 +20,7 @@ from zyre.conversion import leaves
 from zyre.conversion.annotations import field_types, members_of, reduce, split
 from zyre.conversion.checking import convert, custom_type
 from zyre.conversion.faults import Fault, mismatch, refusal, shorten, step_to, type_name
+from zyre.conversion.forms import is_plain
 from zyre.conversion.kinds import derives_from, is_array, is_written_as_text
 from zyre.conversion.marks import check_hashes, without_marks
 from zyre.conversion.models import ModelReader
@@ -107,6 +108,8 @@ class Translation:
 
     def _union(self, members: list[Any]) -> Any:
         if Any in members:
+            if built := [member for member in members if not is_plain(member)]:
+                raise TypeError(f"{type_name(built[0])} and Any look the same in a message; use only one of them")
             self.is_native = False
             return self._translate(Any)
         others = [member for member in members if member is not type(None) and member is not msgspec.UnsetType]
@@ -125,7 +128,7 @@ class Translation:
     def _model(self, annotation: Any, kind: Any) -> Any:
         self.is_native = False
         self._note_records(kind, set())
-        return partial(ModelReader(annotation).read)
+        return partial(ModelReader(annotation, has_marks=self._has_marks).read)
 
     def _note_records(self, annotation: Any, seen: set[type]) -> None:
         kind, arguments = split(annotation)
@@ -203,7 +206,7 @@ def _read_key(key: Any, target: Any) -> object:
     """JSON has only texts as keys. So a key may mean its text, or the number, boolean or None that it spells."""
     meant = leaves.key_meant_by(key)
     try:
-        return convert(meant, target)
+        return meant if type(meant) is target else convert(meant, target)
     except Fault as fault:
         problem = fault.problem
     try:

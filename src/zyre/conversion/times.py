@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from contextlib import suppress
-from datetime import date, datetime, time, timedelta, tzinfo
+from datetime import UTC, date, datetime, time, timedelta, tzinfo
 from typing import Any, Final
 
 import msgspec
@@ -19,7 +19,7 @@ _MINUTE: Final = timedelta(minutes=1)
 
 def is_fixed(zone: tzinfo | None) -> bool:
     """Whether an offset in hours and minutes says all about a zone."""
-    if zone is None:
+    if zone is None or zone is UTC:
         return True
     return _name_of(zone) is None and (offset := zone.utcoffset(None)) is not None and not offset % _MINUTE
 

@@ -8,7 +8,7 @@ from collections import deque
 from collections.abc import Callable, Mapping, MappingView, Set
 from datetime import date, datetime, time, timedelta
 from enum import Enum
-from functools import lru_cache, partial
+from functools import partial
 from math import isfinite
 from operator import attrgetter
 from typing import Any, Final
@@ -19,7 +19,7 @@ from zyre.conversion import models
 from zyre.conversion.arrays.plain import plain_number
 from zyre.conversion.arrays.sources import elements_of
 from zyre.conversion.faults import SECRET, TOO_DEEP, Fault, UnsendableValue, shorten, step_to
-from zyre.conversion.kinds import CACHED_TYPES, derives_from, is_missing, is_model, is_secret, is_written_as_text
+from zyre.conversion.kinds import cached_by_type, derives_from, is_missing, is_model, is_secret, is_written_as_text
 from zyre.conversion.marks import Marked, ScalarKey
 from zyre.conversion.records import fields_of, is_record, tag_of
 from zyre.conversion.survey import survey
@@ -28,8 +28,8 @@ from zyre.conversion.times import write_duration, write_moment
 __all__ = ["make_plain", "to_plain"]
 
 _LEAVES: Final = frozenset((type(None), bool, int, float, str, bytes, complex))
-#: If a field of a model is more than JSON because of these classes, pydantic's JSON would lose something.
-_LOST_IN_JSON: Final = (float, complex, bytes, bytearray, dict, datetime, time)
+#: If the survey of a model's field finds one of these classes, pydantic's JSON would lose something.
+_LOST_IN_JSON: Final = (float, complex, bytes, bytearray, dict, datetime)
 
 
 def to_plain(value: object, name: str = "value") -> Any:
@@ -87,6 +87,8 @@ def _part_to_plain(part: object, key: object, step: Callable[[Any], str]) -> Any
 
 
 def _key_to_text(key: object) -> str:
+    if type(key) is int:
+        return ScalarKey(key)
     plain = make_plain(key)
     if isinstance(plain, str):
         return plain
@@ -119,7 +121,7 @@ def _is_flat_bytes(view: memoryview) -> bool:
     return view.format == "B" and view.ndim == 1
 
 
-@lru_cache(CACHED_TYPES)
+@cached_by_type
 def _simplifier_of(kind: type) -> Callable[[Any], Any] | None:
     """Return the function that replaces an object with a simpler one, such as a dataclass with a dict of its fields."""
     if issubclass(kind, Enum):
@@ -157,11 +159,11 @@ def _record_to_fields(record: Any) -> object:
 
 def _mode_for(value: object) -> str | None:
     """Return the mode of pydantic's ``model_dump`` for a field with this value, or None if we write the value."""
-    is_json, kinds = survey(value)
+    kinds = survey(value)
     if any(map(is_record, kinds)):
         return None
     is_lossy = any(issubclass(kind, _LOST_IN_JSON) or kind.__module__.startswith(("numpy", "pandas")) for kind in kinds)
-    return "python" if is_lossy and not is_json else "json"
+    return "python" if is_lossy else "json"
 
 
 def _refuse_secret(_: object) -> None:

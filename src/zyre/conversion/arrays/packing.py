@@ -154,7 +154,7 @@ def _write_array(tag: str, description: str, shape: tuple[int, ...], offset: int
 
 def _write_key(key: object) -> str:
     if isinstance(key, ScalarKey):
-        return _write_key(json.loads(key))
+        return _write_key(key.meaning())
     if isinstance(key, str):
         return quote(key)
     if isinstance(key, Integral) and abs(int(key)) < KEY_LIMIT:
