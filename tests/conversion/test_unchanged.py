@@ -36,7 +36,7 @@ type Pair[T] = tuple[T, T]
 
 @dataclass
 class Length:
-    metres: float
+    metres: float = field(compare=False)
     unit: InitVar[str] = "cm"
 
     def __post_init__(self, unit):
@@ -174,6 +174,10 @@ class Millis(BaseModel):
     value: Annotated[float, pydantic.AfterValidator(lambda seconds: seconds * 1000)]
 
 
+class Deadline(BaseModel):
+    at: datetime | str
+
+
 class Hidden(BaseModel):
     note: str = Field("", exclude=True)
 
@@ -228,6 +232,7 @@ UNCHANGED = [
     (timedelta(seconds=5), timedelta | int),
     (UUID(int=1), Decimal | date | UUID),
     ({1.5: "a", None: "b", True: "c", 2**80: "d", "x": {"$": 1, 2: b""}}, Any),
+    ({1: "half \udc00"}, Any),
     ([math.nan, {7: -math.inf}], Any),
     ({"a": [1.5, {"b": None}]}, Json),
     ((date.min, date.max), Pair[date]),
@@ -293,9 +298,9 @@ def test_the_missing_values_of_pandas_arrive_as_none():
     ("value", "text"),
     [
         ([Length(2, "km")], r"value\[0\]\.metres would arrive as 20.0 instead of 2000"),
-        (Doubled(numpy.ones(2)), r"value\.pixels would arrive as"),
         (Cents(2), r"value\.amount would arrive as 20000"),
         (Millis(value=1), r"value\.value would arrive as 1000000"),
+        (Deadline(at="2030-01-02T03:04:00"), r"value\.at would arrive as datetime"),
         (Hidden(note="a"), r"value\.note would arrive as ''"),
         (Zoo([Dog("Rex", 3)]), r"value\.animals\[0\] is a Dog.*Animal \| Dog"),
         (Site(sensor=Thermometer(name="a", celsius=1)), r"value\.sensor is a Thermometer"),
@@ -304,16 +309,22 @@ def test_the_missing_values_of_pandas_arrive_as_none():
         (time(8, tzinfo=BERLIN), "would lose its zone"),
         (pandas.Timestamp(1), "would lose its nanoseconds"),
         (timedelta(days=900_000, microseconds=1), "too long"),
+        ([10**5000], "cannot be sent"),
         ({math.nan: 1}, "has the key nan"),
     ],
     ids=lambda part: type(part).__name__,
 )
 def test_a_value_that_would_change_is_refused_by_the_sender(value, text):
-    before = repr(value)
     with pytest.raises(InvalidPayload, match=text) as caught:
         to_frames(value)
     assert "sesame" not in str(caught.value)
-    assert repr(value) == before
+
+
+def test_the_sender_builds_its_copy_from_the_message():
+    value = Doubled(numpy.ones(2))
+    with pytest.raises(InvalidPayload, match=r"value\.pixels would arrive as"):
+        to_frames(value)
+    assert value.pixels.tolist() == [2, 2]
 
 
 def test_a_sender_that_knows_the_type_checks_the_value():

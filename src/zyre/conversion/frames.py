@@ -79,7 +79,7 @@ def _as_json(data: object) -> bytes | None:
     """Return plain data as JSON, or None if JSON cannot hold it."""
     kinds = survey(data)
     if NotJson not in kinds:
-        with suppress(UnicodeEncodeError):
+        with suppress(ValueError):  # a lone surrogate, or an integer with thousands of digits
             return _encode(data)
     elif not has_marks(kinds):
         return None

@@ -13,6 +13,7 @@ In plain data, a marked string is a subclass of ``str`` that equals the text wit
 from __future__ import annotations
 
 import json
+import os
 import re
 from collections import Counter
 from json.encoder import encode_basestring_ascii
@@ -34,10 +35,9 @@ __all__ = [
 ]
 
 MARK_END: Final = b'"\t'
-#: A lone surrogate that is appended to a marked string while it passes through Python's JSON encoder or decoder.
-#: UTF-8 cannot encode it, so no valid string contains it.
-_STAND_IN: Final = "\udc00"
-_ESCAPED_STAND_IN: Final = '\\udc00"'
+#: This is appended to a marked string while it passes through Python's JSON encoder or decoder. It is random and never
+#: sent, so no other string ends with it.
+_STAND_IN: Final = os.urandom(8).hex()
 _SCALAR: Final = re.compile(r"true|false|null|-?(?:0|[1-9][0-9]*)(?:\.[0-9]+)?(?:e[-+]?[0-9]+)?")
 _ZONE: Final = r"\[([\w/+-]{1,64})\]"
 _ZONED: Final = re.compile(rf"([-+:.\dTZ]+){_ZONE}")
@@ -121,7 +121,7 @@ def _with_stand_ins(data: Any) -> Any:
 
 def read_marked(text: str) -> Any:
     """Decode JSON that may have marks or lone surrogates. Raises ValueError."""
-    marked = text.replace('"\t', _ESCAPED_STAND_IN)
+    marked = text.replace('"\t', f'{_STAND_IN}"')
     data = json.loads(marked, parse_constant=_refuse_constant)
     return data if len(marked) == len(text) else _from_stand_ins(data)
 
@@ -135,13 +135,13 @@ def _from_stand_ins(data: Any) -> Any:
         return {_read_key(key): _from_stand_ins(item) for key, item in data.items()}
     if type(data) is list:
         return list(map(_from_stand_ins, data))
-    return _read_text(data[:-1]) if type(data) is str and data.endswith(_STAND_IN) else data
+    return _read_text(data.removesuffix(_STAND_IN)) if type(data) is str and data.endswith(_STAND_IN) else data
 
 
 def _read_key(key: str) -> str:
     if not key.endswith(_STAND_IN):
         return key
-    if _SCALAR.fullmatch(text := key[:-1]):
+    if _SCALAR.fullmatch(text := key.removesuffix(_STAND_IN)):
         return ScalarKey(text)
     return zoned if isinstance(zoned := _read_text(text), ZonedText) else UnsetKey(text)
 

@@ -9,15 +9,16 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Iterable, Mapping
-from typing import Any, Final
+from typing import Any, Final, TypeAliasType, TypeVar
 
 from zyre.conversion import models
+from zyre.conversion.annotations import split
 from zyre.conversion.arrays.packing import pack_value
 from zyre.conversion.faults import SECRET, Fault, shorten, step_to
 from zyre.conversion.kinds import cached_by_type, is_model, is_secret
 from zyre.conversion.marks import has_marks
 from zyre.conversion.reading import reader_of
-from zyre.conversion.records import fields_of, has_own_code, is_record
+from zyre.conversion.records import fields_of, has_own_code, hints_of, is_record
 from zyre.conversion.survey import survey
 from zyre.conversion.writing import make_plain
 
@@ -43,33 +44,40 @@ def _records_within(kind: type) -> set[type]:
         return set()
 
 
-def compare(sent: Any, received: Any) -> None:
-    """Raise Fault if ``received`` lacks something that was sent. It may be plain data, or have the declared types."""
+def compare(sent: Any, received: Any, *, keeps_types: bool = False) -> None:
+    """Raise Fault if ``received`` lacks something that was sent. It may be plain data, or have the declared types.
+    With ``keeps_types``, a date that has become its text is a fault, too."""
     if is_record(type(sent)) and not is_record(type(received)):
         try:
             received = reader_of(type(sent)).read(received, has_marks=has_marks(survey(received)))
         except Exception:
             # A receiver with this class gets the same error. One without it gets the right fields.
             return
-    if _are_equal(sent, received):
+    if not _may_hide_change(type(sent)) and _are_equal(sent, received):
         return
     if is_record(type(sent)):
         _compare_records(sent, received)
+    elif keeps_types and type(sent) is not type(received):
+        raise _changed(sent, received)
     elif is_record(type(received)):
         return  # the sender has given the fields as a dict
     elif isinstance(sent, Mapping) and isinstance(received, Mapping) and len(sent) == len(received):
-        _compare_parts(zip(sent, sent.values(), received.values(), strict=True), step_to)
+        _compare_parts(zip(sent, sent.values(), received.values(), strict=True), step_to, keeps_types)
     elif isinstance(sent, _SEQUENCES) and isinstance(received, _SEQUENCES) and len(sent) == len(received):
-        _compare_parts(zip(range(len(sent)), sent, received, strict=True), step_to)
+        _compare_parts(zip(range(len(sent)), sent, received, strict=True), step_to, keeps_types)
     elif isinstance(sent, (set, frozenset)) and isinstance(received, list) and len(sent) == len(received):
         compare(list(sent), received)
     elif is_secret(type(sent)):
         raise Fault(SECRET)
     elif not _is_parsed(sent, received) and not _are_written_alike(sent, received):
-        raise Fault(
-            f"would arrive as {shorten(repr(received))} instead of {shorten(repr(sent))}. If its class converts it, do "
-            "that in a classmethod, because the receiver runs the constructor again; or send the fields as a dict"
-        )
+        raise _changed(sent, received)
+
+
+def _changed(sent: object, received: object) -> Fault:
+    return Fault(
+        f"would arrive as {shorten(repr(received))} instead of {shorten(repr(sent))}. If its class converts it, do "
+        "that in a classmethod, because the receiver runs the constructor again; or send the fields as a dict"
+    )
 
 
 def _compare_records(sent: Any, received: Any) -> None:
@@ -81,18 +89,36 @@ def _compare_records(sent: Any, received: Any) -> None:
             raise Fault(f"is a {name}, but would arrive as its base class {base}: declare the type as {base} | {name}")
         return
     names = [field.name for field in fields_of(kind)]
+    hints = {}
     if is_model(kind):
         names += [*(sent.__pydantic_extra__ or ()), *(sent.__pydantic_private__ or ())]
-    _compare_parts(((name, getattr(sent, name), getattr(received, name, None)) for name in names), ".{}".format)
+        hints = hints_of(kind)  # pydantic allows any union, and picks a member by rules of its own
+    for name in names:
+        part = name, getattr(sent, name), getattr(received, name, None)
+        _compare_parts([part], ".{}".format, name in hints and _names_all_types(hints[name]))
 
 
-def _compare_parts(parts: Iterable[tuple[Any, Any, Any]], step: Callable[[Any], str]) -> None:
+def _names_all_types(annotation: Any) -> bool:
+    """Whether an annotation has no part that is left unchecked, as in ``dict[str, Any]`` or a bare ``list``."""
+    kind, arguments = split(annotation)
+    if kind in (Any, object) or isinstance(kind, (TypeVar, TypeAliasType)):
+        return False
+    return all(map(_names_all_types, arguments)) if arguments else kind not in (*_SEQUENCES, set, frozenset, dict)
+
+
+def _compare_parts(parts: Iterable[tuple[Any, Any, Any]], step: Callable[[Any], str], keeps_types: bool) -> None:
     for key, sent, received in parts:
         try:
-            compare(sent, received)
+            compare(sent, received, keeps_types=keeps_types)
         except Fault as fault:
             fault.within(step(key))
             raise
+
+
+@cached_by_type
+def _may_hide_change(kind: type) -> bool:
+    """Whether a class may change a field that its ``==`` leaves out."""
+    return is_record(kind) and not is_model(kind) and has_own_code(kind)
 
 
 def _are_equal(one: object, other: object) -> bool:
