@@ -563,11 +563,11 @@ class ServiceError(CallError):
 
 class InvalidArguments(ServiceError, TypeError):
     """``peer`` refused to run the function ``service``, because the arguments of the call do not match the function's
-    parameters. ``text`` says which argument is wrong.
+    parameters. ``text`` says which argument is wrong. ``peer`` is None if the caller's own stub has refused them.
     """
 
     def __str__(self) -> str:
-        return f"{self.peer} refused the call of {self.service!r}: {self.text}"
+        return f"{self.peer or 'the stub'} refused the call of {self.service!r}: {self.text}"
 
 
 class NoQuorum(CallError):

@@ -4,6 +4,7 @@ Each module uses only the modules above it:
 
     wire        the header that lists a node's functions, the arguments of a call, and descriptions
     directory   which peer offers which function
+    arguments   encodes and decodes the frame with a call's arguments
     parameters  checks and converts arguments and results by their annotations
     offering    the functions of this node
     providers   finds the providers for a call, or waits for one

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import AsyncIterator, Callable, Coroutine, Generator
 from typing import Any, NoReturn
 
-from zyre.errors import InvalidType
+from zyre.errors import InvalidArguments, InvalidType
 from zyre.functions.calling import Remote
 from zyre.requests.values import StreamReply
 from zyre.services.runtime import runtime_of
@@ -22,7 +22,10 @@ class AsyncRemote(Remote):
         self._follow_loop = follow_loop
 
     def __call__(self, /, *args: Any, **kwargs: Any) -> AsyncCall:
-        return AsyncCall(self._call_in_task(self._encode(args, kwargs)), self._wanted.name)
+        try:
+            return AsyncCall(self._call_in_task(self._encode(args, kwargs)), self._wanted.name)
+        except InvalidArguments as error:  # ``await`` raises it, whether the stub or the provider has refused the call
+            return AsyncCall(_fail(error), self._wanted.name)
 
     async def _call_in_task(self, content: tuple[bytes, ...]) -> Any:
         providers = self._providers()
@@ -40,6 +43,11 @@ class AsyncRemote(Remote):
         from zyre.requests.stream_items import AsyncItems
 
         return AsyncItems(reply, decode)
+
+
+async def _fail(error: Exception) -> NoReturn:
+    await checkpoint()
+    raise error
 
 
 class AsyncCall(Coroutine[Any, Any, Any]):

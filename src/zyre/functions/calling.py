@@ -8,7 +8,7 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Any, Final
 
-from zyre.conversion import from_frames, to_frames
+from zyre.conversion import WrongValue, from_frames, to_frames
 from zyre.core.host import Lifecycle, is_name, require_own_process, why_not
 from zyre.core.messaging.outcome import Outcome
 from zyre.errors import (
@@ -22,6 +22,7 @@ from zyre.errors import (
     ServiceBusy,
     ServiceError,
 )
+from zyre.functions.directory import is_node
 from zyre.functions.parameters import Parameters
 from zyre.functions.providers import Providers, Wanted
 from zyre.functions.results import Errors, IncompleteResults, Results, UnseenErrors
@@ -75,9 +76,10 @@ class Remote:
         return f"<{type(self).__name__} function {self._wanted.name!r}>"
 
     def _encode(self, args: tuple[object, ...], kwargs: dict[str, object]) -> tuple[bytes, ...]:
-        if self._parameters is not None:
-            _ = self._parameters.result_type  # if the annotation is undefined, raise before the function has run
-        return to_frames(pack_arguments(args, kwargs), "arguments")
+        if self._parameters is None:
+            return to_frames(pack_arguments(args, kwargs), "arguments")
+        _ = self._parameters.result_type  # if the annotation is undefined, raise before the function has run
+        return self._parameters.encode_call(args, kwargs)
 
     def _providers(self) -> Providers:
         """Raises NodeNotStarted, NodeStopped and ForkedNodeError."""
@@ -120,15 +122,21 @@ class Remote:
             # Drop the traceback: the stack frames of this package would only distract from the caller's own line.
             raise _specific(error).with_traceback(None) from None
         if type(reply) is StreamReply:
+            if self._parameters is not None and not self._parameters.may_stream:
+                self._items(reply, tuple).close()
+                problem = WrongValue(
+                    "result", "is a generator, but the stub returns one value: annotate it as Iterator"
+                )
+                raise _from_peer(problem, reply.peer, reply.name)
             annotation = Any if self._parameters is None else self._parameters.item_type
             return self._items(reply, partial(_decode, reply.peer, reply.name, annotation, "item"))
         return self._result(reply)
 
     def _result(self, reply: Reply) -> Any:
         annotation = Any if self._parameters is None else self._parameters.result_type
-        return _decode(reply.peer, reply.name, annotation, "result", reply.content) if reply.content else None
+        return _decode(reply.peer, reply.name, annotation, "result", reply.content or (b"null",))
 
-    def _items(self, reply: StreamReply, decode: Callable[[tuple[bytes, ...]], Any]) -> object:
+    def _items(self, reply: StreamReply, decode: Callable[[tuple[bytes, ...]], Any]) -> Any:
         from zyre.requests.stream_items import Items
 
         return Items(reply, decode)
@@ -145,8 +153,10 @@ class Remote:
             present = providers.present(wanted) or await providers.wait(wanted, deadline, new_parker)
             providers.called.add(wanted.name)
             peer = balancer.choose(wanted, present, tried)
+            # Pages and devices take the arguments as they are, and have no use for the names of a stub.
+            frames = content if wanted.peer is None or is_node(present[0], calls.host) else content[:1]
             try:
-                return await balancer.ask(peer, wanted.name, content, deadline - now(), new_parker, accepts_stream=True)
+                return await balancer.ask(peer, wanted.name, frames, deadline - now(), new_parker, accepts_stream=True)
             except (ServiceBusy, NoSuchService) as error:  # the function has not run
                 is_final = isinstance(error, NoSuchService) and wanted.peer is not None
                 is_final |= isinstance(error, NotPaired) and len(present) == 1
@@ -248,6 +258,11 @@ def _decode(peer: PeerId, peer_name: str, annotation: Any, what: str, frames: tu
     try:
         return from_frames(frames, annotation, what)
     except PayloadError as error:
-        error.peer = NamedPeer(peer, peer_name)
-        error.add_note(f"It has come from {error.peer}.")
+        _from_peer(error, peer, peer_name)
         raise
+
+
+def _from_peer(error: PayloadError, peer: PeerId, name: str) -> PayloadError:
+    error.peer = NamedPeer(peer, name)
+    error.add_note(f"It has come from {error.peer}.")
+    return error

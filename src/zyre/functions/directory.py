@@ -13,7 +13,7 @@ from zyre.roster import Peer, Roster
 from zyre.services.runtime import ServiceNode, runtime_of
 from zyre.wire.guests import NO_NODE_HEADER
 
-__all__ = ["announced_in", "describe", "offered", "providers_in"]
+__all__ = ["announced_in", "describe", "is_node", "offered", "providers_in"]
 
 
 def offered(node: ServiceNode) -> dict[str, list[Peer]]:
@@ -32,13 +32,13 @@ def announced_in(peers: Roster, host: Host) -> dict[str, list[Peer]]:
     """Like ``providers_in``, but with the open functions of strangers. A node with another protocol is no provider."""
     found: dict[str, list[Peer]] = {}
     for peer in peers:
-        if HEADER in peer.headers and _is_node(peer, host) and not speaks_other_protocol(peer):
+        if HEADER in peer.headers and is_node(peer, host) and not speaks_other_protocol(peer):
             for name in dict.fromkeys(peer.headers[HEADER].split()):
                 found.setdefault(name, []).append(peer)
     return found
 
 
-def _is_node(peer: Peer, host: Host) -> bool:
+def is_node(peer: Peer, host: Host) -> bool:
     """Whether a peer is a real node, either directly connected or behind a bridge. Browser pages are excluded: any
     visitor of a site can set a page's headers, and could otherwise attract the calls of other programs."""
     if peer.via is None:

@@ -11,10 +11,9 @@ from contextlib import suppress
 from functools import partial
 from typing import Any, Final
 
-from zyre.conversion import read_plain, to_frames
 from zyre.errors import InvalidConfig, InvalidType, PayloadError, UsageError
 from zyre.functions.parameters import Parameters
-from zyre.functions.wire import DESCRIBE, HEADER, KIND, WRONG_ARGUMENTS, Description, check_function, unpack_arguments
+from zyre.functions.wire import DESCRIBE, HEADER, KIND, WRONG_ARGUMENTS, Description, check_function
 from zyre.requests.admission import CLOSED
 from zyre.requests.values import Failure, Request
 from zyre.roster import Peer
@@ -59,9 +58,9 @@ class _Function:
             if isinstance(result, Iterator):
                 from zyre.requests.outgoing_streams import send_items
 
-                send_items(_as_generator(result), _encode_item)
+                send_items(_as_generator(result), self.parameters.encode_item)
                 return None
-            return to_frames(result, "result")
+            return self.parameters.encode_result(result)
         except Exception as error:
             self._explain(request, error)
             raise
@@ -75,9 +74,9 @@ class _Function:
             if isinstance(result, (AsyncGenerator, Generator)):
                 from zyre.requests.outgoing_streams import send_items_in_task
 
-                await send_items_in_task(result, _encode_item)
+                await send_items_in_task(result, self.parameters.encode_item)
                 return None
-            return to_frames(result, "result")
+            return self.parameters.encode_result(result)
         except Exception as error:
             self._explain(request, error)
             raise
@@ -87,13 +86,11 @@ class _Function:
         not logged here, because the mistake is the caller's."""
         self._offers.on_call(request)
         try:
-            plain = read_plain(request.content, "the arguments") if request.content else []
-            return self.parameters.convert(*unpack_arguments(plain))
+            return self.parameters.decode_call(request.content)
         except InvalidType:  # the function's annotations are wrong, which is not the caller's mistake
             raise
         except (TypeError, PayloadError) as error:
-            why = error.why if isinstance(error, PayloadError) else str(error)
-            raise Failure(WRONG_ARGUMENTS, f"{why}; the function is {self.name}{self.parameters}") from None
+            raise Failure(WRONG_ARGUMENTS, self.parameters.refusal(error)) from None
 
     def _explain(self, request: Request, error: Exception) -> None:
         """If the function was offered with ``traceback=True``, log ``error`` and raise a Failure that carries its
@@ -110,10 +107,6 @@ class _Function:
         doc = "" if hides_texts else inspect.getdoc(function) or ""
         is_stream = _is_generator(inspect.unwrap(function))
         return Description(self.name, str(self.parameters), doc, is_stream, self.parameters.describe())
-
-
-def _encode_item(item: object) -> tuple[bytes, ...]:
-    return to_frames(item, "item")
 
 
 def _as_generator(items: Iterator[object]) -> Generator[object]:

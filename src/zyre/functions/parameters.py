@@ -8,14 +8,17 @@ import sys
 import threading
 import typing
 from collections import abc
-from collections.abc import Callable
-from functools import partial
+from collections.abc import Callable, Collection, Mapping, Sequence
+from contextlib import suppress
+from functools import cached_property, partial
 from types import FrameType, SimpleNamespace
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
-from zyre.conversion import check_annotation, from_plain
-from zyre.errors import InvalidType
+from zyre.conversion import UnsendableValue, WrongValue, check_annotation, to_frames
+from zyre.errors import InvalidArguments, InvalidType
+from zyre.functions.arguments import Slot, decode_argument, encode_arguments, encode_value, has_frame, split_arguments
 from zyre.functions.typing_imports import import_for_annotations
+from zyre.functions.wire import WRONG_ARGUMENTS, StubNames, decode_names, encode_names
 from zyre.support.spelling import closest
 from zyre.support.system.signatures import signature_of
 
@@ -34,10 +37,35 @@ _ITERATORS: Final = (
 )
 #: The key of the result's annotation. No parameter can have this name.
 _RESULT: Final = "return"
-#: Maximum number of entries in a function's cache of valid call shapes; see ``Parameters._valid_shapes``.
-_MAX_SHAPES: Final = 64
+#: Maximum number of plans that a function caches for each direction.
+_MAX_PLANS: Final = 64
+#: A peer chooses the shape of a call. So a plan is cached only up to this number of arguments and characters of names.
+_MAX_CACHED_SIZE: Final = 1024
+#: Part of the converter's error for a union whose members cannot be told apart.
+_AMBIGUOUS: Final = "look the same in a message"
 #: Matches the module before the name of a class.
 _MODULE: Final = re.compile(r"(?<![\w'\"])(?:[A-Za-z_]\w*\.(?:<locals>\.)?)+(?=[A-Za-z_])")
+
+
+class _Outgoing(NamedTuple):
+    """The plan for a caller's calls of one shape: with one number of positional arguments, and the same keywords."""
+
+    slots: list[Slot]
+    keywords: list[str]
+    positional_defaults: list[object]
+    keyword_defaults: list[object]
+    names: tuple[bytes, ...]
+    """The frame with the stub's names, if there are any."""
+
+
+class _Incoming(NamedTuple):
+    """The plan for a provider's calls of one shape."""
+
+    slots: list[Slot]
+    keywords: list[str]
+    """The names by which the function gets the last arguments."""
+    defaults: list[tuple[int, bytes, object]]
+    """For each argument that is a stub's default: its index, and the frame and the value of our own default."""
 
 
 class Parameters:
@@ -55,9 +83,8 @@ class Parameters:
         self._by_name = {one.name for one in parameters if one.kind in _BY_NAME}
         self._more_positions = next((one.name for one in parameters if one.kind is one.VAR_POSITIONAL), "")
         self._more_names = next((one.name for one in parameters if one.kind is one.VAR_KEYWORD), "")
-        self._valid_shapes: set[tuple[object, ...]] = set()
-        """The shapes of calls that are known to fit the signature. A shape is the number of positional arguments,
-        followed by the names of the keyword arguments."""
+        self._outgoing: dict[tuple[object, ...], _Outgoing] = {}
+        self._incoming: dict[tuple[object, ...], _Incoming] = {}
         self._globals = getattr(_innermost(function), "__globals__", {})
         self._types: dict[str, Any] = {}
         self._resolving = threading.RLock()
@@ -95,23 +122,49 @@ class Parameters:
                     names = re.findall(r"\w+", repr(self._unresolved[key]))
                     self._resolve(import_for_annotations(self._globals, names))
                 if key in self._unresolved:
-                    what = "the result" if key == _RESULT else f"the parameter {key!r}"
                     raise InvalidType(
-                        f"{what} of {self._name!r} cannot be checked, because its annotation "
+                        f"{self._title(key)} cannot be checked, because its annotation "
                         f"{_text(self._unresolved[key])!r} is not defined at run time. Import or define the type at "
                         "the top of the module, or annotate with Any"
                     )
         return self._types[key]
 
     def check_parameters(self) -> None:
-        """Raise InvalidType if a parameter is annotated with a type that cannot be built from a message."""
+        """Raise InvalidType if a parameter is annotated with a type that cannot be built from a message, or if the
+        result is an ambiguous union."""
         for key, annotation in self._types.items():
             try:
                 if key != _RESULT:
-                    check_annotation(annotation, f"the parameter {key!r} of {self._name!r}")
+                    check_annotation(annotation, self._title(key))
             except InvalidType as error:
                 if not isinstance(error.__cause__, NameError):  # the type of a field may be defined further below
                     raise
+        self.check_stub()
+
+    def check_stub(self) -> None:
+        """Raise InvalidType if a parameter, the result or an item is annotated with an ambiguous union."""
+        for key, annotation in self._types.items():
+            self._if_buildable(_item_of(annotation, annotation) if key == _RESULT else annotation, key)
+
+    def _title(self, key: str) -> str:
+        return f"{'the result' if key == _RESULT else f'the parameter {key!r}'} of {self._name!r}"
+
+    def _if_buildable(self, annotation: Any, key: str) -> Any:
+        """Return the type as which a sender checks a value. A type such as a protocol describes values that can be
+        sent, although no receiver can build it. It counts as Any."""
+        try:
+            check_annotation(annotation, self._title(key))
+        except InvalidType as error:
+            if _AMBIGUOUS in str(error):
+                raise
+            return Any
+        return annotation
+
+    def _type_or_any(self, key: str) -> Any:
+        try:
+            return self._type_of(key)
+        except InvalidType:
+            return Any
 
     @property
     def result_type(self) -> Any:
@@ -120,34 +173,170 @@ class Parameters:
     @property
     def item_type(self) -> Any:
         """The type of the items, if the function is a generator."""
-        arguments = typing.get_args(self.result_type)
-        return arguments[0] if arguments and typing.get_origin(self.result_type) in _ITERATORS else Any
+        return _item_of(self.result_type, Any)
 
-    def convert(self, args: list[Any], kwargs: dict[str, Any]) -> tuple[list[Any], dict[str, Any]]:
-        """Convert the plain arguments of a call to their types. Raises TypeError if they do not fit the signature, and
-        PayloadError for a wrong value."""
-        if (len(args), *kwargs) not in self._valid_shapes:
-            self._check_shape(args, kwargs)
-        type_of = self._type_of
-        converted = [
-            from_plain(value, type_of(name), name) for name, value in zip(self._by_position, args, strict=False)
+    @property
+    def may_stream(self) -> bool:
+        """Whether the annotation of the result allows a generator."""
+        annotation = self._sent_result_type
+        return (typing.get_origin(annotation) or annotation) in (*_ITERATORS, object, Any)
+
+    # -- the caller --------------------------------------------------------------------------------------------------
+
+    def encode_call(self, args: Sequence[object], kwargs: Mapping[str, object]) -> tuple[bytes, ...]:
+        """Return the content of a call through this stub. It has the stub's defaults, and the names of its parameters.
+
+        Raises:
+            InvalidArguments: if the arguments do not fit the stub.
+            InvalidPayload: if an argument cannot be sent.
+        """
+        shape = (len(args), *kwargs)
+        if (plan := self._outgoing.get(shape)) is None:
+            plan = self._plan_outgoing(len(args), list(kwargs))
+            if len(self._outgoing) < _MAX_PLANS and len(plan.slots) <= _MAX_CACHED_SIZE:
+                self._outgoing[shape] = plan
+        values = [*args, *plan.positional_defaults, *kwargs.values(), *plan.keyword_defaults]
+        try:
+            return (encode_arguments(values, plan.slots, plan.keywords), *plan.names)
+        except WrongValue as error:
+            raise InvalidArguments(self._name, None, WRONG_ARGUMENTS, self.refusal(error)) from None
+
+    def _plan_outgoing(self, count: int, keywords: list[str]) -> _Outgoing:
+        try:
+            self._check_shape(count, keywords)
+        except TypeError as error:
+            raise InvalidArguments(self._name, None, WRONG_ARGUMENTS, self.refusal(error)) from None
+        slots = self._slots(count, keywords, lambda key: self._if_buildable(self._type_or_any(key), key))
+        positional = self._by_position[:count]
+        given = {*positional, *self._by_name.intersection(keywords)}
+        omitted = [name for name in self._default_frames if name not in given]
+        for name in omitted:
+            # A call without keywords stays a list if it can, because a provider in Java takes nothing else.
+            if (not keywords or name not in self._by_name) and self._by_position[len(positional) :][:1] == [name]:
+                slots.insert(len(positional), Slot(name, Any))  # a default need not fit, as in ``limit: int = None``
+                positional.append(name)
+            else:
+                slots.append(Slot(name, Any))
+                keywords.append(name)
+        values = [self.signature.parameters[name].default for name in omitted]
+        added = max(0, len(positional) - count)
+        names = (encode_names(StubNames(positional, omitted)),) if positional or omitted else ()
+        return _Outgoing(slots, keywords, values[:added], values[added:], names)
+
+    @cached_property
+    def _default_frames(self) -> dict[str, bytes]:
+        """The defaults that can be sent. Others, such as ``...`` or a sentinel, stand for the provider's default."""
+        frames = {}
+        for one in self._parameters:
+            with suppress(UnsendableValue):
+                if one.default is not one.empty:
+                    frames[one.name] = to_frames(one.default)[0]
+        return frames
+
+    # -- the provider ------------------------------------------------------------------------------------------------
+
+    def decode_call(self, content: Sequence[bytes]) -> tuple[list[Any], dict[str, Any]]:
+        """Return the arguments of a call, converted to their types.
+
+        Raises:
+            TypeError, PayloadError: if the arguments do not fit. ``refusal`` returns the text for the caller.
+            InvalidType: if an annotation is undefined. It is a TypeError, too.
+        """
+        if len(content) > 2:
+            raise TypeError(f"the arguments must be one frame, but the message has {len(content)}")
+        args, kwargs = split_arguments(content[0]) if content else ([], {})
+        names = content[1] if len(content) == 2 else None
+        shape = (len(args), names, *kwargs)
+        if (plan := self._incoming.get(shape)) is None:
+            plan = self._plan_incoming(len(args), list(kwargs), decode_names(names))
+            size = len(plan.slots) + len(names or b"") + sum(map(len, kwargs))
+            if len(self._incoming) < _MAX_PLANS and size <= _MAX_CACHED_SIZE:
+                self._incoming[shape] = plan
+        parts = [*args, *kwargs.values()]
+        if plan.defaults:
+            # If both sides have the same default, the function gets its own object. Without an annotation, a tuple
+            # would otherwise arrive as a list.
+            own = {index: value for index, frame, value in plan.defaults if has_frame(parts[index], frame)}
+            values = [
+                own[index] if index in own else decode_argument(part, plan.slots[index])
+                for index, part in enumerate(parts)
+            ]
+        else:
+            values = list(map(decode_argument, parts, plan.slots))
+        if not plan.keywords:
+            return values, {}
+        count = len(values) - len(plan.keywords)
+        return values[:count], dict(zip(plan.keywords, values[count:], strict=True))
+
+    def _plan_incoming(self, count: int, keywords: list[str], stub: StubNames) -> _Incoming:
+        if len(stub.positional) > count:
+            raise TypeError("the call has more names than arguments")
+        in_order = self._count_in_order(stub.positional, count)
+        stub_names = [*stub.positional, *[""] * (count - len(stub.positional)), *keywords]
+        count, keywords = in_order, [*stub.positional[in_order:], *keywords]
+        self._check_shape(count, keywords)
+        slots = self._slots(count, keywords, self._type_of)
+        omitted = set(stub.defaults)
+        defaults = [
+            (index, self._default_frames[slot.name], self.signature.parameters[slot.name].default)
+            for index, (slot, stub_name) in enumerate(zip(slots, stub_names, strict=True))
+            if stub_name in omitted and slot.name in self._default_frames
         ]
-        for index, value in enumerate(args[len(converted) :]):
-            converted.append(from_plain(value, type_of(self._more_positions), f"{self._more_positions}[{index}]"))
-        for name, value in kwargs.items():
-            kwargs[name] = from_plain(value, type_of(name if name in self._by_name else self._more_names), name)
-        return converted, kwargs
+        return _Incoming(slots, keywords, defaults)
 
-    def _check_shape(self, args: list[Any], kwargs: dict[str, Any]) -> None:
+    def _count_in_order(self, names: list[str], count: int) -> int:
+        """Return how many of the ``count`` positional arguments keep their positions. The others go by the ``names``
+        that the caller's stub has for them. Raises TypeError if neither way is certain to be right."""
+        own, theirs = self._by_position, set(names)
+        known = {*own, *self._by_name}
+        for index, name in enumerate(names):
+            here = own[index] if index < len(own) else None
+            if name != here and (name in known or here in theirs):
+                if len(names) < count or not self._by_name.issuperset(names[index:]):
+                    raise TypeError(f"the caller's stub has its parameters in another order: {', '.join(names):.200}")
+                return index
+        return count
+
+    def encode_result(self, result: object) -> tuple[bytes, ...]:
+        """Raises InvalidPayload if the result cannot be sent, or would not arrive unchanged as the annotated type."""
+        return encode_value(result, "result", self._sent_result_type)
+
+    def encode_item(self, item: object) -> tuple[bytes, ...]:
+        """Like ``encode_result``, for an item of a generator."""
+        return encode_value(item, "item", self._sent_item_type)
+
+    @cached_property
+    def _sent_result_type(self) -> Any:
+        return self._if_buildable(self._type_or_any(_RESULT), _RESULT)
+
+    @cached_property
+    def _sent_item_type(self) -> Any:
+        return self._if_buildable(_item_of(self._type_or_any(_RESULT), Any), _RESULT)
+
+    # -- both sides --------------------------------------------------------------------------------------------------
+
+    def _check_shape(self, count: int, keywords: Collection[str]) -> None:
+        """Raise TypeError unless the function takes so many positional arguments, and these keywords."""
         # Check for unknown names first. For a misspelt keyword, ``bind`` would report only that the intended argument
         # is missing.
-        if not self._more_names and (unknown := [name for name in kwargs if name not in self._by_name]):
+        if not self._more_names and (unknown := [name for name in keywords if name not in self._by_name]):
             name = unknown[0][:100]
             nearest = closest(name, self._by_name)
             raise TypeError(f"there is no parameter {name!r}" + (f" (did you mean {nearest!r}?)" if nearest else ""))
-        self.signature.bind(*args, **kwargs)
-        if len(self._valid_shapes) < _MAX_SHAPES and not self._more_names:
-            self._valid_shapes.add((len(args), *kwargs))
+        if len(distinct := dict.fromkeys(keywords)) < len(keywords):
+            raise TypeError("the call has two values for one parameter")
+        self.signature.bind(*[None] * count, **distinct)
+
+    def _slots(self, count: int, keywords: list[str], type_of: Callable[[str], Any]) -> list[Slot]:
+        slots = [Slot(name, type_of(name)) for name in self._by_position[:count]]
+        if extra := count - len(slots):
+            annotation = type_of(self._more_positions)
+            slots += [Slot(f"{self._more_positions}[{index}]", annotation) for index in range(extra)]
+        return slots + [Slot(name, type_of(name if name in self._by_name else self._more_names)) for name in keywords]
+
+    def refusal(self, error: Exception) -> str:
+        """The text of InvalidArguments for an error of ``decode_call``."""
+        return f"{error}; the function is {self._name}{self}"
 
     def describe(self) -> list[dict[str, str]]:
         """The parameters, as ``Description`` has them."""
@@ -163,6 +352,12 @@ class Parameters:
                 one.replace(annotation=_shown(one.annotation), default=one.default if is_shown else _Verbatim("..."))
             )
         return str(self.signature.replace(parameters=shown, return_annotation=_shown(self.signature.return_annotation)))
+
+
+def _item_of(annotation: Any, otherwise: Any) -> Any:
+    """Return ``int`` for ``Iterator[int]``, and ``otherwise`` for an annotation that is no iterator."""
+    arguments = typing.get_args(annotation)
+    return arguments[0] if arguments and typing.get_origin(annotation) in _ITERATORS else otherwise
 
 
 class _Verbatim(str):

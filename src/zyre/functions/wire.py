@@ -5,9 +5,11 @@ Specified in docs/reference/protocol/wire-functions.md.
 
 from __future__ import annotations
 
+import json
 from collections.abc import Mapping
 from typing import Any, Final, NamedTuple
 
+from zyre.conversion import from_frames
 from zyre.errors import InvalidName
 from zyre.valid_names import check_text
 
@@ -18,7 +20,10 @@ __all__ = [
     "WRONG_ARGUMENTS",
     "Description",
     "Offer",
+    "StubNames",
     "check_function",
+    "decode_names",
+    "encode_names",
     "pack_arguments",
     "unpack_arguments",
 ]
@@ -51,6 +56,25 @@ class Offer(NamedTuple):
 
     functions: list[Description]
     services: list[str]
+
+
+class StubNames(NamedTuple):
+    """The second frame of a call through a stub."""
+
+    positional: list[str]
+    """The stub's names for the positional arguments, without those that ``*args`` takes."""
+    defaults: list[str]
+    """The parameters that the caller has left out, and whose arguments are the stub's defaults."""
+
+
+def encode_names(names: StubNames) -> bytes:
+    return json.dumps(names, separators=(",", ":")).encode()
+
+
+def decode_names(frame: bytes | None) -> StubNames:
+    """Raises WrongValue."""
+    names: StubNames = StubNames([], []) if frame is None else from_frames((frame,), StubNames, "the second frame")
+    return names
 
 
 def check_function(name: object) -> str:

@@ -159,6 +159,7 @@ class _Offering:
                 name = self._offers.name_of(function)
             name = check_function(_name_of(function, name))
             parameters = Parameters(function, name)
+            parameters.check_stub()
         else:
             name, parameters = check_function(name or function), None
         wanted = Wanted(
@@ -263,8 +264,8 @@ class Functions(_Offering):
             distance = move_arm(Pose(1, 2), speed=0.5)
 
         Pass either the function's name, or a Python function with the same name and signature, which may have ``...``
-        as its body. With a Python function, the result is converted to the annotated return type, and type checkers can
-        check your calls.
+        as its body. Such a stub supplies its defaults, checks the arguments, and converts the result to the annotated
+        return type. Type checkers can then check your calls, too.
 
         Args:
             name: the name under which the function is offered, if the Python function has another one.
