@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from math import isfinite
 from typing import Any, Final, NamedTuple
@@ -22,6 +22,9 @@ _TAB: Final = ord("\t")
 
 _encode: Final = msgspec.json.Encoder().encode
 _split: Final = msgspec.json.Decoder(list[msgspec.Raw] | dict[str, msgspec.Raw]).decode
+_SCALAR_PARSERS: Final[dict[type, Callable[[Any], Any]]] = {
+    kind: msgspec.json.Decoder(kind).decode for kind in (bool, int, float, str)
+}
 
 
 class Slot(NamedTuple):
@@ -116,15 +119,21 @@ def split_arguments(frame: bytes) -> tuple[list[Any], Mapping[str, Any]]:
         except ValueError, RecursionError:  # ``read_plain`` accepts a little more, and gives the better error
             pass
         else:
-            return unpack_arguments(parts)
+            return (parts, {}) if type(parts) is list else unpack_arguments(parts)
     return unpack_arguments(read_plain((frame,), "the arguments"))
 
 
 def decode_argument(part: object, slot: Slot) -> Any:
     """Raises WrongValue."""
-    if type(part) is msgspec.Raw:
-        return from_frames((bytes(part),), slot.annotation, slot.name)
-    return from_plain(part, slot.annotation, slot.name)
+    name, annotation = slot
+    if type(part) is not msgspec.Raw:
+        return from_plain(part, annotation, name)
+    if type(annotation) is type and (parse := _SCALAR_PARSERS.get(annotation)) is not None:
+        try:
+            return parse(part)
+        except ValueError:  # ``from_frames`` accepts a little more, and gives the better error
+            pass
+    return from_frames((bytes(part),), annotation, name)
 
 
 def has_frame(part: object, frame: bytes) -> bool:
