@@ -207,11 +207,21 @@ static inline bool zyre_json_bool(const char *json) {
     return json && !strncmp(zyre__skip_space(json), "true", 4);
 }
 
-/* Return a number without its fraction, or the fallback for another type. */
+/* Return a number without its fraction, or the fallback for another type, or if 64 bits cannot hold the number. */
 static inline int64_t zyre_json_integer(const char *json, int64_t fallback) {
-    char *end = NULL;
-    int64_t number = json ? strtoll(json, &end, 10) : 0;
-    return end == json ? fallback : number;
+    const char *minus = zyre__skip_mark(json, '-'), *at = minus ? minus : zyre__skip_space(json);
+    long whole = at ? (long)strspn(at, "0123456789") : 0;
+    if (whole == 0) return fallback;
+    long digits = whole + (at[whole] == '.' ? (long)strspn(at + whole + 1, "0123456789") : 0);
+    const char *end = at + digits + (digits > whole);
+    long exponent = *end == 'e' || *end == 'E' ? strtol(end + 1, NULL, 10) : 0;
+    uint64_t number = 0, limit = (uint64_t)INT64_MAX + (minus != NULL);
+    for (long i = 0; i - whole < exponent && (number || i < digits); i++) { /* the exponent moves the point */
+        unsigned digit = i < digits ? (unsigned)(at[i + (i >= whole)] - '0') : 0;
+        if (number > (limit - digit) / 10) return fallback;
+        number = number * 10 + digit;
+    }
+    return minus && number ? -(int64_t)(number - 1) - 1 : (int64_t)number;
 }
 
 /* ---- Writing records ---- */
@@ -468,11 +478,18 @@ static inline bool zyre__on_ack(zyre_device *device, int64_t got) {
     return !device->queue_size || zyre__transmit(device, device->queue, device->queue_size);
 }
 
+/* Python sends NaN, bytes and arrays in a binary format, whose first byte cannot begin a text. */
+static inline bool zyre__is_binary(const zyre__record *record) {
+    return (unsigned char)record->data[0] == 0x89;
+}
+
 /* Process the record in device->incoming. A delivery is kept for zyre_run, and an answer stays for zyre_call. */
 static inline bool zyre__on_record(zyre_device *device) {
     const char *head = device->incoming.head;
     const char *type = zyre_json_member(head, "type");
     if (!type || !zyre__skip_value(head)) return zyre__disconnect(device, "the host has sent a malformed record");
+    int64_t first_size = zyre_json_integer(zyre_json_element(zyre_json_member(head, "sizes"), 0), 0);
+    device->incoming.data[first_size] = '\0'; /* further frames are no part of the value; all sizes are checked */
     if (zyre__equals(type, "bye")) {
         char why[sizeof device->error];
         zyre_json_text(zyre_json_member(head, "why"), why, sizeof why);
@@ -571,7 +588,10 @@ static inline void zyre__handle_request(zyre_device *device, const zyre__record 
         if (zyre__equals(zyre_json_member(record->head, "service"), device->functions[i].name))
             function = device->functions[i].function;
     char result[ZYRE_LONGEST + 1] = "null";
-    bool has_result = function && function(device, *record->data ? record->data : "[]", result, sizeof result);
+    if (zyre__is_binary(record))
+        strcpy(result, "the arguments have NaN, bytes or arrays, but the device reads only JSON");
+    bool has_result = function && !zyre__is_binary(record)
+        && function(device, *record->data ? record->data : "[]", result, sizeof result);
     result[has_result ? ZYRE_LONGEST : 255] = '\0'; /* a reason must fit into a head, even if each byte is escaped */
     const char *reason = *result ? result : "no reason"; /* an empty one means that the function is unknown */
     zyre__writer out = zyre__begin(device, "answer");
@@ -594,7 +614,9 @@ static inline void zyre__handle(zyre_device *device, const zyre__record *record)
     const char *type = zyre_json_member(record->head, "type");
     char why[256];
     zyre_json_text(zyre_json_member(record->head, "why"), why, sizeof why);
-    if (zyre__equals(type, "shout"))
+    if (zyre__equals(type, "shout") && zyre__is_binary(record))
+        device->config.on_problem(device, "a message is skipped, because it has NaN, bytes or arrays instead of JSON");
+    else if (zyre__equals(type, "shout"))
         zyre__handle_shout(device, record);
     else if (zyre__equals(type, "request"))
         zyre__handle_request(device, record);
@@ -685,6 +707,10 @@ static inline const char *zyre_call(zyre_device *device, const char *peer, const
     while (device->is_connected && zyre__time_left(device, start, timeout_ms)) {
         if (!zyre__poll(device, ZYRE__STEP_MS)) continue;
         if (!zyre__equals(zyre_json_member(head, "type"), "answer") || zyre__number_of(head, "id") != id) continue;
+        if (zyre__is_binary(&device->incoming)) {
+            zyre__fail(device, "the result has NaN, bytes or arrays instead of JSON");
+            return NULL;
+        }
         if (!zyre_json_member(head, "error")) return *device->incoming.data ? device->incoming.data : "null";
         zyre_json_text(zyre_json_member(head, "error"), device->error, sizeof device->error);
         return NULL;

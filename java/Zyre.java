@@ -689,6 +689,8 @@ public final class Zyre implements AutoCloseable {
         }
 
         static Object parse(byte[] bytes) {
+            // Python sends these in a binary format, whose first byte cannot begin a text.
+            require(bytes.length == 0 || bytes[0] != (byte) 0x89, "a value has NaN, bytes or arrays instead of JSON");
             try {
                 Json json = new Json(StandardCharsets.UTF_8.newDecoder().decode(ByteBuffer.wrap(bytes)));
                 Object value = json.read(0);
@@ -731,7 +733,9 @@ public final class Zyre implements AutoCloseable {
             }
             require(first.matches("-?[0-9].*"), "invalid JSON");
             if (!first.matches("-?[0-9]+")) {
-                return Double.valueOf(first);
+                Double number = Double.valueOf(first);
+                require(!number.isInfinite(), "a number is too large for a Double");
+                return number;
             }
             BigInteger integer = new BigInteger(first);
             return integer.bitLength() < Long.SIZE ? (Object) integer.longValue() : integer;

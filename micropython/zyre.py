@@ -525,6 +525,7 @@ class Device:
             "cluster": cluster,
             "port": port,
             "ticket": ticket,
+            "float32": float(16777217) == 16777216,  # 32 bits cannot tell the two apart
         }
         self._session = _Session(hello, _listed(host or ()), pin)
         self._services, self._states = {}, {}

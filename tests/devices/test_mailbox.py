@@ -43,3 +43,22 @@ def test_a_loss_before_the_host_follows_the_waiting_messages(mailbox):
     put(mailbox, 7)
     assert mailbox.backlog().missed == 5
     assert [take(mailbox) for _ in range(4)] == [0, 1, -5, 7]
+
+
+@pytest.mark.parametrize(
+    ("frame", "fits"),
+    [
+        (b"[1, 1e39]", False),
+        (b"-1.5E+300", False),
+        (b"1" * 40 + b".0", False),
+        (b"[3e38, 1.8e18, 5.5e-17]", True),
+        (b"1" * 40, True),
+        (b'"1e39"', True),
+        (b"1e39 is a text", True),
+    ],
+)
+@pytest.mark.parametrize("has_float32", [False, True])
+def test_a_float_that_a_board_would_read_as_infinity_is_reported_as_lost(mailbox, has_float32, frame, fits):
+    mailbox.has_float32 = has_float32
+    mailbox.put_message(message_delivery("AA", "sensor", "t", [frame]))
+    assert (b"32-bit floats" in mailbox.next(lambda item: item)) == (has_float32 and not fits)

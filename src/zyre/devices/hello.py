@@ -54,6 +54,8 @@ class Hello(NamedTuple):
     patterns: tuple[str, ...] = ()
     clock: int | None = None
     """The device's counter of milliseconds. A device that sends it also gets the versions of values, and ``loaded``."""
+    has_float32: bool = False
+    """Whether the device's floats have only 32 bits."""
 
 
 def read_hello(head: Record) -> Hello:
@@ -84,6 +86,7 @@ def read_hello(head: Record) -> Hello:
         bool(head.get("again")),
         tuple(texts_field(head, "patterns")),
         int(number_field(head, "clock")) if "clock" in head else None,
+        head.get("float32") is True,
     )
 
 

@@ -7,6 +7,7 @@ from collections import Counter, OrderedDict, deque
 from collections.abc import Callable, Hashable, Iterable, Sequence
 from typing import Final, NamedTuple
 
+from zyre.devices.floats import require_float32
 from zyre.devices.hello import Slot
 from zyre.devices.records import fit_record
 from zyre.errors import UsageError
@@ -77,6 +78,7 @@ class Mailbox:
 
     def __init__(self, longest: int, on_loss: Callable[[str], None]) -> None:
         self.longest = longest
+        self.has_float32 = False
         self.answers: deque[bytes] = deque(maxlen=_MAX_DELIVERIES_PER_KIND)
         self._on_loss = on_loss
         self._waiting: OrderedDict[Hashable, Delivery | Slot] = OrderedDict()
@@ -105,7 +107,7 @@ class Mailbox:
     def put(self, delivery: Delivery, *, first: bool = False) -> None:
         """Queue a delivery at the end, or at the front if ``first``. Raises UsageError if it is too large for the
         device."""
-        size = len(fit_record({**delivery.head, "n": _MAX_SEQUENCE_NUMBER}, delivery.content, self.longest))
+        size = len(self._record({**delivery.head, "n": _MAX_SEQUENCE_NUMBER}, delivery.content))
         key, kind = object(), delivery.head["type"]
         keys = self._kinds.setdefault(kind, deque())
         keys.insert(0 if first else len(keys), (key, size))
@@ -117,6 +119,13 @@ class Mailbox:
             assert isinstance(oldest, Delivery)
             reason = f"more than {_MAX_DELIVERIES_PER_KIND:,} messages or {_MAX_BYTES_PER_KIND:,} bytes were waiting"
             self.miss(reason, oldest.head.get("missed", 1), oldest.head)
+
+    def _record(self, head: Record, content: Sequence[bytes]) -> bytes:
+        """Raises UsageError if the device cannot take the record, or would misread it."""
+        record = fit_record(head, content, self.longest)
+        if self.has_float32 and not head.get("bytes"):
+            require_float32(content)
+        return record
 
     def _release_oldest(self, kind: str) -> object:
         key, size = self._kinds[kind].popleft()
@@ -138,7 +147,7 @@ class Mailbox:
     def put_call(self, record: Record, content: Sequence[bytes] | None = None) -> None:
         """Add a request or an answer. Raises UsageError if the device cannot take it."""
         if record["type"] == "answer":
-            self.answers.append(fit_record(record, content or (), self.longest))
+            self.answers.append(self._record(record, content or ()))
         else:
             self.put(Delivery(record, content or ()))
 
@@ -188,7 +197,7 @@ class Mailbox:
             self._sent, self._must_send = prepare(self._sent or self._pop()), False
             try:
                 if self._sent is not None:
-                    return fit_record({**self._sent.head, "n": self._number}, self._sent.content, self.longest)
+                    return self._record({**self._sent.head, "n": self._number}, self._sent.content)
             except UsageError as error:  # the device has reconnected with a smaller size limit
                 self._sent = None
                 self.miss(str(error))

@@ -144,6 +144,7 @@ class Session:
             self._written.clear()
             self.values.restart(was_asleep=self.is_asleep)
         self.calls.forget(hello.life)
+        self.mailbox.has_float32 = hello.has_float32
         self._clock = None if hello.clock is None else DeviceClock(hello.clock, now)
         ends = [] if hello.clock is None else [Slot(slot.group, _END_OF_VALUES) for slot in hello.slots]
         self.mailbox.reconnect(hello.longest, reversed([*hello.slots, *ends]), has_restarted and not self.is_asleep)

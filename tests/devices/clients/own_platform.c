@@ -3,6 +3,7 @@
  *     own_platform talk              prints what a device with a key does in a sound conversation
  *     own_platform fuzz SEED ROUNDS  damages that conversation at random, and prints how often handlers ran
  *     own_platform key KEY           prints what a device does if its program ignores the result of zyre_init
+ *     own_platform integer JSON...   prints each number without its fraction, or 404
  *     own_platform text JSON...      prints each string after decoding and encoding it, or "invalid"
  */
 #define ZYRE_NO_POSIX
@@ -20,7 +21,7 @@ static const char *const RECORDS[][2] = {
     {"{\"type\":\"value\",\"group\":\"HOME\",\"key\":\"light\",\"version\":3,\"n\":6,\"sizes\":[%zu]}", "true"},
     {"{\"type\":\"loaded\",\"group\":\"HOME\",\"n\":7}", ""},
     {"{\"type\":\"ack\",\"got\":1,\"waiting\":0}", ""},
-    {"{\"type\":\"shout\",\"group\":\"news\",\"name\":\"\\u00e9ve\",\"n\":8,\"sizes\":[0,%zu]}", "{\"a\":[1,\"\\n\"]}"},
+    {"{\"type\":\"shout\",\"group\":\"news\",\"name\":\"\\u00e9ve\",\"n\":8,\"sizes\":[14,1]}", "{\"a\":[1,\"\\n\"]}7"},
     {"{\"type\":\"request\",\"service\":\"relay\",\"id\":5,\"n\":9,\"sizes\":[%zu]}", "[\"\\ud83d\\ude00\",-2.5e3]"},
     {"{\"type\":\"answer\",\"id\":2,\"sizes\":[%zu]}", "42"},
     {"{\"type\":\"gap\",\"missed\":1,\"why\":\"one is lost\",\"n\":10}", ""},
@@ -228,6 +229,9 @@ int main(int argc, char **argv) {
         converse();
     } else if (!strcmp(argv[1], "key")) {
         run_with_key(argv[2]);
+    } else if (!strcmp(argv[1], "integer")) {
+        for (int i = 2; i < argc; i++)
+            printf("%lld\n", (long long)zyre_json_integer(argv[i], 404));
     } else {
         for (int i = 2; i < argc; i++) {
             char text[32], json[200];

@@ -2,6 +2,7 @@
 
 import json
 import subprocess
+from decimal import Decimal
 
 import pytest
 
@@ -12,7 +13,7 @@ from tests.support.patience import PATIENCE
 pytestmark = pytest.mark.slow
 
 #: All that the client may need of the C library without POSIX. None of these functions allocates memory.
-STRING_FUNCTIONS = "memcpy memmove memset strchr strcmp strcpy strcspn strlen strncmp strpbrk strspn strtol strtoll"
+STRING_FUNCTIONS = "memcpy memmove memset strchr strcmp strcpy strcspn strlen strncmp strpbrk strspn strtol"
 
 
 @pytest.fixture(scope="module")
@@ -29,7 +30,7 @@ def own_platform(tmp_path_factory):
 
 def test_the_file_is_short_and_needs_neither_a_heap_nor_a_system(tmp_path):
     lines = (ROOT / "c/zyre.h").read_text("utf-8").splitlines()
-    assert len(lines) < 850
+    assert len(lines) < 900
     assert max(map(len, lines)) <= 120
     (tmp_path / "all.c").write_text('#define ZYRE_NO_POSIX\n#include "zyre.h"\n')
     options = ["-O2", "-fkeep-inline-functions", "-fno-builtin", "-fno-stack-protector", "-U_FORTIFY_SOURCE", "-c"]
@@ -63,6 +64,15 @@ def test_a_mistyped_key_is_never_sent_even_if_the_program_ignores_the_failure(ow
     lines = own_platform("key", key)
     assert lines[:2] == ["failure the key is not a device's key", "problem the key is not a device's key"]
     assert [line for line in lines if not line.startswith(("failure", "problem"))] == []
+
+
+def test_an_integer_is_read_exactly_or_not_at_all(own_platform):
+    fitting = ["0", "-0.0", "-7.9", "5.5e-17", "0.00001", "1e16", "1E+16", "1.8e18", "-12.5e1", "125e-1", "0.001e3"]
+    fitting += [str(2**53 + 1), str(2**63 - 1), str(-(2**63)), " 4"]
+    assert own_platform("integer", *fitting) == [str(int(Decimal(text))) for text in fitting]
+    assert own_platform("integer", "0e" + "9" * 30, "1e-" + "9" * 30, "3,4e2") == ["0", "0", "3"]
+    others = [str(2**63), str(-(2**63) - 1), "1e19", "1e" + "9" * 30, "", "-", '"1"', "null"]
+    assert own_platform("integer", *others) == ["404"] * len(others)
 
 
 def test_strings_are_decoded_and_encoded_as_in_python(own_platform):

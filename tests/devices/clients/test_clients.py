@@ -1,6 +1,7 @@
 """What the clients for MicroPython, Java and C must all do, with a real ``zyre devices``."""
 
 import json
+import math
 import threading
 
 import pytest
@@ -58,6 +59,34 @@ def wait_for_function(bulb, name):
         return bulb.answer()[0] == "ok"
 
     until(is_offered)
+
+
+def test_each_number_is_read_right(bulb, laptop):
+    numbers = [5.5e-17, 0.00001, 1e16, 1.8e18, 2**53 + 1, -(2**63), 2**70]
+    assert at_bulb(laptop, "echo")(*numbers) == numbers
+    assert at_bulb(laptop, "add")(2**53, 1) == 2**53 + 1
+
+
+def test_a_stub_sends_its_defaults_in_one_list(bulb, laptop):
+    def echo(first: int, second: int = 2) -> list[int]: ...
+
+    assert at_bulb(laptop, echo)(1) == [1, 2]
+
+
+def test_the_binary_format_is_never_taken_for_json(bulb, laptop, client):
+    with pytest.raises(zyre.ServiceError):
+        at_bulb(laptop, "echo")(math.nan)
+    laptop.function(lambda: math.nan, name="nothing")
+    laptop.function(lambda: 1, name="one")
+    wait_for_function(bulb, "one")
+    bulb.refuse("call", "laptop", "nothing", "[]")
+    laptop.publish("climate", math.nan, retain=True)
+    bulb.do("subscribe", "climate")
+    if client != "micropython":  # there, ``message.json()`` raises in the program
+        bulb.expect_problem("NaN, bytes or arrays")
+    laptop.publish("climate", 22, retain=True)
+    bulb.wait(bulb.messages)
+    assert bulb.messages() == [("climate", "laptop", 22)]
 
 
 def test_a_late_subscription_gets_the_retained_value(bulb, laptop):
