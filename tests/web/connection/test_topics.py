@@ -164,9 +164,11 @@ def test_a_browser_subscribes_publishes_and_calls(browser, node, sensor, tmp_pat
     def count():
         yield 1
 
+    node.function(lambda: float("nan"), name="nothing")
+    functions = ["add", "count", "nothing"]
     script = "import { join } from './zyre.js'; window.room = await join(['CLASS'], { name: 'Mia' })"
     (tmp_path / "index.html").write_text(f'<!doctype html><script type="module">{script}</script>')
-    with serve(node, tmp_path, groups=["*"], functions=["add", "count"], key="the-same-key-twice", port=0) as site:
+    with serve(node, tmp_path, groups=["*"], functions=functions, key="the-same-key-twice", port=0) as site:
         page = browser.open(site.url)
         page.until("window.room")
         page.run("window.got = [], window.shouts = [], room.on('shout', ({ group }) => shouts.push(group)), 1")
@@ -187,6 +189,7 @@ def test_a_browser_subscribes_publishes_and_calls(browser, node, sensor, tmp_pat
 
         assert page.run("room.remote('add')(1, 2)") == 3
         assert "y must be int" in page.run("room.remote('add', { peer: 'teacher' })(1, 'two').catch(String)")
+        assert "NaN, bytes or arrays" in page.run("room.remote('nothing')().catch(String)")
         assert "generator" in page.run("room.remote('count')().catch(String)")
         web_port = site.port
 

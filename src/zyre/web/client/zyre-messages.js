@@ -8,6 +8,12 @@ import { setOwn } from "./zyre-values.js";
 const textOrBytes = (frame) =>
   isBinary(frame) ? (attempt(() => new TextDecoder("utf-8", { fatal: true }).decode(frame)) ?? frame) : frame;
 
+// A function's result is JSON, unless Python has sent it in the format for arrays.
+const onlyJson = (name, result) => {
+  if (!isBinary(result) || result[0] !== 0x89) return result;
+  throw new Error(`the result of ${name} has NaN, bytes or arrays instead of JSON; room.request returns its bytes`);
+};
+
 /** Adds `text` and `json` to an event with content. */
 export const withText = (message) => {
   if (!message.content) return message;
@@ -49,7 +55,7 @@ export function addMessages({ room, link, outgoing, topics, emit, listeners }, g
       void outgoing.send("shout", { group, echo: true }, [typeof value === "string" ? JSON.stringify(value) : value]),
     remote(name, options) {
       const { peer } = knownOptions("room.remote", options, ["peer"]);
-      return (...values) => room.request(peer, name, values);
+      return (...values) => room.request(peer, name, values).then((result) => onlyJson(name, result));
     },
     whisper: (peer, ...values) => void outgoing.send("whisper", { peer }, values),
     request: (peer, service, ...values) =>
