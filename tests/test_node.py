@@ -382,6 +382,7 @@ class TestMeeting:
             assert event.name == lowest.name
             until(lambda node=node: node.leader("G") == lowest.uuid)
         assert alice.groups == bob.groups == {"G"}
+        alice.join("H")
         assert alice.leader("H") is None
 
     @pytest.mark.parametrize(("one", "other"), [("lo", "va"), ("va", "vb"), ("127.0.0.1", "10.77.1.1")])

@@ -31,6 +31,10 @@ node.remote(add)(1, z=2)  # wrong
 node.remote(add)()  # wrong
 node.remote(add)(1).upper()  # wrong
 node.remote(later, all=True)(1)  # wrong
+node.lock("a")  # wrong
+node.jobs("A").submit(1)  # wrong
+node.publish("a", 1, reliable=True)  # wrong
+node.shout("A", "a", reliable=True)  # wrong
 
 async def main() -> None:
     assert_type(await other.remote(add)(1), int)

@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import re
 from collections import Counter
 from collections.abc import Callable, Sequence
 from functools import partial
@@ -35,6 +36,7 @@ from zyre.requests.values import Reply, StreamReply
 from zyre.roster import Peer
 from zyre.services.meeting.first_messages import FirstMessages
 from zyre.services.runtime import ServiceNode, runtime_of, service_of
+from zyre.support.hints import hint_for
 from zyre.support.plain_text import safe_join
 from zyre.waiting.parkers import NewParker, in_thread, run
 
@@ -44,6 +46,7 @@ __all__ = ["Remote"]
 #: Maximum number of retries for a call that may already have run. The limit matters if the call itself crashes each
 #: provider that runs it.
 _MAX_RETRIES: Final = 3
+_UNKNOWN_KEYWORD: Final = re.compile(r"there is no parameter '(\w+)'")
 
 
 class Remote:
@@ -79,7 +82,10 @@ class Remote:
         if self._parameters is None:
             return to_frames(pack_arguments(args, kwargs), "arguments")
         _ = self._parameters.result_type  # if the annotation is undefined, raise before the function has run
-        return self._parameters.encode_call(args, kwargs)
+        try:
+            return self._parameters.encode_call(args, kwargs)
+        except InvalidArguments as error:
+            raise _specific(error) from None
 
     def _providers(self) -> Providers:
         """Raises NodeNotStarted, NodeStopped and ForkedNodeError."""
@@ -248,7 +254,9 @@ class _AllAnswers(BaseAnswers):
 def _specific(error: CallError) -> CallError:
     """Turn the error for refused arguments into InvalidArguments, and let Python print a provider's traceback."""
     if isinstance(error, ServiceError) and error.kind == WRONG_ARGUMENTS:
-        return InvalidArguments(error.service, error.peer, error.kind, error.text)
+        unknown = _UNKNOWN_KEYWORD.match(error.text)
+        hint = hint_for("call", unknown[1]) if unknown else ""
+        return InvalidArguments(error.service, error.peer, error.kind, error.text + hint)
     if isinstance(error, ServiceError) and error.traceback:
         error.add_note(safe_join([f"At {error.peer}:", *error.traceback.splitlines()]))
     return error

@@ -178,7 +178,7 @@ class BaseGroup:
     @property
     def leader_now(self) -> PeerId | None:
         """The present leader, which may be this node; None if no leader is known."""
-        return self._node.leader(self.name)
+        return self._node._leader_now(self.name)
 
     def __contains__(self, peer: object) -> bool:
         return peer in self.members

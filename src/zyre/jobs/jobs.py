@@ -31,6 +31,7 @@ from zyre.jobs.working import do_job, work_with_limit
 from zyre.payload import Codec, encode_content
 from zyre.services.feed import Feed
 from zyre.support.deadline import deadline_of, require_seconds, seconds_until
+from zyre.support.hints import Hinting
 from zyre.waiting.parkers import NewParker, blocking, run
 from zyre.waiting.waits import checkpoint, new_async_parker
 
@@ -51,8 +52,10 @@ _FORGOTTEN: Final = (
 _log = logging.getLogger("zyre")
 
 
-class Jobs:
+class Jobs(Hinting):
     """The jobs of a group: see ``node.jobs``."""
+
+    _hint_place = "jobs"
 
     MOST_BYTES: Final = GroupJobs.most_bytes
     """Largest size in bytes of the content of a job, and of its result."""

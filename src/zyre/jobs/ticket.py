@@ -13,6 +13,7 @@ from zyre.jobs.store import State
 from zyre.jobs.takers import current_taker
 from zyre.jobs.values import JobCancelled, JobFailed, JobInfo, JobTimeout, Result, id_of
 from zyre.jobs.wire import unpack_content
+from zyre.support.hints import Hinting
 from zyre.waiting.waits import explain_wait
 
 if TYPE_CHECKING:
@@ -21,7 +22,7 @@ if TYPE_CHECKING:
 __all__ = ["Ticket"]
 
 
-class Ticket:
+class Ticket(Hinting):
     """Stands for a job that this node has put.
 
         ticket.result(timeout=60)       # in a thread
@@ -29,6 +30,8 @@ class Ticket:
 
     The job is done even if the program drops this object.
     """
+
+    _hint_place = "ticket"
 
     __slots__ = ("__weakref__", "_group", "_kept_node", "_outcome", "id", "number", "progress")
 

@@ -31,6 +31,7 @@ from zyre.node.topics import AsyncTopics
 from zyre.payload import Codec, Frame
 from zyre.requests.async_services import new_runner
 from zyre.support.deadline import deadline_of, grace_after_pause, seconds_until
+from zyre.support.hints import refuse_keywords
 from zyre.support.system.callers import current_task
 from zyre.valid_names import check_group
 from zyre.waiting.handlers import await_handlers, call_handlers
@@ -153,6 +154,7 @@ class AsyncNode(BaseNode, AsyncBulk, AsyncCaller, AsyncTopics, AsyncFunctions):
         mode: str | None = None,
         ttl: float | None = None,
         at: float | None = None,
+        reliable: None = None,
     ) -> Receipt:
         """Send a message to one peer. Messages from one task to one peer arrive once and in order.
 
@@ -171,6 +173,8 @@ class AsyncNode(BaseNode, AsyncBulk, AsyncCaller, AsyncTopics, AsyncFunctions):
         The receipt can be awaited: ``fate = await (await node.whisper(peer, "hello", mode="reliable"))``. Raises the
         exceptions of ``Node.whisper``.
         """
+        if reliable is not None:  # the usual guess; catching all with ``**unknown`` would slow each message
+            refuse_keywords("send", self.whisper, ["reliable"])
         self._turns += 1
         if self._turns % TURN == 0:
             await checkpoint()
@@ -244,6 +248,7 @@ class AsyncNode(BaseNode, AsyncBulk, AsyncCaller, AsyncTopics, AsyncFunctions):
         mode: str | None = None,
         ttl: float | None = None,
         at: float | None = None,
+        reliable: None = None,
     ) -> Receipts:
         """Send a message to all members of a group except this node, which need not be a member.
 
@@ -254,6 +259,8 @@ class AsyncNode(BaseNode, AsyncBulk, AsyncCaller, AsyncTopics, AsyncFunctions):
         result also has their ``receipts``. Members that do not support the ``mode`` count as refused; PlainPeer is
         raised only if no member supports it.
         """
+        if reliable is not None:  # the usual guess; catching all with ``**unknown`` would slow each message
+            refuse_keywords("send", self.shout, ["reliable"])
         self._turns += 1
         if self._turns % TURN == 0:
             await checkpoint()

@@ -32,6 +32,7 @@ from zyre.services.ending import End
 from zyre.services.runtime import Runtime
 from zyre.statistics import Statistics
 from zyre.support.environment import with_trigger_mark
+from zyre.support.hints import Hinting
 from zyre.support.plain_text import safe
 from zyre.support.system.callers import current_caller
 from zyre.valid_names import check_collection, check_group
@@ -84,9 +85,10 @@ def _refuse_blocking(statement: str) -> NoReturn:
     raise InvalidType(f"a zyre.AsyncNode needs 'async {statement}'; for a plain '{statement}', use a zyre.Node")
 
 
-class BaseNode(Offering, Registering, Sends, Services):
+class BaseNode(Offering, Registering, Sends, Services, Hinting):
     """The methods that ``Node`` and ``AsyncNode`` share. Only ``diagnose`` waits."""
 
+    _hint_place = "node"
     _blueprint: Blueprint | None = None
     _is_real = False
     """False for the nodes of the simulator, which does not call the constructor."""
@@ -562,7 +564,20 @@ class BaseNode(Offering, Registering, Sends, Services):
         )
 
     def leader(self, group: str) -> PeerId | None:
-        """Return the leader of a group, which may be this node. None if the group has no leader."""
+        """Return the leader of a group, which may be this node. None if the group has no leader.
+
+        This starts no election, unlike ``node.group(name).leader()``. Raises UsageError if the node is not in the
+        group, because it would never hear of a leader.
+        """
+        leader = self._leader_now(group)
+        if leader is None and self._host.lifecycle is Lifecycle.RUNNING and group not in self.groups:
+            raise UsageError(
+                f"node.leader({group!r}) only looks up the leader of a group that the node has joined; to stand for "
+                f"election, use node.group({group!r}).leader()"
+            )
+        return leader
+
+    def _leader_now(self, group: str) -> PeerId | None:
         name, host = check_group(group), require_own_process(self._host, "leader")
         return host.ask(lambda machine: machine.leases.leader(name, host.protocol_time()))
 

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import AsyncIterator, Callable, Coroutine, Iterator
-from typing import TYPE_CHECKING, Any, Literal, TypedDict, Unpack, cast, overload
+from typing import TYPE_CHECKING, Any, Literal, Never, TypedDict, Unpack, cast, overload
 
 from zyre.core.host import is_name
 from zyre.errors import InvalidType, UsageError, require_function
 from zyre.identity import PeerId
 from zyre.services.trust import require_flag
 from zyre.support.deadline import require_seconds
+from zyre.support.hints import refuse_keywords
 from zyre.valid_names import check_group
 
 if TYPE_CHECKING:
@@ -103,6 +104,11 @@ class _Offering:
 
         def offer[F: Callable[..., object]](function: F) -> F:
             require_function("node.function", function)
+            if isinstance(function, type):
+                raise InvalidType(
+                    f"{function.__name__} is a class, and node.function would not offer its methods: create the "
+                    "object, and then call node.function(the_object.method) for each"
+                )
             self._offer(function, _name_of(function, name), at_once, traceback, replace, require_flag(open))
             return function
 
@@ -255,6 +261,7 @@ class Functions(_Offering):
         retry: bool = False,
         all: bool = False,
         open: bool = False,
+        **unknown: Never,
     ) -> Callable[..., Any]:
         """Return a proxy for a remote function, with options such as a timeout or the node to call.
 
@@ -279,6 +286,8 @@ class Functions(_Offering):
             all: True calls all providers at the same time, and returns a dict of their names and results.
             open: True if a computer that is not paired may run it. It then gets the arguments, and you get its result.
         """
+        if unknown:
+            refuse_keywords("remote", self.remote, unknown)
         return self._remote(function, name, peer, group, timeout, retry, all, open)
 
     def _new_remote(self, *arguments: Any) -> Remote:
@@ -345,9 +354,12 @@ class AsyncFunctions(_Offering):
         retry: bool = False,
         all: bool = False,
         open: bool = False,
+        **unknown: Never,
     ) -> Callable[..., Any]:
         """Return a local function that calls a function of the network. Use its calls with ``await``, or with ``async
         for`` if it is a generator. ``Node.remote`` explains the arguments."""
+        if unknown:
+            refuse_keywords("remote", self.remote, unknown)
         return self._remote(function, name, peer, group, timeout, retry, all, open)
 
     def _new_remote(self, *arguments: Any) -> Remote:

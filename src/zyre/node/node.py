@@ -19,6 +19,7 @@ from zyre.node.topics import Topics
 from zyre.payload import Codec, Frame
 from zyre.roster import Peer
 from zyre.support.deadline import deadline_of, seconds_until
+from zyre.support.hints import refuse_keywords
 from zyre.valid_names import check_group
 from zyre.waiting.receipts import REFUSED, TAKEN, Receipt, Receipts, taken_by
 
@@ -183,6 +184,7 @@ class Node(BaseNode, Bulk, Caller, Topics, Functions):
         mode: str | None = None,
         ttl: float | None = None,
         at: float | None = None,
+        reliable: None = None,
     ) -> Receipt:
         """Send a message to one peer, which gets it as a Whisper event.
 
@@ -216,6 +218,8 @@ class Node(BaseNode, Bulk, Caller, Topics, Functions):
             InvalidPayload: if an array, a dict or an object for the codec cannot be encoded.
             NodeNotStarted, NodeStopped: if the node is not running.
         """
+        if reliable is not None:  # the usual guess; catching all with ``**unknown`` would slow each message
+            refuse_keywords("send", self.whisper, ["reliable"])
         # Fast path for many whispers to one peer: the first message of the batch has passed the checks below.
         batch = self._host.driver.flooded
         if batch and codec is mode is None and ttl is at is None and peer is batch.alias and batch.take_frames(frames):
@@ -272,6 +276,7 @@ class Node(BaseNode, Bulk, Caller, Topics, Functions):
         mode: str | None = None,
         ttl: float | None = None,
         at: float | None = None,
+        reliable: None = None,
     ) -> Receipts:
         """Send a message to all members of a group except this node, which need not be a member.
 
@@ -287,6 +292,8 @@ class Node(BaseNode, Bulk, Caller, Topics, Functions):
         Raises InvalidName, and the exceptions of ``whisper``. Members that do not support the ``mode`` count as
         refused; PlainPeer is raised only if no member supports it.
         """
+        if reliable is not None:  # the usual guess; catching all with ``**unknown`` would slow each message
+            refuse_keywords("send", self.shout, ["reliable"])
         # A group gets a batch only after its name was validated, so the check can be skipped if there is one.
         send_batch = self._sending.group_batches.get(group) if type(group) is str else None
         if send_batch is None and group is not self._checked_group:

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, TypeAlias, cast, overload
+from typing import TYPE_CHECKING, Any, Never, TypeAlias, cast, overload
+
+from zyre.support.hints import refuse_keywords
 
 if TYPE_CHECKING:
     from zyre.services.runtime import ServiceNode
@@ -35,7 +37,9 @@ class _Publishing:
 class Topics(_Publishing):
     """The methods of Node that publish values, and subscribe to them."""
 
-    def publish(self, topic: str, value: object, *, retain: bool = False, mode: str | None = None) -> Receipts:
+    def publish(
+        self, topic: str, value: object, *, retain: bool = False, mode: str | None = None, **unknown: Never
+    ) -> Receipts:
         """Send a value to all subscribers of a topic, including any on this node.
 
             node.publish("climate/kitchen", Reading(celsius=21.5))
@@ -57,6 +61,8 @@ class Topics(_Publishing):
 
         Raises InvalidPayload for a value that cannot be sent, InvalidName, NodeNotStarted, NodeStopped.
         """
+        if unknown:
+            refuse_keywords("send", self.publish, unknown)
         node: Any = self
         return (self._publisher or self._load_publisher()).publish(node.shout, topic, value, retain, mode)
 
@@ -71,7 +77,13 @@ class Topics(_Publishing):
     ) -> Subscription[Any]: ...
 
     def subscribe(
-        self, pattern: str, type: Any = Any, callback: _Callback | None = None, *, newest: bool = False
+        self,
+        pattern: str,
+        type: Any = Any,
+        callback: _Callback | None = None,
+        *,
+        newest: bool = False,
+        **unknown: Never,
     ) -> Subscription[Any]:
         """Receive the values that are published to a topic, or to all topics that match a pattern.
 
@@ -95,6 +107,8 @@ class Topics(_Publishing):
 
         You may call this before ``start``. Raises InvalidName, UsageError, NodeStopped.
         """
+        if unknown:
+            refuse_keywords("subscribe", self.subscribe, unknown)
         from zyre.topics import Subscription
 
         return Subscription(cast("ServiceNode", self), pattern, type, callback, newest)
@@ -103,13 +117,17 @@ class Topics(_Publishing):
 class AsyncTopics(_Publishing):
     """The methods of AsyncNode that publish values, and subscribe to them."""
 
-    async def publish(self, topic: str, value: object, *, retain: bool = False, mode: str | None = None) -> Receipts:
+    async def publish(
+        self, topic: str, value: object, *, retain: bool = False, mode: str | None = None, **unknown: Never
+    ) -> Receipts:
         """Send a value to all subscribers of a topic, including any on this node.
 
             await node.publish("climate/kitchen", 21.5)
 
         If the call has to wait, other tasks keep running. ``Node.publish`` explains the arguments.
         """
+        if unknown:
+            refuse_keywords("send", self.publish, unknown)
         node: Any = self
         return await (self._publisher or self._load_publisher()).publish_in_task(node.shout, topic, value, retain, mode)
 
@@ -124,7 +142,13 @@ class AsyncTopics(_Publishing):
     ) -> AsyncSubscription[Any]: ...
 
     def subscribe(
-        self, pattern: str, type: Any = Any, callback: _Callback | None = None, *, newest: bool = False
+        self,
+        pattern: str,
+        type: Any = Any,
+        callback: _Callback | None = None,
+        *,
+        newest: bool = False,
+        **unknown: Never,
     ) -> AsyncSubscription[Any]:
         """Receive the values that are published to a topic, or to all topics that match a pattern.
 
@@ -133,6 +157,8 @@ class AsyncTopics(_Publishing):
 
         Each callback has a task of its own, and may be a coroutine function. ``Node.subscribe`` explains the rest.
         """
+        if unknown:
+            refuse_keywords("subscribe", self.subscribe, unknown)
         from zyre.topics import AsyncSubscription
 
         return AsyncSubscription(cast("ServiceNode", self), pattern, type, callback, newest)
