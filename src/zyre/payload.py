@@ -12,7 +12,6 @@ only when the receiver decodes the data.
 
 from __future__ import annotations
 
-import importlib
 from collections.abc import Callable, Mapping, Sequence
 from functools import cache
 from typing import TYPE_CHECKING, Any, Protocol, TypeAlias
@@ -114,21 +113,15 @@ def _refuse_constant(constant: str) -> None:
 
 
 class _MsgPack:
-    """MessagePack, with the library msgspec. The library is optional, because it is compiled, and this package is pure
-    Python.
-    """
+    """MessagePack, with the library msgspec."""
 
     name = "msgpack"
 
     def __init__(self) -> None:
-        try:
-            msgpack = importlib.import_module("msgspec.msgpack")
-        except ImportError:
-            from zyre.support.installation import how_to_install  # imported late to keep ``import zyre`` fast
+        from msgspec import msgpack  # imported late to keep ``import zyre`` fast
 
-            raise InvalidConfig(f"the codec 'msgpack' needs msgspec; {how_to_install('codecs')}") from None
-        self.encode = msgpack.encode
-        self.decode = msgpack.decode
+        self.encode: Callable[[Any], bytes] = msgpack.encode
+        self.decode: Callable[[bytes], Any] = msgpack.decode
 
 
 _KINDS: dict[str, Callable[[], Codec]] = {"json": _Json, "msgpack": _MsgPack}

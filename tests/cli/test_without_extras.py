@@ -15,7 +15,7 @@ FEATURES = set(EXTRAS) - {"all", "test", "bench", "docs", "dev", "fuzz", "progra
 #: Hides the packages of all extras.
 BARE = """import sys
 sys.modules.update(dict.fromkeys('''starlette uvicorn websockets segno PIL pillow_heif wsgidav a2wsgi cryptography
-    spake2 pycrdt watchfiles paho nats distributed dask mcap dns msgspec matplotlib'''.split()))
+    spake2 pycrdt watchfiles paho nats distributed dask mcap dns matplotlib'''.split()))
 """
 ALL_HELP = """
 import click

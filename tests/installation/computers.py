@@ -9,7 +9,8 @@ _SYSTEMS = {"linux": "Linux", "darwin": "Darwin", "win32": "Windows", "android":
 
 
 class Computer(NamedTuple):
-    """``platforms`` are the tags of the wheels that it can use. It has the packages ``from_system`` already."""
+    """``platforms`` are the tags of the wheels that it can use. It has the packages ``from_system`` already, or
+    the manual says that it must compile them."""
 
     interpreter: Interpreter
     platforms: tuple[str, ...]
@@ -65,11 +66,11 @@ USUAL = [
 #: These do without the features whose packages have no wheels.
 OTHERS = [
     *_computers("win32", "ARM64", ("win_arm64",)),
-    *_computers("win32", "x86", ("win32",)),
+    *_computers("win32", "x86", ("win32",), from_system=("msgspec",)),
     *_computers("linux", "x86_64", _musl("x86_64")),
     *_computers("linux", "aarch64", _musl("aarch64")),
-    *_computers("linux", "armv7l", _glibc("armv7l", 36), from_system=("pyzmq",)),
-    *_computers("android", "aarch64", ("android_24_arm64_v8a",)),
+    *_computers("linux", "armv7l", _glibc("armv7l", 36), from_system=("pyzmq", "msgspec")),
+    *_computers("android", "aarch64", ("android_24_arm64_v8a",), from_system=("msgspec",)),
     *_computers("linux", "x86_64", _glibc("x86_64"), is_free_threaded=True),
-    *_computers("linux", "x86_64", _glibc("x86_64"), [_NEXT_PYTHON]),
+    *_computers("linux", "x86_64", _glibc("x86_64"), [_NEXT_PYTHON], from_system=("msgspec",)),
 ]

@@ -1,7 +1,5 @@
 import math
 import pickle
-import sys
-from types import ModuleType
 
 import pytest
 from hypothesis import given
@@ -31,8 +29,6 @@ def message(*frames):
 
 @pytest.fixture(params=CODECS)
 def codec(request):
-    if request.param == "msgpack":
-        pytest.importorskip("msgspec", reason="MessagePack is an extra")
     return str(request.param)
 
 
@@ -47,7 +43,6 @@ class TestRoundTrip:
         check()
 
     def test_msgpack_carries_bytes(self):
-        pytest.importorskip("msgspec")
         assert message(*encode_objects("msgpack", [{"b": b"\0\xff"}])).decode("msgpack") == {"b": b"\0\xff"}
 
     def test_json_is_plain_utf_8(self):
@@ -109,7 +104,6 @@ class TestRefusals:
             message(b"1").json(index)
 
     def test_deep_msgpack(self):
-        pytest.importorskip("msgspec")
         with pytest.raises(zyre.PayloadError):
             message(b"\x91" * 1_000_000).decode("msgpack")
 
@@ -123,13 +117,6 @@ class TestRefusals:
     def test_unknown_codec(self, codec):
         with pytest.raises(zyre.InvalidConfig, match="codec"):
             codec_of(codec)
-
-    def test_missing_msgspec_is_explained(self, monkeypatch):
-        monkeypatch.setattr("zyre.payload._made", {})
-        monkeypatch.setitem(sys.modules, "msgspec", ModuleType("msgspec"))
-        monkeypatch.setitem(sys.modules, "msgspec.msgpack", None)
-        with pytest.raises(zyre.InvalidConfig, match="extra 'codecs'"):
-            codec_of("msgpack")
 
 
 @pytest.mark.lan

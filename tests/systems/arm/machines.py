@@ -82,6 +82,12 @@ class Machine:
 MACHINES = [
     Machine("64 bits", Root(RELEASE, "arm64"), "aarch64", "qemu-aarch64", "cortex-a72", 64),
     Machine(
-        "32 bits", Root(RELEASE, "armhf"), "armv7l", "qemu-arm", "cortex-a7", 32, ("cffi", "pillow", "pillow_heif<1.9")
+        "32 bits",
+        Root(RELEASE, "armhf"),
+        "armv7l",
+        "qemu-arm",
+        "cortex-a7",
+        32,
+        ("msgspec", "cffi", "pillow", "pillow_heif<1.9"),
     ),
 ]

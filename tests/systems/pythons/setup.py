@@ -19,7 +19,7 @@ BUILDS = {
     "3.14t": "python-freethreading=3.14",
 }
 IN_THE_GATE = "3.15"
-_FOR_A_NODE = ("pyzmq", "ifaddr", "cattrs", "pathspec")
+_FOR_A_NODE = ("pyzmq", "ifaddr", "msgspec", "pathspec")
 #: Not all packages of the extra ``test`` have wheels for each build.
 _FOR_TESTS = ("pytest", "pytest-timeout", "pytest-xdist", "hypothesis", "trio", "numpy", "pillow", "opentelemetry-sdk")
 
@@ -53,7 +53,7 @@ def install_for_tests(version):
     if python.exists() and stamp.exists() and stamp.stat().st_mtime > (ROOT / "pyproject.toml").stat().st_mtime:
         return
     subprocess.run([_install(version), "-m", "venv", stamp.parent], check=True)
-    _pip(python, "-e", f"{ROOT}[security,share,codecs,dns]", *_FOR_TESTS)
+    _pip(python, "-e", f"{ROOT}[security,share,dns]", *_FOR_TESTS)
     stamp.touch()
 
 
