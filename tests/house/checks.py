@@ -83,7 +83,7 @@ BANNED_MODULES = {
 #: Standard modules that some of the supported versions lack.
 OF_SOME_PYTHONS = {"annotationlib"}
 #: The only third-party package of the lower layers. It is loaded when a value is first converted.
-ON_FIRST_USE = {"conversion": "msgspec"}
+ON_FIRST_USE = {"conversion": "msgspec", "payload": "msgspec"}
 BANNED_CALLS = {"open", "print", "input", "eval", "exec", "__import__", "breakpoint", "hash"}
 
 

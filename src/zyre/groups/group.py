@@ -178,7 +178,8 @@ class BaseGroup:
     @property
     def leader_now(self) -> PeerId | None:
         """The present leader, which may be this node; None if no leader is known."""
-        return self._node._leader_now(self.name)
+        host = require_own_process(runtime_of(self._node).host, "leader")
+        return host.ask(lambda machine: machine.leases.leader(self.name, host.protocol_time()))
 
     def __contains__(self, peer: object) -> bool:
         return peer in self.members

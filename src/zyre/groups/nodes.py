@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable
 from typing import Protocol
 
-from zyre.identity import PeerId
 from zyre.requests.async_requests import AsyncAnswers
 from zyre.requests.outgoing_requests import Answers
 from zyre.roster import Roster
@@ -19,7 +18,6 @@ class Member(ServiceNode, Protocol):
     """A node of either kind."""
 
     def contest(self, group: str, *, open: bool = False) -> None: ...
-    def _leader_now(self, group: str) -> PeerId | None: ...
     def peers_in(self, group: str) -> Roster: ...
 
 

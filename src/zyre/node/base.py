@@ -569,17 +569,14 @@ class BaseNode(Offering, Registering, Sends, Services, Hinting):
         This starts no election, unlike ``node.group(name).leader()``. Raises UsageError if the node is not in the
         group, because it would never hear of a leader.
         """
-        leader = self._leader_now(group)
-        if leader is None and self._host.lifecycle is Lifecycle.RUNNING and group not in self.groups:
+        name, host = check_group(group), require_own_process(self._host, "leader")
+        leader = host.ask(lambda machine: machine.leases.leader(name, host.protocol_time()))
+        if leader is None and host.lifecycle is Lifecycle.RUNNING and name not in self.groups:
             raise UsageError(
                 f"node.leader({group!r}) only looks up the leader of a group that the node has joined; to stand for "
                 f"election, use node.group({group!r}).leader()"
             )
         return leader
-
-    def _leader_now(self, group: str) -> PeerId | None:
-        name, host = check_group(group), require_own_process(self._host, "leader")
-        return host.ask(lambda machine: machine.leases.leader(name, host.protocol_time()))
 
     def statistics(self) -> Statistics:
         """Return counters since the start: messages, losses, refusals, protocol violations, and more."""
