@@ -52,10 +52,12 @@ def f(): ...
 
 def test_asking_for_the_leader_of_another_group_leads_to_the_election(lan):
     node = lan.node("node")
-    with pytest.raises(zyre.UsageError, match=r"node.group\('x'\).leader\(\)"):
+    with pytest.raises(zyre.UsageError, match=r"node.group\('x'\).contest\(\)"):
         node.leader("x")
-    node.join("x")
-    assert node.leader("x") is None
+    group = node.group("x")
+    assert group.leader_now is None
+    group.contest()
+    assert group.leader(timeout=30) == node.leader("x") == group.leader_now == node.uuid
 
 
 def test_other_errors_are_those_of_python():

@@ -566,7 +566,7 @@ class BaseNode(Offering, Registering, Sends, Services, Hinting):
     def leader(self, group: str) -> PeerId | None:
         """Return the leader of a group, which may be this node. None if the group has no leader.
 
-        This starts no election, unlike ``node.group(name).leader()``. Raises UsageError if the node is not in the
+        This starts no election, unlike ``node.group(name).contest()``. Raises UsageError if the node is not in the
         group, because it would never hear of a leader.
         """
         name, host = check_group(group), require_own_process(self._host, "leader")
@@ -574,7 +574,7 @@ class BaseNode(Offering, Registering, Sends, Services, Hinting):
         if leader is None and host.lifecycle is Lifecycle.RUNNING and name not in self.groups:
             raise UsageError(
                 f"node.leader({group!r}) only looks up the leader of a group that the node has joined; to stand for "
-                f"election, use node.group({group!r}).leader()"
+                f"election, use node.group({group!r}).contest()"
             )
         return leader
 

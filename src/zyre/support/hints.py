@@ -12,7 +12,7 @@ HINTS: Final[Mapping[str, Mapping[str, str]]] = {
     "node": {
         "lock semaphore mutex": "use node.group(GROUP).lock(NAME)",
         "barrier": "use node.group(GROUP).barrier(NAME, SIZE)",
-        "elect election campaign is_leader": "use node.group(GROUP).leader(), which also stands for election",
+        "elect election campaign is_leader": "use contest() and leader() of node.group(GROUP)",
         "submit enqueue delay apply_async send_task queue": "use node.jobs(...).put(...)",
         "task expose register rpc create_service": "offer a function with @node.function",
         "proxy create_client lookup": "use node.remote(NAME), or node.call(NAME, ...)",
