@@ -82,8 +82,9 @@ BANNED_MODULES = {
 }  # fmt: skip
 #: Standard modules that some of the supported versions lack.
 OF_SOME_PYTHONS = {"annotationlib"}
-#: The only third-party package of the lower layers. It is loaded when a value is first converted.
-ON_FIRST_USE = {"conversion": "msgspec", "payload": "msgspec"}
+#: The only third-party packages of the lower layers. msgspec is loaded when a value is first converted, and pydantic
+#: only for a program's own models.
+ON_FIRST_USE = {"conversion": ("msgspec", "pydantic"), "payload": ("msgspec",)}
 BANNED_CALLS = {"open", "print", "input", "eval", "exec", "__import__", "breakpoint", "hash"}
 
 
@@ -184,7 +185,7 @@ def impurities(module, source):
         top = name.split(".")[0]
         if layer in PURE_LAYERS and top in BANNED_MODULES:
             found.append(f"layer {layer} imports {top}")
-        elif top == ON_FIRST_USE.get(package(module)):
+        elif top in ON_FIRST_USE.get(package(module), ()):
             continue
         elif top != "zyre" and top not in sys.stdlib_module_names and top not in OF_SOME_PYTHONS:
             found.append(f"layer {layer} imports the third-party package {top}")

@@ -11,6 +11,7 @@ from zyre.errors import InvalidPayload, PayloadError
 __all__ = [
     "SECRET",
     "TOO_DEEP",
+    "AmbiguousUnion",
     "Fault",
     "UnsendableValue",
     "WrongValue",
@@ -56,6 +57,13 @@ class WrongValue(PayloadError):
 
     def __str__(self) -> str:
         return self.why
+
+
+class AmbiguousUnion(TypeError):
+    """Two members of a union cannot be told apart. Programs get this as the cause of InvalidType."""
+
+    def __init__(self, one: str, other: str, remedy: str = "use only one of them") -> None:
+        super().__init__(f"{one} and {other} look the same in a message; {remedy}")
 
 
 class Fault(ValueError):

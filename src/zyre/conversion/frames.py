@@ -46,7 +46,9 @@ def to_frames(value: object, name: str = "value", join: Join = b"".join, *, anno
         kinds = survey(value)
         frames = (_write(value, join, is_json=NotJson not in kinds),)
         if annotation is not Any:
-            rehearsal.compare(value, from_frames(frames, annotation, name))
+            received = from_frames(frames, annotation, name)
+            if rehearsal.is_worth_comparing(frozenset(kinds)):
+                rehearsal.compare(value, received)
         elif kinds and rehearsal.may_change(frozenset(kinds)):
             rehearsal.compare(value, read_plain(frames, name))
     except Fault as fault:

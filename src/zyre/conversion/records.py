@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import dataclasses
 import inspect
+import sys
 from typing import Any, NamedTuple, NotRequired, Required, get_origin, get_type_hints, is_typeddict
 
 import msgspec
@@ -81,11 +82,8 @@ def _dataclass_field(field: dataclasses.Field[Any]) -> Field:
 
 
 def _attrs_field(field: Any) -> Field:
-    import attr
-
-    return Field(
-        field.name, field.name, field.alias if field.init else None, field.init and field.default is attr.NOTHING
-    )
+    has_default = field.default is not sys.modules["attr"].NOTHING  # attrs is loaded, because it has made the class
+    return Field(field.name, field.name, field.alias if field.init else None, field.init and not has_default)
 
 
 def hints_of(kind: Any) -> dict[str, Any]:

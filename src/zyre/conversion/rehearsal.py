@@ -15,14 +15,14 @@ from zyre.conversion import models
 from zyre.conversion.annotations import split
 from zyre.conversion.arrays.packing import pack_value
 from zyre.conversion.faults import SECRET, Fault, shorten, step_to
-from zyre.conversion.kinds import cached_by_type, is_model, is_secret
+from zyre.conversion.kinds import cached_by_type, is_array, is_model, is_secret
 from zyre.conversion.marks import has_marks
 from zyre.conversion.reading import reader_of
 from zyre.conversion.records import fields_of, has_own_code, hints_of, is_record
 from zyre.conversion.survey import survey
 from zyre.conversion.writing import make_plain
 
-__all__ = ["compare", "may_change"]
+__all__ = ["compare", "is_worth_comparing", "may_change"]
 
 _SEQUENCES: Final = (list, tuple, deque)
 
@@ -35,6 +35,13 @@ def may_change(kinds: frozenset[type]) -> bool:
         return True
     bases = {base for kind in records for base in kind.__mro__[1:] if is_record(base)}
     return bool(bases) and any(not bases.isdisjoint(_records_within(kind)) for kind in records)
+
+
+@cached_by_type
+def is_worth_comparing(kinds: frozenset[type]) -> bool:
+    """Whether to compare a value with its copy of the declared type. Arrays take long, so they need a reason."""
+    has_subclass = any(is_record(base) for kind in kinds for base in kind.__mro__[1:])
+    return not any(map(is_array, kinds)) or has_subclass or may_change(kinds)
 
 
 def _records_within(kind: type) -> set[type]:
@@ -136,6 +143,7 @@ def _is_parsed(sent: object, received: object) -> bool:
 def _are_written_alike(one: object, other: object) -> bool:
     """Compares NaN and arrays, too, and finds a date equal to its text in a field of the type Any."""
     try:
-        return pack_value(make_plain(one)) == pack_value(make_plain(other))
+        pairs = zip(pack_value(make_plain(one)), pack_value(make_plain(other)), strict=True)
+        return all(bytes(part) == bytes(rival) for part, rival in pairs)  # memoryviews compare slowly
     except ValueError:
         return False

@@ -19,7 +19,7 @@ import msgspec
 from zyre.conversion import leaves
 from zyre.conversion.annotations import field_types, members_of, reduce, split
 from zyre.conversion.checking import convert, custom_type
-from zyre.conversion.faults import Fault, mismatch, refusal, shorten, step_to, type_name
+from zyre.conversion.faults import AmbiguousUnion, Fault, mismatch, refusal, shorten, step_to, type_name
 from zyre.conversion.forms import is_plain
 from zyre.conversion.kinds import derives_from, is_array, is_written_as_text
 from zyre.conversion.marks import check_hashes, without_marks
@@ -109,7 +109,7 @@ class Translation:
     def _union(self, members: list[Any]) -> Any:
         if Any in members:
             if built := [member for member in members if not is_plain(member)]:
-                raise TypeError(f"{type_name(built[0])} and Any look the same in a message; use only one of them")
+                raise AmbiguousUnion(type_name(built[0]), "Any")
             self.is_native = False
             return self._translate(Any)
         others = [member for member in members if member is not type(None) and member is not msgspec.UnsetType]

@@ -8,7 +8,7 @@ from itertools import combinations
 from typing import Any
 
 from zyre.conversion.checking import convert
-from zyre.conversion.faults import Fault, mismatch, shorten, type_name
+from zyre.conversion.faults import AmbiguousUnion, Fault, mismatch, shorten, type_name
 from zyre.conversion.forms import Shape, containers_differ, examples_of, form_of, forms_of, has_shape
 from zyre.conversion.writing import make_plain
 
@@ -31,20 +31,19 @@ class _Member:
 
 
 class UnionReader:
-    """Raises TypeError if two members cannot be told apart."""
+    """Raises AmbiguousUnion if two members cannot be told apart."""
 
     def __init__(self, annotations: list[Any], targets: list[Any]) -> None:
         self._members = list(map(_Member, annotations, targets))
         self._classes = {member: member.shape for member in self._members if member.shape is not None}
         self._expected = " or ".join(member.name for member in self._members)
         for one, other in combinations(self._members, 2):
-            if not _differ(one, other):
-                remedy = (
-                    f"give each class a field that tells them apart, such as kind: Literal[{one.name!r}] = {one.name!r}"
-                    if one.shape and other.shape
-                    else "use only one of them"
-                )
-                raise TypeError(f"{one.name} and {other.name} look the same in a message; {remedy}")
+            if _differ(one, other):
+                continue
+            if one.shape is None or other.shape is None:
+                raise AmbiguousUnion(one.name, other.name)
+            tag = f"kind: Literal[{one.name!r}] = {one.name!r}"
+            raise AmbiguousUnion(one.name, other.name, f"give each class a field that tells them apart, such as {tag}")
 
     def read(self, data: Any) -> Any:
         form = form_of(type(data))

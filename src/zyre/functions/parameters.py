@@ -15,6 +15,7 @@ from types import FrameType, SimpleNamespace
 from typing import Any, Final, NamedTuple
 
 from zyre.conversion import UnsendableValue, WrongValue, check_annotation, to_frames
+from zyre.conversion.faults import AmbiguousUnion
 from zyre.errors import InvalidArguments, InvalidType
 from zyre.functions.arguments import Slot, decode_argument, encode_arguments, encode_value, has_frame, split_arguments
 from zyre.functions.typing_imports import import_for_annotations
@@ -41,8 +42,6 @@ _RESULT: Final = "return"
 _MAX_PLANS: Final = 64
 #: A peer chooses the shape of a call. So a plan is cached only up to this number of arguments and characters of names.
 _MAX_CACHED_SIZE: Final = 1024
-#: Part of the converter's error for a union whose members cannot be told apart.
-_AMBIGUOUS: Final = "look the same in a message"
 #: Matches the module before the name of a class.
 _MODULE: Final = re.compile(r"(?<![\w'\"])(?:[A-Za-z_]\w*\.(?:<locals>\.)?)+(?=[A-Za-z_])")
 
@@ -155,7 +154,7 @@ class Parameters:
         try:
             check_annotation(annotation, self._title(key))
         except InvalidType as error:
-            if _AMBIGUOUS in str(error):
+            if isinstance(error.__cause__, AmbiguousUnion):
                 raise
             return Any
         return annotation
