@@ -60,6 +60,7 @@ def test_event_logs_have_their_records_readers_and_votes(stored, port):
     with zyre.Node("billing", port=port, interface="lo", store=stored / "eventlog" / "billing.db") as billing:
         scores = billing.eventlog("SCORES", keep_seconds=CENTURY)
         assert [record.text for record in scores.read(since="beginning").at_hand()] == expected["scores"]
+        assert [record.value for record in billing.eventlog("SCORES", str).read().at_hand()] == expected["scores"]
         left = [record.text for record in scores.reader("invoices").at_hand()]
         assert left == [text for text in expected["scores"] if text not in expected["read"]]
         orders = billing.eventlog("ORDERS", order="agreed", keep_seconds=CENTURY)

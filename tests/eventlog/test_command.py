@@ -40,6 +40,20 @@ def test_records_are_appended_and_read(port, place):
         assert record["time"].endswith("Z")
 
 
+@pytest.mark.full
+def test_programs_and_the_command_exchange_values(port, place):
+    with maker(port=port, interface="lo") as make:
+        log = make("ada").eventlog("SCORES")
+        with Command("log", "SCORES", "-", *place, stdin=b'5\nfive\n{"a": 1}') as command:
+            assert command.end()[0] == 0
+        reading = log.read()
+        assert [reading.get(PATIENCE).value for _ in range(3)] == [5, "five", {"a": 1}]
+        log.append([{1: 2}])
+        log.append([float("nan"), b"raw"])
+        code, lines, _ = run("log", "SCORES", "--since", 2, *place)
+        assert (code, len(lines), lines[0].split()[-1]) == (0, 2, '[{"1":2}]')
+
+
 def test_lines_of_standard_input_are_records(port, place):
     """Also those of a file from Windows, which begins with a byte order mark."""
     with maker(port=port, interface="lo") as make:

@@ -1,4 +1,4 @@
-"""Type checkers reject a wrong call through ``remote``, and accept the right ones."""
+"""Type checkers reject wrong calls through ``remote`` and wrong values of states and logs, and accept right ones."""
 
 import re
 import subprocess
@@ -8,8 +8,9 @@ import pytest
 
 PROGRAM = """
 from collections.abc import AsyncIterator, Iterator
-from typing import assert_type
+from typing import Any, assert_type
 import zyre
+import zyre.eventlog, zyre.state
 
 node, other = zyre.Node(), zyre.AsyncNode()
 
@@ -36,7 +37,38 @@ node.jobs("A").submit(1)  # wrong
 node.publish("a", 1, reliable=True)  # wrong
 node.shout("A", "a", reliable=True)  # wrong
 
+levels, goals = node.state("LEVELS", float), node.eventlog("GOALS", int)
+assert_type(levels["a"], float)
+assert_type(levels.get("a"), float | None)
+assert_type(levels.pop("a"), float)
+assert_type(levels.setdefault("a", 1.5), float)
+assert_type(levels.map("m")["a"], float)
+assert_type(levels.map("m", type=str)["a"], str)
+assert_type(levels.changes().get().value, float)
+assert_type(node.state("ANY")["a"], Any)
+assert_type(node.state("LISTS", list[int])["a"], list[int])
+node.state("UNION", int | str)["a"] = 1
+levels["a"] = "high"  # wrong
+levels.update(a="high")  # wrong
+assert_type(goals.read().get().value, int)
+assert_type(node.eventlog("ORDERS", str, order="agreed").append("pie").agreed, bool)
+node.eventlog("ANY").append(b"several", "frames")
+node.eventlog("ANY").append([1], codec="json")
+goals.append("one")  # wrong
+node.eventlog("ORDERS", str, order="agreed").append(1)  # wrong
+@goals.on_record
+def count(record: zyre.eventlog.Record[int]) -> None: ...
+@goals.on_record(since="now")
+async def count_new(record: zyre.eventlog.Record[int]) -> None: ...
+def show(change: zyre.state.Change[str]) -> None: ...
+levels.on_change(show)  # wrong
+
 async def main() -> None:
+    async with other.state("LEVELS", float) as opened:
+        assert_type(opened["a"], float)
+    async for record in other.eventlog("GOALS", int).read():
+        assert_type(record.value, int)
+    await other.eventlog("GOALS", int).append_async("one")  # wrong
     assert_type(await other.remote(add)(1), int)
     assert_type(await other.remote(later)("a"), str)
     assert_type(other.remote(lines)(), AsyncIterator[str])

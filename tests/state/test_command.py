@@ -1,5 +1,6 @@
 """``zyre state``, beside a program that shares a state."""
 
+import base64
 import json
 import subprocess
 import sys
@@ -13,6 +14,7 @@ from tests.support.patience import PATIENCE
 from zyre.cli.common.output import make_output
 from zyre.cli.common.waiting import deadline_after
 from zyre.cli.data_and_work.state import _watch
+from zyre.conversion import from_frames
 
 pytestmark = pytest.mark.slow
 
@@ -60,6 +62,20 @@ def test_set_get_and_delete(stage):
     code, _, error = run("state", "SHOW", "get", "light", *options)
     assert code == 1
     assert "SHOW has no key 'light'; it has: blob, scene, title" in error
+
+
+@pytest.mark.full
+def test_a_value_beyond_json_is_not_passed_off_as_json(stage):
+    show, options = stage
+    show.update(odd={"level": float("inf"), "raw": b"a"}, rooms={1: "hall"})
+    assert any("{'level': inf, 'raw': b'a'}" in line for line in run("state", "SHOW", *options)[1])
+    record = json.loads(run("state", "SHOW", "get", "odd", "--json", *options)[1][0])
+    assert from_frames([base64.b64decode(record["packed_base64"])]) == show["odd"]
+    code, lines, error = run("state", "SHOW", "get", "odd", *options)
+    assert (code, lines, "JSON cannot express the value of 'odd'" in error) == (1, [], True)
+    assert run("state", "SHOW", "set", "rooms", '{"1": "bar"}', *options)[0] == 0
+    assert show.pop("rooms") == {1: "bar"}
+    del show["odd"]
 
 
 @pytest.mark.full

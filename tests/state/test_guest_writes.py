@@ -167,7 +167,7 @@ def test_only_the_latest_receipts_are_kept_and_defective_notes_are_ignored():
 
 def test_notes_keep_the_format_in_which_they_are_stored():
     gateway = Gateway()
-    gateway.send(MIA, GuestWrite("=votes", {"a": 1}, 900), GuestWrite("", {"b": {1}}, 900), number=7)
+    gateway.send(MIA, GuestWrite("=votes", {"a": 1}, 900), GuestWrite("", {"b": float("nan")}, 900), number=7)
     assert {slot: item.value for slot, item in gateway.replica.items()} == {
         ("=votes", "a"): b"1",
         ("@=votes", "a"): f'["{MIA}","Mia",900]'.encode(),

@@ -173,7 +173,7 @@ def test_a_batch_arrives_as_a_whole(lan, pair):
 def test_a_batch_that_fails_writes_nothing(pair):
     show, _ = pair
     with pytest.raises(StateError), show.batch():
-        show.update(x=1) or show.update(y=set())
+        show.update(x=1) or show.update(y=object())
     assert show.copy() == {}
 
 
@@ -223,10 +223,8 @@ def test_sync_ends_without_other_members(lan):
 @pytest.mark.parametrize(
     ("key", "value", "message"),
     [
-        ("x", {1, 2}, "'x' was not written: Object of type set is not JSON serializable; a value is bytes, or"),
-        ("x", {1: 2}, "the key 1 in the value is not text"),
-        ("x", [b"bytes"], "Object of type bytes is not JSON serializable"),
-        ("x", float("nan"), "Out of range float values are not JSON compliant"),
+        ("x", [object()], "'x' was not written: value[0] has the type object, which cannot be sent"),
+        ("x", {1: 2, "1": 3}, "has two keys with the same text"),
         ("x", "x" * 70_000, "the value has 70,002 bytes; the limit is 65,536: send larger data with node.files"),
         (5, 5, "5 was not written: keys are text, not int"),
         ("k" * 2000, 5, "the key has 2,000 bytes; the limit is 1,024"),

@@ -45,7 +45,7 @@ def test_heapq_raises_once_at_the_next_use_if_it_cannot_take_effect(pair):
     state = pair[0]
     stale = state["items"]
     state["items"] = [1]
-    for items, value, error in ((stale, 2, zyre.Conflict), (state["items"], 1j, zyre.StateError)):
+    for items, value, error in ((stale, 2, zyre.Conflict), (state["items"], object(), zyre.StateError)):
         with suppress(TypeError):
             heapq.heappush(items, value)
         with pytest.raises(error):

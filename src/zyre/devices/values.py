@@ -9,6 +9,7 @@ from typing import Final
 from zyre.devices.hello import Slot
 from zyre.devices.mailbox import Delivery
 from zyre.errors import UsageError
+from zyre.state.guest_values import Packed
 from zyre.state.guest_writes import DELETED
 
 __all__ = ["decode_value", "value_delivery"]
@@ -31,7 +32,7 @@ def decode_value(content: Sequence[bytes], is_bytes: bool) -> object:
 
 
 def value_delivery(slot: Slot, value: object, longest: int, written: bytes) -> Delivery:
-    """Return the delivery for a value of a shared state. Raises UsageError if the value is too large.
+    """Return the delivery for a value of a shared state. Raises UsageError if the device cannot read the value.
 
     ``written`` is the JSON that the device last wrote to this key. If it encodes the same value, we send exactly those
     bytes, so that the device doesn't mistake different formatting for a change.
@@ -39,6 +40,8 @@ def value_delivery(slot: Slot, value: object, longest: int, written: bytes) -> D
     head = {"type": "value", "group": slot.group, "key": slot.key, "bytes": isinstance(value, bytes)}
     if value is DELETED:
         return Delivery(head)
+    if isinstance(value, Packed):
+        raise UsageError("JSON cannot express it, because it has NaN, bytes or arrays")
     frame = value if isinstance(value, bytes) else _to_json(value)
     if written and not isinstance(value, bytes) and _to_json(json.loads(written)) == frame:
         return Delivery(head, (written,))
@@ -52,7 +55,7 @@ def value_delivery(slot: Slot, value: object, longest: int, written: bytes) -> D
 
 def _to_json(value: object) -> bytes:
     try:
-        return json.dumps(value, ensure_ascii=False, allow_nan=False).encode("utf-8", "replace")
+        return json.dumps(value, ensure_ascii=False, allow_nan=False).encode()
     except ValueError, RecursionError:
         raise UsageError("JSON cannot express it") from None
 

@@ -7,7 +7,8 @@ import weakref
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final
+from itertools import groupby
+from typing import TYPE_CHECKING, Any, Final, overload
 
 from zyre.core.host import why_not
 from zyre.core.timers import NEVER
@@ -17,10 +18,12 @@ from zyre.eventlog.handout import Handout
 from zyre.eventlog.other_order import OtherOrder
 from zyre.eventlog.reading import Reading, Since
 from zyre.eventlog.receipt import KeptReceipts, Receipt
+from zyre.eventlog.records import Record
 from zyre.eventlog.replica import Replica
+from zyre.eventlog.values import encode_record
 from zyre.eventlog.wire import MAX_FRAMES, Content
 from zyre.identity import PeerId
-from zyre.payload import Codec, encode_content
+from zyre.payload import Codec
 from zyre.peer_versions import upgrade_advice
 from zyre.services.bell import Bell
 from zyre.services.group_limit import GroupLimit
@@ -36,7 +39,9 @@ if TYPE_CHECKING:
     from zyre.eventlog.agreed.disk import AgreedDisk
     from zyre.eventlog.agreed.replica import AgreedReplica
     from zyre.eventlog.machine import LogMachine
+    from zyre.services.callbacks import Callback
     from zyre.services.runner import Runner
+    from zyre.services.runtime import Runtime
 
 __all__ = ["EventLog"]
 
@@ -61,19 +66,21 @@ _MAX_RECORD_BYTES: Final = 1024 * 1024
 _log = logging.getLogger("zyre")
 
 
-class EventLog(SharedData):
+class EventLog[T = Any](SharedData):
     """The event log of a group: see ``node.eventlog``. Its methods may be called from any thread."""
 
     _initial_sync: InitialSync
+    _annotation: Any = Any
+    """The type of the values. Each handle has its own."""
 
     def __init__(
         self,
+        runtime: Runtime,
         runner: Runner[LogMachine],
         replica: Replica | AgreedReplica,
         bell: Bell,
         clock: Callable[[], float],
         disk: Disk | AgreedDisk | None,
-        waits: bool,
         remove: Callable[[EventLog], object],
         limit: GroupLimit | None = None,
         handover: Handover | None = None,
@@ -83,12 +90,13 @@ class EventLog(SharedData):
         self._initial_sync = InitialSync(bell.host, self._subject, f"node.eventlog({self.group!r})", self._answers)
         self._handover = handover or Handover(bell.host)
         self._limit = limit
+        self._runtime = runtime
         self._runner = runner
         self._replica = replica
         self._bell = bell
         self._clock = clock
         self._disk = disk
-        self._waits = waits
+        self._waits = not runtime.is_async
         """Whether ``append`` may block. False for an AsyncNode, where it would stall the event loop."""
         self._remove = remove
         self._max_batch_records = _INITIAL_BATCH_RECORDS
@@ -101,6 +109,7 @@ class EventLog(SharedData):
         self._latest = 0
         self._times: list[int] = []
         self._contents: list[Content] = []
+        self._forms: list[int] = []
         self._bytes = 0
         self._next_at = 0.0
         """The earliest time for the next message with new records. Until then, records wait, to be sent together."""
@@ -110,6 +119,7 @@ class EventLog(SharedData):
         self._is_over = False
         self._readings: tuple[weakref.ref[Reading], ...] = ()
         self._handouts: dict[str, Handout] = {}
+        self._callbacks: list[Callback[Record]] = []
         self._receipts = KeptReceipts()
         self._own_receipt: Receipt | None = None
         if isinstance(replica, Replica):
@@ -142,11 +152,21 @@ class EventLog(SharedData):
 
     # -- appending -------------------------------------------------------------------------------------------------
 
-    def append(self, *content: Any, codec: str | Codec | None = None) -> Receipt:
-        """Append a record. The arguments are its frames, or objects that ``codec`` encodes as frames.
+    @overload
+    def append(self, value: T, /) -> Receipt: ...
 
-            log.append(b"start")
-            log.append({"team": 3, "points": 1}, codec="json")
+    @overload
+    def append(self, *content: Any, codec: str | Codec | None) -> Receipt: ...
+
+    @overload
+    def append(self, first: Any, second: Any, /, *more: Any) -> Receipt: ...
+
+    def append(self, *content: Any, codec: str | Codec | None = None) -> Receipt:
+        """Append a record. Its value can be anything that ``publish`` takes.
+
+            log.append(Goal(team=3, points=1))
+
+        A log without a type also takes several frames, or objects that ``codec`` encodes as frames.
 
         If a member lags so far behind that it could miss records, this call blocks until the member catches up. In an
         AsyncNode, ``append`` never blocks; use ``append_async`` to get this backpressure. Raises InvalidFrame,
@@ -157,6 +177,15 @@ class EventLog(SharedData):
         if is_full and self._waits and self._is_ahead():
             self._bell.wait(self._or_over(lambda: not self._is_ahead()), self._stall_timeout)
         return receipt
+
+    @overload
+    async def append_async(self, value: T, /) -> Receipt: ...
+
+    @overload
+    async def append_async(self, *content: Any, codec: str | Codec | None) -> Receipt: ...
+
+    @overload
+    async def append_async(self, first: Any, second: Any, /, *more: Any) -> Receipt: ...
 
     async def append_async(self, *content: Any, codec: str | Codec | None = None) -> Receipt:
         """Like ``append``, for a task of asyncio or trio. Waits if a member is so slow that it could miss records."""
@@ -185,7 +214,7 @@ class EventLog(SharedData):
             )
         if self._limit is not None:
             self._limit.require(self.group)
-        frames = encode_content(content, codec)
+        form, frames = encode_record(content, codec, self._annotation)
         size = sum(map(len, frames))
         if not 0 < len(frames) <= MAX_FRAMES or size > _MAX_RECORD_BYTES:
             raise UsageError(
@@ -195,6 +224,7 @@ class EventLog(SharedData):
         with self._mutex:
             self._times.append(self._next_time())
             self._contents.append(frames)
+            self._forms.append(form)
             self._bytes += size
             self._number = number = self._number + 1
             waiting = len(self._contents)
@@ -247,6 +277,7 @@ class EventLog(SharedData):
         with self._mutex:
             times, self._times = self._times, []
             contents, self._contents = self._contents, []
+            forms, self._forms = self._forms, []
             self._sent = self._number
             self._max_batch_records = min(
                 _MAX_BATCH_RECORDS, max(_INITIAL_BATCH_RECORDS, int(self._number * _MAX_BATCH_FRACTION))
@@ -256,7 +287,11 @@ class EventLog(SharedData):
             # flush, and gets an exception.
             self._bytes = _MAX_BATCH_BYTES if self._is_over else 0
         if contents:
-            self._replica.append(times, contents, now)
+            start = 0
+            for form, alike in groupby(forms):
+                end = start + len(list(alike))
+                self._replica.append(times[start:end], contents[start:end], now, form)
+                start = end
             self._next_at = min(max(self._next_at, now - _BURST_CREDIT_SECONDS), now) + _SEND_INTERVAL
 
     def _flush_now(self) -> None:
@@ -324,7 +359,7 @@ class EventLog(SharedData):
 
     # -- reading ---------------------------------------------------------------------------------------------------
 
-    def read(self, since: Since = "beginning", order: str = "causal") -> Reading:
+    def read(self, since: Since = "beginning", order: str = "causal") -> Reading[T]:
         """Read old records and then new ones, with ``for`` or ``async for``. The loop waits for new records, until the
         node stops.
 
@@ -346,9 +381,9 @@ class EventLog(SharedData):
         opened.
         """
         self._flush_now()
-        return self._attach(Reading(self._bell.host, self._replica, since, order, self._runner))
+        return self._attach(Reading(self._bell.host, self._replica, since, order, self._runner, self._annotation))
 
-    def reader(self, name: str, since: Since = "beginning", order: str = "causal") -> Reading:
+    def reader(self, name: str, since: Since = "beginning", order: str = "causal") -> Reading[T]:
         """Continue to read where the reader with this name has stopped, even if the node was restarted. The first time,
         begin at ``since``. The log keeps all records that the reader has not read, until ``delete_reader``.
 
@@ -363,7 +398,7 @@ class EventLog(SharedData):
         self._flush_now()
         begin = since if place is None else place
         try:
-            reading = Reading(self._bell.host, self._replica, begin, order, self._runner)
+            reading: Reading[T] = Reading(self._bell.host, self._replica, begin, order, self._runner, self._annotation)
         except InvalidConfig as error:
             if place is None:
                 raise
@@ -378,6 +413,48 @@ class EventLog(SharedData):
         self.disk.note_place()
         return self._attach(reading)
 
+    @overload
+    def on_record(self, function: Callable[[Record[T]], object], /) -> Callable[[Record[T]], Any]: ...
+
+    @overload
+    def on_record(
+        self, /, *, since: Since
+    ) -> Callable[[Callable[[Record[T]], object]], Callable[[Record[T]], Any]]: ...
+
+    def on_record(self, function: Any = None, /, *, since: Since = "beginning") -> Any:
+        """Decorate a function that is called with each record of ``read(since)``, until the log is closed.
+
+            @log.on_record
+            def report(record):
+                print(record.name, record.value)
+
+        The function runs in a thread of its own, so the program need not call ``run``. On an ``AsyncNode`` it runs in a
+        task, and may be a coroutine function. If it raises an exception, that is logged, and it gets the next record.
+        """
+        if function is None:
+            return partial(self.on_record, since=since)
+        self._call_on_record(function, since, self._annotation)
+        return function
+
+    def _call_on_record(self, function: Callable[[Record], object], since: Since, annotation: Any) -> None:
+        from zyre.eventlog.record_feed import RecordFeed
+        from zyre.services.callbacks import Callback
+        from zyre.support.system.signatures import require_one_argument
+
+        require_one_argument(function, "on_record", "record")
+        self._flush_now()
+        reading = self._attach(Reading(self._bell.host, self._replica, since, "causal", self._runner, annotation))
+        feed = RecordFeed(self._bell.host, reading)
+        callback = Callback(self._runtime, feed, function, f"the records of {self._subject}")
+        callback.before_stop = self._flush_now
+        definition = callback.definition
+        with self._mutex:
+            replaced = [old for old in self._callbacks if definition.is_distinct and definition.repeats(old.definition)]
+            self._callbacks = [*(old for old in self._callbacks if old not in replaced), callback]
+        for old in replaced:
+            old.close()
+        reading.feed.put()  # the callback gets the old records without waiting for a new one
+
     def delete_reader(self, name: str) -> None:
         """Delete the position of a named reader, so that the log no longer keeps records for it. A later reader with
         this name begins at its ``since``. Does nothing if there is no such reader. Raises UsageError for a node without
@@ -386,7 +463,7 @@ class EventLog(SharedData):
         self.disk.places.delete(name)
         self._handouts.pop(name, None)
 
-    def _attach(self, reading: Reading) -> Reading:
+    def _attach(self, reading: Reading[T]) -> Reading[T]:
         """Register a reader, so that new records wake it. The caller flushes this node's unsent records before it
         creates the reader, because they can push the oldest records out of the log."""
         reading.before_read = self._before_read

@@ -47,7 +47,7 @@ class Holes:
             return None
         place, number, last, parts = holes[0]
         part = part_of(batch, number, min(last, batch.end))
-        if parts and parts[0].frames != part.frames:  # all records of a batch must have the same number of frames
+        if parts and not parts[0].is_like(part):
             self._drop(batch.key)
             return None
         if part.end < last:

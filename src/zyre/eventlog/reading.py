@@ -55,7 +55,7 @@ class _Planned(Exception):
     are held back briefly, and this is raised if some of them become due before the wait would end."""
 
 
-class Reading:
+class Reading[T = Any]:
     """One reader of a log, for ``for`` or ``async for``. Ends when the node stops, or after ``close``. If several
     threads or tasks use it, each record goes to one of them.
 
@@ -69,10 +69,12 @@ class Reading:
         since: Since,
         order: str = "causal",
         runner: Runner[Any] | None = None,
+        annotation: Any = Any,
     ) -> None:
         if order not in ("causal", "time", "writer"):
             raise InvalidConfig(f"order= is 'causal', 'time' or 'writer', not {order!r}")
         self._host = host
+        self._annotation = annotation
         self._replica = replica
         self._history = replica.history
         self._place = 0
@@ -163,10 +165,10 @@ class Reading:
 
     # -- the program's side ----------------------------------------------------------------------------------------
 
-    def __iter__(self) -> Iterator[Record]:
+    def __iter__(self) -> Iterator[Record[T]]:
         return self
 
-    def __next__(self) -> Record:
+    def __next__(self) -> Record[T]:
         for entry in self._ready:
             return entry if isinstance(entry, Record) else _report(entry)
         try:
@@ -174,10 +176,10 @@ class Reading:
         except NodeStopped:
             raise StopIteration from None
 
-    def __aiter__(self) -> AsyncIterator[Record]:
+    def __aiter__(self) -> AsyncIterator[Record[T]]:
         return self
 
-    async def __anext__(self) -> Record:
+    async def __anext__(self) -> Record[T]:
         self._turn += 1
         if self._turn % TURN:
             for entry in self._ready:
@@ -187,7 +189,7 @@ class Reading:
         except NodeStopped:
             raise StopAsyncIteration from None
 
-    def get(self, timeout: float | None = None) -> Record:
+    def get(self, timeout: float | None = None) -> Record[T]:
         """Return the next record, and wait for it up to ``timeout`` seconds. Raises RecvTimeout, MessagesLost,
         NodeStopped."""
         for entry in self._ready:
@@ -204,7 +206,7 @@ class Reading:
                 if is_over:
                     raise RecvTimeout(timeout or 0.0) from None
 
-    async def get_async(self, timeout: float | None = None) -> Record:
+    async def get_async(self, timeout: float | None = None) -> Record[T]:
         """Like ``get``, for a task of asyncio or trio."""
         if length_hint(self._prepared):
             await checkpoint()
@@ -243,7 +245,7 @@ class Reading:
         due = max(0.001, self._order.next_at - self._host.unadjusted_time())
         return (due, False) if left is None or due < left else (left, True)
 
-    def get_nowait(self) -> Record:
+    def get_nowait(self) -> Record[T]:
         """Return the next record. Raises WouldBlock if there is none yet, NodeStopped if none will come, and
         MessagesLost at a gap."""
         while True:
@@ -254,7 +256,7 @@ class Reading:
             except _Planned:
                 raise WouldBlock from None
 
-    def at_hand(self) -> Iterator[Record]:
+    def at_hand(self) -> Iterator[Record[T]]:
         """Iterate over the records that have arrived. The iteration ends instead of waiting for new ones. After
         MessagesLost, call this method again to read on."""
         if not self._is_new_only:
@@ -274,6 +276,13 @@ class Reading:
         """The position after the last record that was returned. A later call of ``read`` continues there if it gets
         this text as ``since=``, even in another process."""
         return self._position(())
+
+    @property
+    def backlog(self) -> int:
+        """About how many records have arrived that the program has not got yet. Any thread may read this."""
+        streams = list(self._history.streams.items())
+        unread = (stream.last - max(self._delivered.get(key, 0), stream.trimmed) for key, stream in streams)
+        return length_hint(self._prepared) + sum(count for count in unread if count > 0)
 
     def place(self) -> str | None:
         """Return the position that a named reader saves. It lies before all records that are still being handled.
@@ -530,7 +539,7 @@ class Reading:
         entries: list[Entry] = []
         if batch.kept > last + 1:
             entries.append(Missed(self._replica.group, key[0], batch.name, key[1], last + 1, batch.kept - 1))
-        entries += records_of(batch, max(last + 1, batch.kept))
+        entries += records_of(batch, max(last + 1, batch.kept), self._annotation)
         self._note(key, batch.end)
         return entries
 

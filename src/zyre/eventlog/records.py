@@ -6,6 +6,7 @@ from itertools import repeat
 from typing import Any, NamedTuple
 
 from zyre.errors import MessagesLost
+from zyre.eventlog.values import UNKNOWN, decode_value
 from zyre.eventlog.wire import Batch
 from zyre.identity import PeerId
 from zyre.payload import Payload
@@ -21,10 +22,12 @@ class _Fields(NamedTuple):
     time: float
     content: tuple[bytes, ...]
     late: bool = False
+    form: int = UNKNOWN
+    annotation: Any = Any
 
 
-class Record(_Fields, Payload):
-    """One record of an event log. ``json()``, ``decode(codec)``, ``text`` and ``content`` return what was appended.
+class Record[T = Any](_Fields, Payload):
+    """One record of an event log. ``value`` is what was appended, and ``content`` has its frames.
 
     ``writer`` is the identity of the node that appended the record, and ``name`` is that node's name. ``life``
     identifies one run of the writer, and ``number`` counts the records of that run from 1. ``time`` is the cluster's
@@ -33,6 +36,13 @@ class Record(_Fields, Payload):
     """
 
     __slots__ = ()
+
+    @property
+    def value(self) -> T:
+        """A new copy of what was appended, as the type of the log. Raises PayloadError if it does not fit."""
+        name = f"record {self.number} of {self.name!r}: value"
+        value: T = decode_value(self.form, self.content, self.annotation, name)
+        return value
 
     @property
     def peer(self) -> PeerId:  # type: ignore[override]
@@ -65,16 +75,20 @@ class Missed(MessagesLost):
         )
 
 
-def records_of(batch: Batch, first: int) -> list[Record]:
+def records_of(batch: Batch, first: int, annotation: Any = Any) -> list[Record]:
     """Return the records of a batch, beginning with the record number ``first``."""
     writer, writer_id = batch.key
     # Creating a Record with ``tuple.__new__`` is three times as fast as calling its constructor, which is Python code.
     make: Any = tuple.__new__
     if first == batch.end == batch.first:  # the usual case if records arrive one by one
         (content,) = batch.contents()
-        return [make(Record, (writer, batch.name, writer_id, first, batch.time / 1e6, content, False))]
+        time = batch.time / 1e6
+        return [make(Record, (writer, batch.name, writer_id, first, time, content, False, batch.form, annotation))]
     times = [moment / 1e6 for moment in batch.times()]
     numbers = range(batch.first, batch.end + 1)
-    fields = zip(repeat(writer), repeat(batch.name), repeat(writer_id), numbers, times, batch.contents(), repeat(False))
+    rest = repeat(False), repeat(batch.form), repeat(annotation)
+    fields = zip(
+        repeat(writer), repeat(batch.name), repeat(writer_id), numbers, times, batch.contents(), *rest, strict=False
+    )
     records: list[Record] = list(map(make, repeat(Record), fields))
     return records[first - batch.first :]

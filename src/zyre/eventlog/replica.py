@@ -480,7 +480,7 @@ class Replica(ReplicaProtocol):
 
     # -- appending -------------------------------------------------------------------------------------------------
 
-    def append(self, times: Sequence[int], contents: Sequence[Content], now: float) -> None:
+    def append(self, times: Sequence[int], contents: Sequence[Content], now: float, form: int = 0) -> None:
         """Append at least one record to the stream of this node, and send it to all members that have asked for this
         stream."""
         start = 0
@@ -488,7 +488,7 @@ class Replica(ReplicaProtocol):
             end = start + count
             first = self.history.streams[self.own].last + 1
             part = contents[start:end]
-            batch = wire.encode_records(self.group, self.own, self._name, first, times[start:end], part)
+            batch = wire.encode_records(self.group, self.own, self._name, first, times[start:end], part, form)
             self._add(batch, now, now)
             start = end
         self.forwarder.on_sent(now)

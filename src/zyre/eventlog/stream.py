@@ -165,7 +165,7 @@ class Stream:
                 size < 0
                 or following.end - batch.first >= count
                 or following.first != found[-1].end + 1
-                or following.frames != batch.frames
+                or not following.is_like(batch)
                 or following.born > batch.born + span
             ):
                 break

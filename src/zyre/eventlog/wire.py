@@ -22,9 +22,9 @@ last RECORDS to this receiver. Each is listed as in HEADS. The records may be re
 them. SEVERAL can have causes in the same place, after two empty frames: the records that its sender will forward later.
 
 A stream contains the records that one node has appended during one run, numbered from 1. ``life`` is the writer id,
-which identifies that run. If all frames have the same size, the flag EQUAL is set, and the size is sent only once. A
-received batch is validated at once, but split into records only when a program reads it. The files of a log store
-RECORDS messages unchanged.
+which identifies that run. If all frames have the same size, the flag EQUAL is set, and the size is sent only once. The
+next three bits of the flags are the form of the records; see zyre.eventlog.values. A received batch is validated at
+once, but split into records only when a program reads it. The files of a log store RECORDS messages unchanged.
 """
 
 from __future__ import annotations
@@ -113,6 +113,8 @@ _ASKS: Final = 1
 _ENDS: Final = 2
 _SENDS: Final = 4
 _EQUAL: Final = 1
+_FORM_SHIFT: Final = 1
+_MAX_FORM: Final = 7
 _SPAN: Final = struct.Struct(">16sQQQ")
 _PLACE: Final = struct.Struct(">16sQQ")
 _HEAD: Final = struct.Struct(">BBH")
@@ -175,6 +177,7 @@ class Batch:
         "born",
         "end",
         "first",
+        "form",
         "frame",
         "kept",
         "key",
@@ -188,7 +191,8 @@ class Batch:
         if len(frame) < start + _SINGLE.size:
             raise DecodeError("records are truncated")
         frames, flags, count, size, time = _SINGLE.unpack_from(frame, start)
-        if flags & ~_EQUAL or not frames or not 0 < count <= MAX_RECORDS or not 0 < first < _RECORD_NUMBER_LIMIT:
+        form, flags = flags >> _FORM_SHIFT, flags & _EQUAL
+        if form > _MAX_FORM or not frames or not 0 < count <= MAX_RECORDS or not 0 < first < _RECORD_NUMBER_LIMIT:
             raise DecodeError("records have unknown flags or an invalid count")
         pieces = count * frames
         self._body = start + _HEAD.size + 4 * (1 if flags else pieces) + 8 * count
@@ -204,8 +208,10 @@ class Batch:
         self.born = 0.0
         """The time at which these records were new, on this node's monotonic clock. Expiry uses this value instead of
         ``time``, because a writer's date can be wrong by years."""
-        self.frames = frames
+        self.frames: int = frames
         """Number of frames of each record."""
+        self.form: int = form
+        """What the frames of each record mean; see zyre.eventlog.values."""
         self.time = time
         """The latest time of a record, in microseconds since 1970."""
         self.frame = frame
@@ -217,6 +223,10 @@ class Batch:
         self.where: tuple[Any, int, int] = _NOWHERE
         """Where a stored log has this batch: the ``load``, ``start`` and ``stop`` of a page with only this batch; see
         zyre.eventlog.pages. If ``load`` is None, the batch must stay in memory."""
+
+    def is_like(self, other: Batch) -> bool:
+        """Whether the records of both batches have the same form and number of frames, and so fit into one batch."""
+        return self.frames == other.frames and self.form == other.form
 
     def parts(self) -> Parts:
         """Return the encoded records in parts, without copying them."""
@@ -254,12 +264,12 @@ class Batch:
 
 
 def encode_records(
-    group: str, key: StreamKey, name: str, first: int, times: Sequence[int], contents: Sequence[Content]
+    group: str, key: StreamKey, name: str, first: int, times: Sequence[int], contents: Sequence[Content], form: int = 0
 ) -> Batch:
     """Encode up to ``MAX_RECORDS`` records, which must have the same number of frames, as one RECORDS message."""
     begin = _stream_begin(group, key) + first.to_bytes(8, "big") + _packed(name)
     if len(contents) == 1 and len(contents[0]) == 1 and (size := len(contents[0][0])):
-        head = begin + _SINGLE.pack(1, _EQUAL, 1, size, times[0])
+        head = begin + _SINGLE.pack(1, form << _FORM_SHIFT | _EQUAL, 1, size, times[0])
         return Batch(head + contents[0][0], key, name, first, len(begin))
     frames = list(chain.from_iterable(contents))
     sizes = list(map(len, frames))
@@ -268,7 +278,7 @@ def encode_records(
         del sizes[1:]
     frames[:0] = (
         begin,
-        _HEAD.pack(len(contents[0]), _EQUAL if equal else 0, len(contents)),
+        _HEAD.pack(len(contents[0]), form << _FORM_SHIFT | (_EQUAL if equal else 0), len(contents)),
         struct.pack(f">{len(sizes)}I{len(times)}Q", *sizes, *times),
     )
     return Batch(b"".join(frames), key, name, first, len(begin))
@@ -320,14 +330,15 @@ def part_of(batch: Batch, first: int, last: int) -> Batch:
         return batch
     kept = slice(first - batch.first, last - batch.first + 1)
     group = open_message(batch.frame)[1]
-    part = encode_records(group, batch.key, batch.name, first, batch.times()[kept], list(batch.contents())[kept])
+    contents = list(batch.contents())[kept]
+    part = encode_records(group, batch.key, batch.name, first, batch.times()[kept], contents, batch.form)
     part.born = batch.born
     return part
 
 
 def joined(batches: Sequence[Batch]) -> Batch:
-    """Combine consecutive batches into one, without decoding their records. All records must have the same number of
-    frames."""
+    """Combine consecutive batches into one, without decoding their records. The batches must be alike; see
+    ``Batch.is_like``."""
     first = batches[0]
     parts = [batch.parts() for batch in batches]
     size = parts[0].size
@@ -336,7 +347,9 @@ def joined(batches: Sequence[Batch]) -> Batch:
     frame = b"".join(
         (
             first.frame[:start],
-            _HEAD.pack(first.frames, _EQUAL if equal else 0, batches[-1].end - first.first + 1),
+            _HEAD.pack(
+                first.frames, first.form << _FORM_SHIFT | (_EQUAL if equal else 0), batches[-1].end - first.first + 1
+            ),
             *((parts[0].sizes,) if equal else (part.all_sizes() for part in parts)),
             *(part.times for part in parts),
             *(part.body for part in parts),

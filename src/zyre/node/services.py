@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Callable, Collection
 from functools import partial
-from typing import TYPE_CHECKING, Literal, cast, overload
+from typing import TYPE_CHECKING, Any, Literal, cast, overload
 
 from zyre.core.host import require_own_process
 from zyre.errors import UsageError
@@ -111,7 +111,19 @@ class Services:
 
         return GuestsHandle.of(self._service("guests", Guests), self._node_runtime.host)
 
-    def state(self, group: str, *, store: str | os.PathLike[str] | None = None, open: bool = False) -> State:
+    @overload
+    def state[T](
+        self, group: str, type: type[T], *, store: str | os.PathLike[str] | None = None, open: bool = False
+    ) -> State[T]: ...
+
+    @overload
+    def state(
+        self, group: str, type: Any = ..., *, store: str | os.PathLike[str] | None = None, open: bool = False
+    ) -> State[Any]: ...
+
+    def state(
+        self, group: str, type: Any = Any, *, store: str | os.PathLike[str] | None = None, open: bool = False
+    ) -> State[Any]:
         """Join a group, and return the state that its members share. It works like a dict; see ``zyre.state``.
 
             show = node.state("SHOW")
@@ -120,19 +132,24 @@ class Services:
             for change in show.changes():           # begins with the present values
                 print(change.key, change.value, "by", change.name)
 
+        A value can be anything that ``publish`` takes. With a ``type``, values are checked and converted as in
+        ``subscribe``.
+
         A node with a store keeps the state on disk, and continues with it after a restart. ``store`` names a file for
         this state alone. The state stays open until the node stops, or until ``show.close()`` or the end of its block.
 
         Only paired computers share the state. With ``open=True`` on both sides, any computer in the network does.
 
-        Raises InvalidName, NodeNotStarted, StoreError.
+        Raises InvalidName, InvalidType, NodeNotStarted, StoreError.
         """
+        from zyre.conversion import check_annotation
         from zyre.state.service import States
         from zyre.state.shared import State
 
+        check_annotation(type, "a state's value")
         states, group = self._service("state", States), self._node_runtime.joinable(group)
         self._open_if_asked(open, "state", group)
-        return State(states.open(group, store))
+        return State(states.open(group, store), type)
 
     @property
     def clock(self) -> Clock:
@@ -178,20 +195,22 @@ class Services:
         return self.clock.send(peers, group, content, at)
 
     @overload
-    def eventlog(
+    def eventlog[T](
         self,
         group: str,
+        type: type[T],
         *,
         keep: int | None = ...,
         keep_bytes: int | None = ...,
         keep_seconds: float | None = ...,
         open: bool = ...,
-    ) -> EventLog: ...
+    ) -> EventLog[T]: ...
 
     @overload
-    def eventlog(
+    def eventlog[T](
         self,
         group: str,
+        type: type[T],
         *,
         order: Literal["agreed"],
         size: int = ...,
@@ -199,11 +218,38 @@ class Services:
         keep_bytes: int | None = ...,
         keep_seconds: float | None = ...,
         open: bool = ...,
-    ) -> AgreedLog: ...
+    ) -> AgreedLog[T]: ...
+
+    @overload
+    def eventlog(
+        self,
+        group: str,
+        type: Any = ...,
+        *,
+        keep: int | None = ...,
+        keep_bytes: int | None = ...,
+        keep_seconds: float | None = ...,
+        open: bool = ...,
+    ) -> EventLog[Any]: ...
+
+    @overload
+    def eventlog(
+        self,
+        group: str,
+        type: Any = ...,
+        *,
+        order: Literal["agreed"],
+        size: int = ...,
+        keep: int | None = ...,
+        keep_bytes: int | None = ...,
+        keep_seconds: float | None = ...,
+        open: bool = ...,
+    ) -> AgreedLog[Any]: ...
 
     def eventlog(
         self,
         group: str,
+        type: Any = Any,
         *,
         order: str | None = None,
         size: int = 0,
@@ -214,10 +260,12 @@ class Services:
     ) -> EventLog:
         """Join a group, and return its event log. Every member can append records, and gets the records of all members.
 
-            log = node.eventlog("SCORES")
-            log.append({"team": 3, "points": 1}, codec="json")
+            log = node.eventlog("SCORES", Goal)
+            log.append(Goal(team=3, points=1))
             for record in log.read(since="beginning"):
-                print(record.name, record.json())
+                print(record.name, record.value)
+
+        With a ``type``, such as the dataclass ``Goal`` here, values are checked and converted as in ``subscribe``.
 
         With ``order="agreed"``, all members read the records in one order, on which a majority of the voters decides. A
         member becomes a voter by giving ``size``, the number of voters. A voter needs a store. If you leave out
@@ -230,16 +278,18 @@ class Services:
         the oldest records first. Without a store, the defaults are 100,000 records, 64 MiB and one day. A node with a
         store has no limits except those that this run or an earlier one has given, and keeps all records that a named
         reader has not read. The first call for a group sets these limits. The log stays open until the node stops, or
-        until ``log.close()``. Raises InvalidName, InvalidConfig, StoreError, NodeStopped.
+        until ``log.close()``. Raises InvalidName, InvalidType, InvalidConfig, StoreError, NodeStopped.
         """
+        from zyre.conversion import check_annotation
         from zyre.eventlog.handles import LogHandle
         from zyre.eventlog.limits_file import Limits
         from zyre.eventlog.service import EventLogs
 
+        check_annotation(type, "a record")
         logs = self._service("eventlog", EventLogs)
         self._open_if_asked(open, "log", check_group(group))
         log = logs.open(group, Limits(keep, keep_bytes, keep_seconds), order, size)
-        return LogHandle.of(log, self._node_runtime.host)
+        return LogHandle.with_type(log, self._node_runtime.host, type)
 
     def document(
         self, name: str, initial: str = "", *, store: str | os.PathLike[str] | None = None, open: bool = False

@@ -268,6 +268,14 @@ class Content:
             item = self._sync.replica.get(slot)
         return None if item is None else item.value
 
+    def known(self, slot: Slot) -> bytes | None:
+        """Like ``peek``, but without waiting for the content of the other members."""
+        batch = batch_of(self)
+        if batch is not None and slot in batch.visible:
+            return batch.visible[slot]
+        item = (self._open_sync or self._sync).replica.get(slot)
+        return None if item is None else item.value
+
     def section(self, name: str) -> dict[str, bytes]:
         """Return a consistent copy of all keys and values of a section."""
         self.initial_sync.before_read()
@@ -341,20 +349,21 @@ class Content:
             self._write_or_collect({slot: value}, {slot: base})
         self._readers.own().note_change(slot, value, self._read_clock(), source)
 
-    def take(self, slot: Slot, *, is_blind: bool) -> bytes | None:
-        """Delete a key, and return its value, or None if there is none. Of several threads, only one gets the value.
-        Unless ``is_blind``, the deletion counts as an update."""
+    def take[T](self, slot: Slot, decode: Callable[[bytes], T], missing: T, *, is_blind: bool) -> T:
+        """Delete a key, and return its value, or ``missing`` if there is none. Of several threads, only one gets the
+        value. If ``decode`` raises, the key stays. Unless ``is_blind``, the deletion counts as an update."""
         # The first read may block until other members have sent their content, so do it before taking the lock.
         if self.peek(slot) is None:
-            return None
+            return missing
         self._readers.own().forget(slot)
         with self._taking:
             for _ in range(_MAX_TAKE_TRIES):
                 if (value := self.peek(slot)) is None:
-                    return None
+                    return missing
+                decoded = decode(value)
                 with suppress(Conflict):
                     self._write_or_collect({slot: None}, None if is_blind else {slot: value})
-                    return value
+                    return decoded
         raise Conflict(self._subject, slot[1])
 
     def _write_or_collect(self, values: dict[Slot, bytes | None], bases: dict[Slot, bytes | None] | None) -> None:

@@ -11,10 +11,10 @@ from zyre.errors import NodeStopped, StoreError, Timeout, UsageError
 from zyre.state import counters
 from zyre.state.group_sync import GroupSync
 from zyre.state.guest_notes import AUTHORS, RECEIPTS, author_of, is_note, outdated
+from zyre.state.guest_values import decode_for_guests
 from zyre.state.guest_writes import DELETED, GuestBatch, Outcome, Quota, judge
 from zyre.state.replica import COUNTER, Replica, Slot, Update
 from zyre.state.shared import State
-from zyre.state.values import decode_value
 from zyre.state.wrong_clocks import SECOND
 
 __all__ = ["Entry", "GuestAccess", "WritePosition"]
@@ -195,4 +195,4 @@ def _entry(replica: Replica, slot: Slot, was_unseen: bool) -> Entry:
         return Entry(*slot, counters.decode_part(item.value)[1], item.time)
     author = author_of(replica, slot, item)
     guest, name = ("", name) if author is None else author[:2]
-    return Entry(*slot, decode_value(item.value), item.time, name, guest, was_unseen)
+    return Entry(*slot, decode_for_guests(item.value), item.time, name, guest, was_unseen)

@@ -21,9 +21,10 @@ from zyre.state.guest_notes import (
     encode_note,
     receipt_of,
 )
+from zyre.state.guest_values import decode_for_guests, encode_guest_value
 from zyre.state.lost_updates import is_same_assignment
 from zyre.state.replica import COUNTER, MAP, Replica, Slot
-from zyre.state.values import StateError, check_key, check_name, decode_value, encode_value
+from zyre.state.values import StateError, check_key, check_name
 
 __all__ = [
     "AGAIN",
@@ -253,13 +254,13 @@ class _Judgement:
     def _encode_value(self, section: str, key: str, value: object) -> bytes:
         """Encode a guest's value. If the browser has rounded large integers, restore them from the key's current value.
         A page that changes one field of a value sends the other fields back too, and those must not change."""
-        item = self._replica.get((section, key)) if self._batch.rounds_integers else None
-        if item is not None and item.value is not None and has_long_number(b"[" + item.value):
+        stored = None if (item := self._replica.get((section, key))) is None else item.value
+        if self._batch.rounds_integers and stored is not None and has_long_number(b"[" + stored):
             try:
-                value = restore_digits(value, decode_value(item.value))
+                value = restore_digits(value, decode_for_guests(stored))
             except ValueError as error:
                 raise StateError(key, str(error)) from None
-        return encode_value(key, value)
+        return encode_guest_value(key, value, stored)
 
     def _check_own(self, slot: Slot) -> None:
         section, key = slot

@@ -5,53 +5,70 @@ from __future__ import annotations
 from collections.abc import Callable, ItemsView, Iterable, Iterator, KeysView, Mapping, MutableMapping, ValuesView
 from contextlib import AbstractContextManager, suppress
 from functools import partial
-from typing import Any, Final, Self, cast
+from typing import Any, Final, Self, cast, overload
 
+from zyre.conversion import WrongValue, check_annotation
 from zyre.errors import NodeStopped, RecvTimeout
 from zyre.services.feed import Feed
 from zyre.services.meeting.initial_sync import SharedData
 from zyre.state import counters
 from zyre.state.content import Content
 from zyre.state.guest_notes import author_of
+from zyre.state.live_objects import can_change, source_of
+from zyre.state.overwriting import encode_over, has_fields
 from zyre.state.replica import COUNTER, MAP, Replica, Slot, Update
-from zyre.state.sources import CounterTotals, KeySource, check_open
+from zyre.state.sources import CounterTotals, KeySource, ObjectSource, check_open
 from zyre.state.values import (
+    PACKED,
     Change,
     StateError,
+    UnfitChange,
     check_key,
     check_name,
     decode_value,
     decode_values,
     encode_value,
+    has_marks,
+    is_packed,
     read_value,
 )
-from zyre.support.live_values import CONTAINERS, source_of
+from zyre.support.live_values import CONTAINERS, Source
 
 __all__ = ["Counter", "State", "StateMap", "blind"]
 
 
 #: Default of an argument for which None is a valid value.
 _MISSING: Final[Any] = object()
+_NONE: Final[Any] = None
 #: If a state has more keys than this, ``repr`` shows only their number.
 _MAX_KEYS_IN_REPR: Final = 100
+_SCALARS: Final = frozenset((type(None), bool, int, float, str, bytes))
 
 
-class _Section(MutableMapping[str, Any]):
-    """A dict with the plain keys of a state, or with those of one of its maps. Returned lists and dicts write
-    through: changing one of them writes its key."""
+class _Section[T](MutableMapping[str, T]):
+    """A dict with the plain keys of a state, or with those of one of its maps. Returned values write through: changing
+    one of them writes its key."""
 
-    def __init__(self, content: Content, section: str, until: float | None = None) -> None:
+    def __init__(self, content: Content, section: str, annotation: Any, until: float | None = None) -> None:
         self._kept_node = content.owner()
         self._content = content
         self._section = section
+        self._annotation = annotation
         self._until = until
         self._is_blind = False
         """Whether this object was made by ``blind``."""
 
-    def __getitem__(self, key: str) -> Any:
-        if (value := self.get(key, _MISSING)) is _MISSING:
+    def __getitem__(self, key: str) -> T:
+        value: T = self.get(key, _MISSING)
+        if value is _MISSING:
             raise KeyError(key)
         return value
+
+    @overload
+    def get(self, key: str, default: None = None) -> T | None: ...
+
+    @overload
+    def get[D](self, key: str, default: D) -> T | D: ...
 
     def get(self, key: str, default: Any = None) -> Any:
         """Return the value of a key, or ``default`` if there is none."""
@@ -59,18 +76,39 @@ class _Section(MutableMapping[str, Any]):
         encoded = self._content.peek(slot) if self._is_blind else self._content.get(slot)
         if encoded is None:
             return default
-        value = read_value(encoded)
-        if type(value) not in CONTAINERS:
+        value = read_value(encoded) if self._annotation is Any else PACKED
+        if type(value) in _SCALARS:
             return value
-        return decode_value(encoded) if self._is_blind else _lend(self._content, self._until, slot, value, encoded)
+        if self._is_blind:
+            return decode_value(encoded, self._annotation, key)
+        if value is PACKED:
+            value = decode_value(encoded, self._annotation, key)
+        return _lend(self._content, self._until, self._annotation, slot, value, encoded)
 
-    def __setitem__(self, key: str, value: Any) -> None:
+    def __setitem__(self, key: str, value: T) -> None:
         self._check_open(check_key(key))
-        slot, encoded = (self._section, key), encode_value(key, value)
-        if (source := source_of(value)) is None:
-            self._content.write({slot: encoded})
+        slot, kind = (self._section, key), type(value)
+        # The usual case: nothing of the stored value has to be kept.
+        if self._annotation is Any and (
+            kind in _SCALARS or (kind in CONTAINERS and not has_marks(self._content.known(slot) or b""))
+        ):
+            self._content.write({slot: encode_value(key, value)})
+        elif (source := source_of(value)) is None:
+            self._content.write({slot: self._encode(key, value, None)})
         else:
-            self._content.assign_back(slot, encoded, source)
+            self._content.assign_back(slot, self._encode(key, value, source), source)
+
+    def _encode(self, key: str, value: object, source: Source | None) -> bytes:
+        """Encode the new value of a key. ``source`` is the place from which the value was read."""
+        slot, annotation = (self._section, key), self._annotation
+        if annotation is Any or not has_fields(annotation):
+            return encode_over(key, value, annotation, self._content.known(slot))
+        # The stored value may have fields that we must keep, so a new node has to wait for it.
+        origins = source.origins if isinstance(source, ObjectSource) else None
+        return encode_over(key, value, annotation, self._content.peek(slot), origins, is_in_place=source is not None)
+
+    def _decode_all(self, encoded: dict[str, bytes]) -> dict[str, T]:
+        return decode_values(encoded, self._annotation)
 
     def __delitem__(self, key: str) -> None:
         if key not in self:
@@ -108,12 +146,14 @@ class _Section(MutableMapping[str, Any]):
     def __eq__(self, other: object) -> bool:
         """A comparison yields no value, so later writes don't rest on it."""
         if isinstance(other, _Section):
-            other = decode_values(other._encoded())
-        return decode_values(self._encoded()) == dict(other.items()) if isinstance(other, Mapping) else NotImplemented
+            other = other._decode_all(other._encoded())
+        if not isinstance(other, Mapping):
+            return NotImplemented
+        return self._decode_all(self._encoded()) == dict(other.items())
 
-    def copy(self) -> dict[str, Any]:
+    def copy(self) -> dict[str, T]:
         """Return a copy of the present content as a plain dict. Changing its values does not change the state."""
-        return decode_values(self._read_all())
+        return self._decode_all(self._read_all())
 
     # The next three methods return views of a copy, because another node can delete a key at any time.
 
@@ -121,38 +161,39 @@ class _Section(MutableMapping[str, Any]):
         """Return a copy of the present keys. Later changes do not affect it."""
         return dict.fromkeys(self).keys()
 
-    def values(self) -> ValuesView[Any]:
+    def values(self) -> ValuesView[T]:
         """Return a copy of the present values. Later changes do not affect it."""
         return self._live_copy().values()
 
-    def items(self) -> ItemsView[str, Any]:
+    def items(self) -> ItemsView[str, T]:
         """Return a copy of the present keys and values. Later changes do not affect it."""
         return self._live_copy().items()
 
-    def _live_copy(self) -> dict[str, Any]:
-        """Like ``copy``, but the lists and dicts among the values write through."""
+    def _live_copy(self) -> dict[str, T]:
+        """Like ``copy``, but the values write through."""
         encoded = self._read_all()
-        values = decode_values(encoded)
+        values = self._decode_all(encoded)
         for key, value in () if self._is_blind else values.items():
-            if type(value) in CONTAINERS:
-                values[key] = _lend(self._content, self._until, (self._section, key), value, encoded[key])
+            if type(value) not in _SCALARS:
+                slot = self._section, key
+                values[key] = _lend(self._content, self._until, self._annotation, slot, value, encoded[key])
         return values
 
-    def update(self, other: Mapping[str, Any] | Iterable[tuple[str, Any]] = (), /, **more: Any) -> None:  # type: ignore[override]
+    def update(self, other: Mapping[str, T] | Iterable[tuple[str, T]] = (), /, **more: T) -> None:  # type: ignore[override]
         """Write several keys at once: other nodes get them together. If this raises StateError, no key has changed."""
         values = {check_key(key): value for key, value in (dict(other) | more).items()}
         for key in values:
             self._check_open(key)
         encoded: dict[Slot, bytes | None] = {
-            (self._section, key): encode_value(key, value) for key, value in values.items()
+            (self._section, key): self._encode(key, value, source_of(value)) for key, value in values.items()
         }
         self._content.write(encoded)
 
-    def __ior__(self, other: Mapping[str, Any] | Iterable[tuple[str, Any]]) -> Self:
+    def __ior__(self, other: Mapping[str, T] | Iterable[tuple[str, T]]) -> Self:
         self.update(other)
         return self
 
-    def setdefault(self, key: str, default: Any = None) -> Any:
+    def setdefault(self, key: str, default: T = _NONE) -> T:
         """Return the value of a key. If there is none, write ``default``. A default never replaces a value that another
         member has written, even if that value arrives later.
 
@@ -162,7 +203,7 @@ class _Section(MutableMapping[str, Any]):
         slot = self._section, check_key(key)
         if self.get(key, _MISSING) is _MISSING:
             self._check_open(key)
-            self._content.write_default(slot, encode_value(key, default))
+            self._content.write_default(slot, encode_value(key, default, self._annotation))
         return self.get(key, default)
 
     def clear(self) -> None:
@@ -172,18 +213,26 @@ class _Section(MutableMapping[str, Any]):
             self._check_open(key)
         self._content.write({(self._section, key): None for key in keys})
 
+    @overload
+    def pop(self, key: str) -> T: ...
+
+    @overload
+    def pop[D](self, key: str, default: D) -> T | D: ...
+
     def pop(self, key: str, default: Any = _MISSING) -> Any:
         """Delete a key, and return its value. If there is none, return ``default`` or raise KeyError. If several
         threads pop the same key at once, only one gets the value."""
         if key in self:
             self._check_open(key)
-            if (value := self._content.take((self._section, key), is_blind=self._is_blind)) is not None:
-                return decode_value(value)
+            decode = partial(decode_value, annotation=self._annotation, key=key)
+            value = self._content.take((self._section, key), decode, _MISSING, is_blind=self._is_blind)
+            if value is not _MISSING:
+                return value
         if default is _MISSING:
             raise KeyError(key)
         return default
 
-    def popitem(self) -> tuple[str, Any]:
+    def popitem(self) -> tuple[str, T]:
         """Delete the last key, and return it with its value. Raises KeyError if there is none."""
         while keys := list(self):
             for key in reversed(keys):
@@ -191,16 +240,16 @@ class _Section(MutableMapping[str, Any]):
                     return key, self.pop(key)
         raise KeyError("popitem(): there are no keys")
 
-    def changes(self) -> Feed[Change]:
+    def changes(self) -> Feed[Change[T]]:
         """Iterate with ``for`` or ``async for`` over the present content, one change for each key, and then over each
         later change. The iteration ends when the node stops. A slow reader gets only the last change of each key.
 
         The result also has ``get(timeout)``, which returns one change, and ``get_nowait()``, which raises WouldBlock if
         there is none. If several threads or tasks share the result, each change goes to one of them.
         """
-        return self._content.watch(self._section, partial(_change, self._content, self._until))
+        return self._content.watch(self._section, partial(_change, self._content, self._until, self._annotation))
 
-    def on_change[OnChange: Callable[[Change], object]](self, function: OnChange) -> OnChange:
+    def on_change[R](self, function: Callable[[Change[T]], R]) -> Callable[[Change[T]], R]:
         """Decorate a function that is called with each item of ``changes``, until the state is closed.
 
             @show.on_change
@@ -210,7 +259,9 @@ class _Section(MutableMapping[str, Any]):
         The function runs in a thread of its own, so the program need not call ``run``. On an ``AsyncNode`` it runs in a
         task, and may be a coroutine function. If it raises an exception, that is logged, and it gets the next change.
         """
-        self._content.call_on_change(self._section, partial(_change, self._content, self._until), function)
+        self._content.call_on_change(
+            self._section, partial(_change, self._content, self._until, self._annotation), function
+        )
         return function
 
     def _check_open(self, key: str) -> None:
@@ -225,16 +276,17 @@ class _Section(MutableMapping[str, Any]):
             count = self._content.count(self._section)
         except NodeStopped:
             return "closed"
-        if count > _MAX_KEYS_IN_REPR:
-            return f"with {count:,} keys"
-        return repr(decode_values(self._content.section(self._section)))
+        if count <= _MAX_KEYS_IN_REPR:
+            with suppress(WrongValue):
+                return repr(self._decode_all(self._content.section(self._section)))
+        return f"with {count:,} keys"
 
 
-class State(_Section, SharedData):
+class State[T = Any](_Section[T], SharedData):
     """A dict shared by all members of a group: see ``node.state``."""
 
-    def __init__(self, content: Content) -> None:
-        super().__init__(content, "")
+    def __init__(self, content: Content, annotation: Any = Any) -> None:
+        super().__init__(content, "", annotation)
         self._initial_sync = content.initial_sync
 
     @property
@@ -254,23 +306,34 @@ class State(_Section, SharedData):
         return cast("dict[str, float]", CounterTotals().live(totals))
 
     @property
-    def maps(self) -> dict[str, StateMap]:
+    def maps(self) -> dict[str, StateMap[T]]:
         """All maps with content."""
-        return {name: self._map(name, None) for name in self._content.names(MAP)}
+        return {name: self._map(name, None, self._annotation) for name in self._content.names(MAP)}
 
-    def map(self, name: str, until: float | None = None) -> StateMap:
+    @overload
+    def map(self, name: str, until: float | None = None) -> StateMap[T]: ...
+
+    @overload
+    def map[V](self, name: str, until: float | None = None, *, type: type[V]) -> StateMap[V]: ...
+
+    @overload
+    def map(self, name: str, until: float | None = None, *, type: Any) -> StateMap[Any]: ...
+
+    def map(self, name: str, until: float | None = None, *, type: Any = _MISSING) -> StateMap[Any]:
         """Return a separate dict within this state, for instance for the votes on a question.
 
         ``until`` is a time of the cluster's clock, after which this node can no longer write to the dict. Earlier
         writes of other nodes count, however late they arrive. Give all nodes the same time, for instance as a value of
-        the state.
+        the state. The values have the type of the state's values, unless you give another ``type``.
         """
         if until is not None and (isinstance(until, bool) or not isinstance(until, (int, float))):
             raise StateError(name, f"until= is a time of node.clock in seconds, not {until!r}")
-        return self._map(check_name(name), until)
+        annotation = self._annotation if type is _MISSING else type
+        check_annotation(annotation, "a map's value")
+        return self._map(check_name(name), until, annotation)
 
-    def _map(self, name: str, until: float | None) -> StateMap:
-        found = StateMap(self._content, name, until)
+    def _map(self, name: str, until: float | None, annotation: Any) -> StateMap[Any]:
+        found: StateMap[Any] = StateMap(self._content, name, until, annotation)
         found._is_blind = self._is_blind
         return found
 
@@ -331,11 +394,11 @@ class State(_Section, SharedData):
         return f"<State {self.group} {self._summary()}>"
 
 
-class StateMap(_Section):
+class StateMap[T = Any](_Section[T]):
     """A dict within a state: see ``State.map``."""
 
-    def __init__(self, content: Content, name: str, until: float | None) -> None:
-        super().__init__(content, MAP + name, until)
+    def __init__(self, content: Content, name: str, until: float | None, annotation: Any) -> None:
+        super().__init__(content, MAP + name, annotation, until)
         self.name = name
 
     @property
@@ -401,24 +464,37 @@ def blind[S](state: S) -> S:
     they are."""
     if not isinstance(state, State):
         return state
-    view = State(state._content)
+    view: State[Any] = State(state._content, state._annotation)
     view._is_blind = True
     return cast("S", view)
 
 
-def _lend(content: Content, until: float | None, slot: Slot, value: Any, encoded: bytes) -> Any:
-    """Return a copy of a decoded list or dict that writes through."""
-    return content.lent.lend(value, KeySource(content, slot, encoded, until))
+def _lend(content: Content, until: float | None, annotation: Any, slot: Slot, value: Any, encoded: bytes) -> Any:
+    """Return a decoded value in a form that writes through. A list or dict from ``read_value`` is copied."""
+    if annotation is Any and not is_packed(encoded):
+        return content.lent.lend(value, KeySource(content, slot, encoded, until))
+    if not can_change(value):
+        return value
+    return content.lent.lend(value, ObjectSource(content, slot, encoded, until).begin(annotation))
 
 
-def _change(content: Content, until: float | None, replica: Replica, update: Update) -> Change:
+def _change(content: Content, until: float | None, annotation: Any, replica: Replica, update: Update) -> Change:
     slot, item, lost = update
     _, writer_id, encoded = item
     author = author_of(replica, slot, item)
     name = replica.names.get(writer_id, "") if author is None else author.name
-    value = decode_value(encoded)
-    if encoded is not None and type(value) in CONTAINERS:
+    value = _value_or_error(encoded, annotation, slot[1])
+    lost_value = lost and _value_or_error(lost, annotation, slot[1])
+    make = UnfitChange if type(value) is WrongValue or type(lost_value) is WrongValue else Change
+    if encoded is not None and type(value) not in _SCALARS and type(value) is not WrongValue:
         content.lent.compare()  # frees earlier values, also if the program only watches the state
-        value = _lend(content, until, slot, value, encoded)
+        value = _lend(content, until, annotation, slot, value, encoded)
     content.note_shown(slot, encoded)
-    return Change(slot[1], value, name, lost and decode_value(lost), encoded is None)
+    return make(slot[1], value, name, lost_value, encoded is None)
+
+
+def _value_or_error(encoded: bytes | None, annotation: Any, key: str) -> Any:
+    try:
+        return decode_value(encoded, annotation, key)
+    except WrongValue as error:
+        return WrongValue(*error.args)  # without the traceback, which refers to the state

@@ -3,26 +3,35 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
+from enum import Enum
 from functools import lru_cache
+from itertools import repeat
 from typing import Any, Final, NamedTuple
 
-from zyre.errors import Closed, InvalidPayload, UsageError
-from zyre.payload import codec_of, plain_number
+from zyre.conversion import UnsendableValue, WrongValue, from_frames, from_plain, to_frames
+from zyre.conversion.arrays.layout import MARK
+from zyre.conversion.faults import shorten
+from zyre.errors import Closed, UsageError
+from zyre.payload import codec_of
 from zyre.state.wire import MAX_SECTION_NAME_BYTES
-from zyre.support.quick_json import make_encoder
+from zyre.support.quick_json import quick_json
 
 __all__ = [
     "MAX_VALUE_BYTES",
+    "PACKED",
     "Change",
     "MapClosed",
     "StateError",
+    "UnfitChange",
     "check_key",
     "check_name",
     "decode_value",
     "decode_values",
     "encode_value",
+    "has_marks",
+    "is_packed",
     "read_value",
 ]
 
@@ -39,8 +48,12 @@ _MAX_CACHED_BYTES: Final = 1024
 #: Maximum number of values in one call of the JSON decoder. Other threads cannot run during that call.
 _VALUES_PER_DECODE: Final = 256
 _json: Final = codec_of("json")
-_json_pieces: Final = make_encoder(plain_number)
-_SCALARS: Final = frozenset((str, int, float, bool, type(None)))
+_TAB: Final = ord("\t")
+#: An error shows only this much of a key, so that its path has room for the field.
+_MAX_SHOWN_KEY_CHARS: Final = 100
+
+PACKED: Final = object()
+"""Stands for a value that ``read_value`` does not decode, because its arrays must not be cached."""
 
 
 class StateError(UsageError, ValueError):
@@ -60,8 +73,8 @@ class MapClosed(StateError, Closed):
     """Raised for a write to a map after its time ``until`` has passed. Earlier writes remain."""
 
 
-class Change(NamedTuple):
-    """A key that has changed, and its new value.
+class Change[T = Any](NamedTuple):
+    """A key that has changed, and its new value, which is None if the key was ``deleted``.
 
     ``name`` is the name of the node or guest that wrote the value, or "" if it is not known. If two nodes write to a
     key at the same time, all nodes keep the same one of the two values. If the value of this node was replaced in this
@@ -74,10 +87,30 @@ class Change(NamedTuple):
     """
 
     key: str
-    value: Any
+    value: T
     name: str
-    lost: Any = None
+    lost: T | None = None
     deleted: bool = False
+
+
+class UnfitChange(Change[Any]):
+    """A change in which ``value`` or ``lost`` does not fit the state's type. That field holds the error, and raises it
+    when it is read. So a loop over changes can catch the error and go on."""
+
+    __slots__ = ()
+
+    value = property(lambda self: self[1])
+    lost = property(lambda self: self[3])
+
+    def __getitem__(self, index: Any) -> Any:
+        found = super().__getitem__(index)
+        for field in found if isinstance(index, slice) else (found,):
+            if isinstance(field, WrongValue):
+                raise WrongValue(*field.args)
+        return found
+
+    def __iter__(self) -> Iterator[Any]:
+        return map(self.__getitem__, range(len(self)))
 
 
 def check_key(key: object) -> str:
@@ -100,19 +133,9 @@ def check_name(name: str) -> str:
     return name
 
 
-def encode_value(key: str, value: object) -> bytes:
-    """Return a value as bytes. Raises StateError."""
-    if isinstance(value, (bytes, bytearray, memoryview)):
-        encoded = _BYTES_PREFIX + bytes(value)
-    else:
-        try:
-            encoded = _encode_json(value)
-        except (TypeError, ValueError, RecursionError, InvalidPayload) as error:
-            raise StateError(
-                key,
-                f"{error}; a value is bytes, or what JSON can express: None, True, False, numbers, text, lists, and "
-                "dicts with text as keys",
-            ) from None
+def encode_value(key: str, value: object, annotation: Any = Any) -> bytes:
+    """Return a value as bytes. Raises StateError, also if the value would not be read unchanged as ``annotation``."""
+    encoded = (annotation is Any and quick_json(value)) or _convert(key, value, annotation)
     if len(encoded) > MAX_VALUE_BYTES:
         raise StateError(
             key,
@@ -121,65 +144,80 @@ def encode_value(key: str, value: object) -> bytes:
     return encoded
 
 
-def _encode_json(value: object) -> bytes:
-    _check_names(value)
-    return "".join(_json_pieces(value, 0)).encode()
+def _convert(key: str, value: object, annotation: Any) -> bytes:
+    try:
+        (frame,) = to_frames(value, annotation=annotation)
+    except UnsendableValue as error:
+        raise StateError(key, str(error)) from None
+    if isinstance(value, (bytes, bytearray)) or (type(value) is memoryview and (value.format, value.ndim) == ("B", 1)):
+        return _BYTES_PREFIX + bytes(value)
+    # Programs compute with times and decimals, so these must not count as labels; see ``is_choice``.
+    return b" " + frame if frame[:1] == b'"' and not isinstance(value, (str, Enum)) else frame
 
 
-def _check_names(value: object) -> None:
-    """Raise TypeError for a dict with a key that is not text: JSON would silently turn the key 1 into "1"."""
-    within: Iterable[object] = ()
-    if isinstance(value, dict):
-        for name in value:
-            if not isinstance(name, str):
-                raise TypeError(f"the key {name!r} in the value is not text")
-        within = value.values()
-    elif isinstance(value, (list, tuple)):
-        within = value
-    for part in within:
-        if type(part) not in _SCALARS:
-            _check_names(part)
-
-
-def decode_value(encoded: bytes | None) -> Any:
-    """Return the value as a new object. If a peer has written bytes that are not JSON, they are returned as bytes."""
+def decode_value(encoded: bytes | None, annotation: Any = Any, key: str = "") -> Any:
+    """Return the value of a key as a new object. Raises WrongValue. If a peer has written something that is no value, a
+    reader without a type gets it as bytes."""
     if encoded is None:
         return None
     if encoded[:1] == _BYTES_PREFIX:
-        return encoded[1:]
-    try:
-        return _json.decode(encoded)
-    except ValueError, RecursionError:
-        return encoded
+        return encoded[1:] if annotation is Any else from_plain(encoded[1:], annotation, _name_of(key))
+    if annotation is Any and not is_packed(encoded):
+        try:
+            return _json.decode(encoded) if _TAB not in encoded else from_frames((encoded,))
+        except ValueError, RecursionError:
+            return encoded
+    return from_frames((encoded,), annotation, _name_of(key))
 
 
-def decode_values(encoded: Mapping[str, bytes]) -> dict[str, Any]:
+def _name_of(key: str) -> str:
+    return f"state[{shorten(key, _MAX_SHOWN_KEY_CHARS)!r}]"
+
+
+def is_packed(encoded: bytes) -> bool:
+    """Whether a value has the binary format for arrays, because JSON cannot hold it."""
+    return encoded.startswith(MARK)
+
+
+def has_marks(encoded: bytes) -> bool:
+    """Whether a value may have marks; see ``zyre.conversion.marks``."""
+    return _TAB in encoded
+
+
+def decode_values(encoded: Mapping[str, bytes], annotation: Any = Any) -> dict[str, Any]:
     """Like ``decode_value`` for the values of many keys, in less time."""
-    texts = list(encoded.values())
+    keys, texts = list(encoded), list(encoded.values())
     values: list[Any] = []
     for start in range(0, len(texts), _VALUES_PER_DECODE):
-        values += _decode_together(texts[start : start + _VALUES_PER_DECODE])
-    return dict(zip(encoded, values, strict=True))
+        chunk = slice(start, start + _VALUES_PER_DECODE)
+        together = _decode_together(texts[chunk]) if annotation is Any else None
+        values += together or map(decode_value, texts[chunk], repeat(annotation), keys[chunk])
+    return dict(zip(keys, values, strict=True))
 
 
-def _decode_together(texts: list[bytes]) -> list[Any]:
-    """Decode values as one JSON array, which is fast, or one by one if any of them is not JSON.
+def _decode_together(texts: list[bytes]) -> list[Any] | None:
+    """Decode values as one JSON array, which is fast. Returns None if any of them is not JSON, or has marks.
 
     Two invalid values from a peer, such as ``[1`` and ``2]``, could together form valid JSON. To detect that, we put a
     random number between the values, and check that it comes out as every second element.
     """
     separator = int.from_bytes(os.urandom(7))
+    array = b"[%b]" % (b",%d," % separator).join(texts)
     with suppress(ValueError, RecursionError):
-        parts: list[Any] = _json.decode(b"[%b]" % (b",%d," % separator).join(texts))
+        parts: list[Any] = [] if has_marks(array) else _json.decode(array)
         if len(parts) == 2 * len(texts) - 1 and parts[1::2].count(separator) == len(texts) - 1:
             return parts[::2]
-    return list(map(decode_value, texts))
+    return None
 
 
 def read_value(encoded: bytes) -> Any:
-    """Like ``decode_value``, but faster for a small value that was read recently. A list or dict may come from a cache,
-    so the caller must copy it."""
-    return decode_value(encoded) if len(encoded) > _MAX_CACHED_BYTES else _decode_cached(encoded)
+    """Like ``decode_value`` without a type, but faster for a small value that was read recently. A list or dict may
+    come from a cache, so the caller must copy it. Returns PACKED for a value in the binary format."""
+    return _decode_json(encoded) if len(encoded) > _MAX_CACHED_BYTES else _decode_cached(encoded)
 
 
-_decode_cached: Final = lru_cache(_CACHED_VALUES)(decode_value)
+def _decode_json(encoded: bytes) -> Any:
+    return PACKED if is_packed(encoded) else decode_value(encoded)
+
+
+_decode_cached: Final = lru_cache(_CACHED_VALUES)(_decode_json)

@@ -8,11 +8,12 @@ from __future__ import annotations
 from abc import ABC, abstractmethod
 from collections.abc import Callable
 from contextlib import AbstractContextManager, suppress
+from functools import partial
 from sys import getrefcount
 from threading import current_thread
 from typing import Any, Final, SupportsIndex
 
-__all__ = ["CONTAINERS", "LiveDict", "LiveList", "Source", "plain", "source_of"]
+__all__ = ["CONTAINERS", "LiveDict", "LiveList", "LiveSet", "Source", "change_and_save", "plain", "source_of"]
 
 
 class Source(ABC):
@@ -40,6 +41,11 @@ class Source(ABC):
         return whole
 
     @property
+    def whole(self) -> Any:
+        """The value, or None after ``release``."""
+        return self._parts[0] if self._parts else None
+
+    @property
     def is_held(self) -> bool:
         """Whether the program still refers to any part of the value."""
         # Weak references cannot tell us, because we need the value after the program has dropped it. ``_parts`` and the
@@ -54,6 +60,8 @@ class Source(ABC):
             return snapshot is not None and self._parts[0] != snapshot
         except RecursionError:  # a peer's value may be nested more deeply than the stack allows
             return False
+        except ValueError:  # an array has replaced another part
+            return True
 
     def save_bypassed(self) -> None:
         """Save a change that has bypassed the value's methods. If this raises, the change is not tried again."""
@@ -112,32 +120,40 @@ class Source(ABC):
         """Write the changed value, and replace ``saved``. If this raises before that, the change is undone."""
 
 
+def change_and_save(
+    source: Source, whole: Any, change: Callable[[], Any], undoer: Callable[[], Callable[[], object]]
+) -> Any:
+    """Change a part of the value ``whole``, save the value, and return the result of ``change``. ``undoer`` is called
+    before the change, and returns the function that undoes it."""
+    source.before_change()
+    with source.changing():
+        undo, saved, snapshot = undoer(), source.saved, source._snapshot
+        source._snapshot = None
+        try:
+            result = change()
+            source.save(whole)
+        except BaseException:
+            if source.saved is saved:
+                undo()
+                source._snapshot = snapshot
+            else:
+                source._note_change(whole, adopts=True)
+            raise
+        source._note_change(whole, adopts=True)
+    return result
+
+
 def _saving(change: Callable[..., Any], *, removes: bool = False) -> Any:
     """Wrap a method of list or dict so that it saves the value. With ``removes``, the method returns a part that it has
     removed, and the caller gets a plain copy of that part."""
 
-    def method(self: LiveList | LiveDict, /, *args: Any, **kwargs: Any) -> Any:
+    def method(self: LiveList | LiveDict | LiveSet, /, *args: Any, **kwargs: Any) -> Any:
         source: Source | None = getattr(self, "_source", None)
         # A library such as dataclasses may have made this object with ``type(value)(...)``. Or the program has removed
         # it from a value, and has dropped that value.
         if source is None or not (parts := source._parts):
             return change(self, *args, **kwargs)
-        whole = parts[0]
-        source.before_change()
-        with source.changing():
-            before, saved, snapshot = self.copy(), source.saved, source._snapshot
-            source._snapshot = None
-            try:
-                result = change(self, *args, **kwargs)
-                source.save(whole)
-            except BaseException:
-                if source.saved is saved:
-                    self._restore(before)
-                    source._snapshot = snapshot
-                else:
-                    source._note_change(whole, adopts=True)
-                raise
-            source._note_change(whole, adopts=True)
+        result = change_and_save(source, parts[0], partial(change, self, *args, **kwargs), self._undoer)
         return plain(result) if removes else result
 
     method.__name__, method.__doc__ = change.__name__, change.__doc__
@@ -169,8 +185,8 @@ class LiveList(list[Any]):
         if not (type(value) in _LIVE and isinstance(index, int) and self[index] is value):
             self._assign(index, value)
 
-    def _restore(self, before: Any) -> None:
-        list.__setitem__(self, slice(None), before)
+    def _undoer(self) -> Callable[[], object]:
+        return partial(list.__setitem__, self, slice(None), self.copy())
 
     def __reduce_ex__(self, protocol: SupportsIndex) -> tuple[Any, ...]:
         return list, (), None, iter(self)
@@ -201,17 +217,52 @@ class LiveDict(dict[Any, Any]):
             self._assign(key, default)
         return self[key]
 
-    def _restore(self, before: Any) -> None:
-        dict.clear(self)
-        dict.update(self, before)
+    def _undoer(self) -> Callable[[], object]:
+        return partial(_refill, dict, self, self.copy())
 
     def __reduce_ex__(self, protocol: SupportsIndex) -> tuple[Any, ...]:
         return dict, (), None, None, iter(self.items())
 
 
+class LiveSet(set[Any]):
+    """A set that saves each change. Its copies and pickles are plain sets."""
+
+    __slots__ = ("_source",)
+
+    _source: Source
+
+    add = _saving(set.add)
+    clear = _saving(set.clear)
+    difference_update = _saving(set.difference_update)
+    discard = _saving(set.discard)
+    intersection_update = _saving(set.intersection_update)
+    pop = _saving(set.pop)
+    remove = _saving(set.remove)
+    symmetric_difference_update = _saving(set.symmetric_difference_update)
+    update = _saving(set.update)
+    __iand__ = _saving(set.__iand__)
+    __ior__ = _saving(set.__ior__)
+    __isub__ = _saving(set.__isub__)
+    __ixor__ = _saving(set.__ixor__)
+
+    def _undoer(self) -> Callable[[], object]:
+        return partial(_refill, set, self, self.copy())
+
+    def __reduce_ex__(self, protocol: SupportsIndex) -> tuple[Any, ...]:
+        return set, (list(self),)
+
+    def __repr__(self) -> str:
+        return repr(set(self))
+
+
+def _refill(kind: Any, container: object, content: object) -> None:
+    kind.clear(container)
+    kind.update(container, content)
+
+
 #: The types of decoded values that a program can change in place.
 CONTAINERS: Final[frozenset[type]] = frozenset((list, dict))
-_LIVE: Final[frozenset[type]] = frozenset((LiveList, LiveDict))
+_LIVE: Final[frozenset[type]] = frozenset((LiveList, LiveDict, LiveSet))
 _SCALARS: Final[frozenset[type]] = frozenset((str, int, float, bool, type(None)))
 
 
@@ -227,4 +278,6 @@ def plain(value: Any) -> Any:
         return {key: plain(part) for key, part in value.items()}
     if kind is list or kind is LiveList:
         return [part if type(part) in _SCALARS else plain(part) for part in value]
+    if kind is LiveSet:
+        return set(value)
     return tuple(map(plain, value)) if kind is tuple else value

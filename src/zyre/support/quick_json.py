@@ -1,21 +1,49 @@
-"""Encodes small values as JSON in half the usual time."""
+"""Encodes small values that have only the types of JSON, in less time than ``zyre.conversion`` needs for its survey."""
 
 from __future__ import annotations
 
-import json
-from collections.abc import Callable, Iterable
-from typing import Any
+from math import isfinite
+from typing import Any, Final
 
-__all__ = ["make_encoder"]
+import msgspec
+
+from zyre.support.live_values import LiveDict, LiveList
+
+__all__ = ["is_small_json", "quick_json"]
+
+#: A value is small if its elements and characters number at most this many.
+_MAX_SIZE: Final = 65_536
+_EXACT: Final = frozenset((type(None), bool, int))
+
+_encode: Final = msgspec.json.Encoder().encode
 
 
-def make_encoder(default: Callable[[Any], object]) -> Callable[[object, int], Iterable[str]]:
-    """Return a fast JSON encoder. ``encoder(value, 0)`` returns the compact JSON of ``value`` as pieces to be joined.
+def quick_json(value: object) -> bytes | None:
+    """Return the frame that ``to_frames`` gives for a value, or None if the value needs that function."""
+    try:
+        return _encode(value) if type(value) in _EXACT or is_small_json(value) else None
+    except ValueError, RecursionError:  # a text has a lone surrogate, or the value is too deep
+        return None
 
-    ``JSONEncoder.encode`` builds a new C encoder for every call, which takes longer than encoding a small value, so we
-    build the C encoder only once. It does not check for cycles: a value that contains itself raises RecursionError.
-    ``default`` has the same meaning as in ``json.dumps``.
-    """
-    make = json.encoder.c_make_encoder  # type: ignore[attr-defined]
-    # The arguments: markers, default, encoder, indent, the two separators, sort_keys, skipkeys, allow_nan.
-    return make(None, default, json.encoder.encode_basestring, None, ":", ",", False, False, False)  # type: ignore[no-any-return]
+
+def is_small_json(value: Any) -> bool:
+    """Whether a value is small, and has only the types of JSON."""
+    room, containers = _MAX_SIZE, [(value,)]
+    for container in containers:
+        for part in container:
+            kind = type(part)
+            if kind in _EXACT or (kind is float and isfinite(part)):
+                continue
+            if kind is list or kind is LiveList:
+                containers.append(part)
+            elif kind is dict or kind is LiveDict:
+                for key in part:
+                    if type(key) is not str:
+                        return False
+                    room -= len(key)
+                containers.append(part.values())
+            elif kind is not str:
+                return False
+            if (room := room - len(part)) < 0:
+                return False
+    return True

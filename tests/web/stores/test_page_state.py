@@ -54,6 +54,15 @@ def test_pages_and_programs_share_values_maps_and_counters(browser, node, site, 
         assert not state.map("votes")
 
 
+def test_a_page_destroys_no_value_that_json_cannot_hold(browser, node, site):
+    state = node.state("CLASS")
+    state.update(rooms={1: "hall"}, odd={"level": float("inf")})
+    mia = open_phone(browser, site.url)
+    assert mia.run("game.set({ rooms: { ...game.data.rooms, 2: 'bar' } })")
+    mia.run("game.set({ odd: { ...game.data.odd, name: 'x' } }).catch(() => false)")
+    assert state.copy() == {"rooms": {1: "hall", 2: "bar"}, "odd": {"level": float("inf")}}
+
+
 def test_mistakes_are_refused_with_a_sentence_and_change_nothing(browser, node, page):
     with serve(node, page, limits=WebLimits(keys=3)) as site:
         mia = open_phone(browser, site.url)

@@ -6,7 +6,7 @@ import math
 import re
 import time
 from collections.abc import Callable
-from contextlib import nullcontext
+from contextlib import nullcontext, suppress
 from datetime import datetime
 from typing import Any
 
@@ -21,8 +21,13 @@ from zyre.cli.common.refused_nodes import refusals_explained
 from zyre.cli.common.sending import EVENT_DISCARD_INTERVAL, forget_events, messages
 from zyre.cli.common.unpaired_nodes import unpaired_advice, unpaired_reported
 from zyre.cli.common.waiting import check_reader, deadline_after
+from zyre.conversion import from_frames
+from zyre.conversion.arrays.layout import MARK
+from zyre.conversion.marks import MARK_END, without_zones
 from zyre.eventlog import AgreedLog, EventLog, Missed, Reading, Receipt
 from zyre.eventlog.other_order import OtherOrder
+from zyre.eventlog.values import TEXT, TUPLE, VALUE, Encoded
+from zyre.payload import encode_frames
 from zyre.peer_versions import upgrade_advice
 from zyre.services.meeting.pairing_hint import omit_pairing_hints
 from zyre.support.event_json import content_record, timestamp
@@ -67,7 +72,8 @@ def log(
 ) -> None:
     """Append a record to the event log of GROUP. Without TEXT, print all its records.
 
-    Each TEXT is one frame of the record. With `-`, every line of standard input is a record.
+    Each TEXT is one frame of the record. With `-`, every line of standard input is a record. Programs get a
+    single TEXT such as 3, true or [1, 2] as that value of JSON, and any other as text.
 
     The programs that use the log keep its records. So one of them must run, such as `zyre log GROUP --follow --store
     log.db`, or this command needs a --store of its own. Otherwise the exit code is 1, as for a log without records.
@@ -190,7 +196,7 @@ def _append(
     receipt = None
     appended = 0
     for frames in messages(texts):
-        receipt = eventlog.append(*frames)
+        receipt = eventlog.append(_record_of(frames[0])) if len(frames) == 1 else eventlog.append(*frames)
         appended += 1
         forget_events(node)
     if receipt is not None:
@@ -204,6 +210,16 @@ def _append(
         records=appended,
         members=copies - 1,
     )
+
+
+def _record_of(text: bytes | str) -> Encoded:
+    frames = encode_frames((text,))
+    # In JSON, a tab after a string would be a mark.
+    if MARK_END not in frames[0]:
+        with suppress(zyre.PayloadError):
+            from_frames(frames)
+            return Encoded(VALUE, frames)
+    return Encoded(TEXT, frames)
 
 
 def _confirm(eventlog: EventLog, receipt: Receipt, timeout: float, has_members: bool, store: str | None) -> None:
@@ -260,14 +276,16 @@ def _print_next(reading: Reading, timeout: float, output: Output) -> bool:
             last=gap.last,
         )
         return False
-    moment = utc_time(entry.time)
+    moment, content = utc_time(entry.time), entry.content
+    if entry.form in (VALUE, TUPLE) and not content[0].startswith(MARK):
+        content = (without_zones(content[0]).replace(MARK_END, b'"'), *content[1:])
     output.result(
         "record",
-        f"{local_time(entry.time):%Y-%m-%d %H:%M:%S}  {entry.name:<12}  {shown(entry.content)}",
+        f"{local_time(entry.time):%Y-%m-%d %H:%M:%S}  {entry.name:<12}  {shown(content)}",
         time=timestamp(moment),
         peer=str(entry.writer),
         name=entry.name,
         number=entry.number,
-        **content_record(entry.content),
+        **content_record(content),
     )
     return True

@@ -22,10 +22,12 @@ from zyre.cli.common.sending import forget_events
 from zyre.cli.common.terminal import write_data
 from zyre.cli.common.unpaired_nodes import unpaired_advice, unpaired_reported
 from zyre.cli.common.waiting import check_reader, deadline_after
+from zyre.conversion import to_frames
 from zyre.peer_versions import upgrade_advice
 from zyre.services.feed import Feed
 from zyre.services.meeting.pairing_hint import omit_pairing_hints
 from zyre.state import Change, State
+from zyre.state.guest_values import with_stored_marks
 from zyre.support.event_json import read_json
 from zyre.support.system.command_lines import quote
 
@@ -65,7 +67,8 @@ def state(
     zyre state SHOW watch               print changes until Ctrl-C, --count or --for
     zyre state SHOW watch --store FILE  keep the state while no other program runs
 
-    A VALUE such as 3, true or [1, 2] is stored as JSON, any other as text.
+    A VALUE such as 3, true or [1, 2] is stored as JSON, any other as text. With --json, a value that JSON cannot
+    express is printed as packed_base64, in the binary format for arrays.
 
     The programs that use the state keep it. So one of them must run, or this command needs a --store of its own.
     Otherwise the exit code is 1, as for an unknown KEY.
@@ -148,8 +151,10 @@ def _get(shared: State, output: Output, key: str) -> None:
         raise NoResult(f"{shared.group} has no key {key!r}; " + (f"it has: {here}" if here else "it is empty"))
     section, value = found[key]
     if isinstance(output, PeopleOutput) and not sys.stdout.isatty():  # a script needs the value as it is
-        text = value if isinstance(value, str) else json.dumps(value, ensure_ascii=False, default=str)
-        write_data(value if isinstance(value, bytes) else f"{text}\n".encode("utf-8", "replace"))
+        text = value if isinstance(value, (str, bytes)) else _as_json(value)
+        if text is None:
+            raise NoResult(f"JSON cannot express the value of {key!r}, which has NaN, bytes or arrays: use --json")
+        write_data(text if isinstance(text, bytes) else f"{text}\n".encode("utf-8", "replace"))
         return
     output.result("value", _shown_value(value), group=shared.group, section=section, key=key, **_value_record(value))
 
@@ -217,15 +222,24 @@ def _print_change(shared: State, output: Output, section: str, change: Change) -
 
 
 def _shown_value(value: Any) -> str:
-    """Return a value for people: text as it is, anything else as JSON."""
+    """Return a value for people: text as it is, anything else as JSON if possible, or else as Python shows it."""
     if isinstance(value, bytes):
         return repr(value)[2:-1]
-    return value if isinstance(value, str) else json.dumps(value, ensure_ascii=False)
+    return value if isinstance(value, str) else _as_json(value) or " ".join(map(str.strip, repr(value).splitlines()))
+
+
+def _as_json(value: Any) -> str | None:
+    try:
+        return json.dumps(value, ensure_ascii=False, allow_nan=False)
+    except TypeError, ValueError:
+        return None
 
 
 def _value_record(value: Any) -> dict[str, Any]:
     if isinstance(value, bytes):
         return {"value_base64": base64.b64encode(value).decode()}
+    if _as_json(value) is None:
+        return {"packed_base64": base64.b64encode(to_frames(value)[0]).decode()}
     return {"value": value}
 
 
@@ -237,7 +251,8 @@ def _write(
 ) -> None:
     """Write or delete keys, and wait until the other members have the change."""
     if action == "set":
-        shared.update({key: _read_value(text) for key, text in zip(words[::2], words[1::2], strict=True)})
+        values = dict(zip(words[::2], map(_read_value, words[1::2]), strict=True))
+        shared.update({key: with_stored_marks(values[key], shared._content.known(("", key))) for key in values})
     else:
         missing = [key for key in words if key not in shared]
         if missing:

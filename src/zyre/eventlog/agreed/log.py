@@ -6,7 +6,7 @@ because entries are forwarded along a spanning tree.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, overload
 
 from zyre.errors import InvalidConfig, StoreError, Timeout, UsageError
 from zyre.eventlog.log import EventLog
@@ -93,7 +93,7 @@ class AgreedReceipt(Receipt):
         return f"<Receipt {self.number}, {'agreed' if self.agreed else 'not agreed yet'}>"
 
 
-class AgreedLog(EventLog):
+class AgreedLog[T = Any](EventLog[T]):
     """The event log of a group, with one order for all members."""
 
     _replica: AgreedReplica
@@ -127,6 +127,15 @@ class AgreedLog(EventLog):
         # Hand the new entries to the disk thread now, because the disk may be closed right after this flush.
         self.write()
 
+    @overload
+    def append(self, value: T, /) -> AgreedReceipt: ...
+
+    @overload
+    def append(self, *content: Any, codec: str | Codec | None) -> AgreedReceipt: ...
+
+    @overload
+    def append(self, first: Any, second: Any, /, *more: Any) -> AgreedReceipt: ...
+
     def append(self, *content: Any, codec: str | Codec | None = None) -> AgreedReceipt:
         """Append a record, as in other event logs. Its receipt becomes ``agreed`` when a majority of the voters has it.
 
@@ -135,6 +144,15 @@ class AgreedLog(EventLog):
         """
         self._require_capacity()
         return AgreedReceipt(self, super().append(*content, codec=codec).number)
+
+    @overload
+    async def append_async(self, value: T, /) -> AgreedReceipt: ...
+
+    @overload
+    async def append_async(self, *content: Any, codec: str | Codec | None) -> AgreedReceipt: ...
+
+    @overload
+    async def append_async(self, first: Any, second: Any, /, *more: Any) -> AgreedReceipt: ...
 
     async def append_async(self, *content: Any, codec: str | Codec | None = None) -> AgreedReceipt:
         """Like ``append``, for a task of asyncio or trio."""
@@ -148,12 +166,12 @@ class AgreedLog(EventLog):
             advice = upgrade_advice(self._bell.host.roster.in_group(self.group))
             raise NoMajority(self.group, self.status + advice, self.missing)
 
-    def read(self, since: Since = "beginning", order: str = "agreed") -> Reading:
+    def read(self, since: Since = "beginning", order: str = "agreed") -> Reading[T]:
         """Read old records and then new ones, in the order of the log. Only agreed records are read."""
         _check_order(order)
         return super().read(since, "writer")
 
-    def reader(self, name: str, since: Since = "beginning", order: str = "agreed") -> Reading:
+    def reader(self, name: str, since: Since = "beginning", order: str = "agreed") -> Reading[T]:
         """Continue to read where the reader with this name has stopped."""
         _check_order(order)
         return super().reader(name, since, "writer")

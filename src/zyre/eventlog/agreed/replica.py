@@ -476,7 +476,7 @@ class AgreedReplica(ReplicaProtocol):
 
     # -- appending ---------------------------------------------------------------------------------------------------
 
-    def append(self, times: Sequence[int], contents: Sequence[Content], now: float) -> None:
+    def append(self, times: Sequence[int], contents: Sequence[Content], now: float, form: int = 0) -> None:
         """Append records of this node. They become readable only when the leader has ordered and committed them."""
         start = 0
         for count in cut(contents):
@@ -484,7 +484,7 @@ class AgreedReplica(ReplicaProtocol):
             first = self._number + 1
             self._number += count
             part = contents[start:end]
-            self._pending.append(encode_records(self.group, self.own, self._name, first, times[start:end], part))
+            self._pending.append(encode_records(self.group, self.own, self._name, first, times[start:end], part, form))
             self._batch_bytes = len(self._pending[-1].frame)
             start = end
         if self._retry_at == NEVER:
@@ -519,7 +519,7 @@ class AgreedReplica(ReplicaProtocol):
         for batch in self._pending:
             size = sum(len(one.frame) for one in run) + len(batch.frame)
             if run and (
-                size > MAX_MESSAGE_BYTES or batch.end - run[0].first >= MAX_RECORDS or batch.frames != run[0].frames
+                size > MAX_MESSAGE_BYTES or batch.end - run[0].first >= MAX_RECORDS or not batch.is_like(run[0])
             ):
                 found.append(joined(run))
                 run = []

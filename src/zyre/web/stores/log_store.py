@@ -17,6 +17,8 @@ from collections.abc import Iterator
 from contextlib import suppress
 from typing import Any, Final
 
+from zyre.conversion import from_frames, to_frames
+from zyre.conversion.arrays.layout import MARK
 from zyre.conversion.arrays.plain import plain_frames
 from zyre.errors import MessagesLost, NodeStopped, PayloadError, StoreError, UsageError
 from zyre.eventlog.agreed.log import AgreedReceipt, NoMajority
@@ -25,10 +27,11 @@ from zyre.eventlog.other_order import OtherOrder
 from zyre.eventlog.reading import Reading
 from zyre.eventlog.receipt import Receipt
 from zyre.eventlog.records import Record as LogRecord
+from zyre.eventlog.values import BYTES, TEXT, TUPLE, VALUE, Encoded
 from zyre.node.base import BaseNode
 from zyre.payload import codec_of
+from zyre.state.guest_values import encode_guest_value
 from zyre.state.guest_writes import DONE, Outcome
-from zyre.state.values import encode_value
 from zyre.support.disk.free_space import disk_space
 from zyre.web.edition import Edition
 from zyre.web.frames import Record, json_text
@@ -194,14 +197,14 @@ class LogStore(Store):
         about: Record = {"name": writer.name, "uuid": writer.uuid, "id": id}
         if self._last_rank > self._node.clock.now() + 1:  # the event log itself compensates for smaller jumps
             about["rank"] = self._last_rank = self._last_rank + _RANK_STEP
-        frames = (encode_value("record", value), json.dumps(about).encode())
+        frames = (encode_guest_value("record", value), json.dumps(about).encode())
         size, limit = sum(map(len, frames)), self._limits.log
         if min(self._guest_bytes, log._replica.history.size) + size > limit:
             raise _LogFull(f"Not saved: the log is full. Its limit is {limit:,} bytes, which the host can raise.")
         self._unread.add(id)
         self._guest_bytes += size
         try:
-            receipt = await log.append_async(*frames)
+            receipt = await log.append_async(Encoded(VALUE, frames))
         except BaseException:
             self._unread.discard(id)
             self._guest_bytes -= size
@@ -262,11 +265,17 @@ def _guest_of(record: LogRecord) -> dict[str, str]:
 
 
 def _encode(item: dict[str, Any], record: LogRecord) -> str:
-    """Return the item for a record. Its value is the first frame: as JSON, as text, or in Base64."""
-    with suppress(ValueError, RecursionError):
-        return json_text({**item, "value": codec_of("json").decode(bytes(plain_frames(record.content)[0]))})
+    """Return the item for a record. Its value is the first frame: as JSON, as text, or in Base64. If the record's form
+    does not say which, it is the first of these that can hold the frame."""
     first = bytes(record.content[0])
-    try:
-        return json_text({**item, "value": first.decode()})
-    except UnicodeDecodeError:
-        return json_text({**item, "base64": b64encode(first).decode()})
+    if record.form in (VALUE, TUPLE) and first.startswith(MARK):
+        with suppress(ValueError):  # a dict with dates or with numbers as keys can become JSON
+            (plain,) = to_frames(from_frames((first,)))
+            first = first if plain.startswith(MARK) else plain
+    if record.form not in (TEXT, BYTES):
+        with suppress(ValueError, RecursionError):
+            return json_text({**item, "value": codec_of("json").decode(plain_frames((first,))[0])})
+    if record.form != BYTES:
+        with suppress(UnicodeDecodeError):
+            return json_text({**item, "value": first.decode()})
+    return json_text({**item, "base64": b64encode(first).decode()})
