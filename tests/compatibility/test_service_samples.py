@@ -60,13 +60,14 @@ def test_event_logs_have_their_records_readers_and_votes(stored, port):
     with zyre.Node("billing", port=port, interface="lo", store=stored / "eventlog" / "billing.db") as billing:
         scores = billing.eventlog("SCORES", keep_seconds=CENTURY)
         assert [record.text for record in scores.read(since="beginning").at_hand()] == expected["scores"]
-        assert [record.value for record in billing.eventlog("SCORES", str).read().at_hand()] == expected["scores"]
         left = [record.text for record in scores.reader("invoices").at_hand()]
         assert left == [text for text in expected["scores"] if text not in expected["read"]]
         orders = billing.eventlog("ORDERS", order="agreed", keep_seconds=CENTURY)
         assert orders.append("table 6").wait_agreed(PATIENCE)
         reading = orders.read(since="beginning")
         assert [reading.get(PATIENCE).text for _ in range(3)] == [*expected["orders"], "table 6"]
+        texts = billing.eventlog("ORDERS", str).read()
+        assert [texts.get(PATIENCE).value for _ in range(3)] == [*expected["orders"], "table 6"]
 
 
 @pytest.mark.parametrize("group", ["SCORES", "ORDERS"])

@@ -16,11 +16,11 @@ from zyre.conversion import WrongValue, from_frames, from_plain, to_frames
 from zyre.conversion.annotations import members_of
 from zyre.conversion.arrays.packing import pack_value
 from zyre.conversion.kinds import CACHED_TYPES
+from zyre.conversion.quick_json import quick_json
 from zyre.conversion.survey import survey
 from zyre.errors import UsageError
 from zyre.eventlog.wire import Content
 from zyre.payload import Codec, encode_content
-from zyre.support.quick_json import quick_json
 
 __all__ = ["BYTES", "FRAMES", "TEXT", "TUPLE", "UNKNOWN", "VALUE", "Encoded", "decode_value", "encode_record"]
 

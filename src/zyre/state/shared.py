@@ -81,8 +81,9 @@ class _Section[T](MutableMapping[str, T]):
             return value
         if self._is_blind:
             return decode_value(encoded, self._annotation, key)
-        if value is PACKED:
-            value = decode_value(encoded, self._annotation, key)
+        if value is not PACKED:
+            return self._content.lent.lend(value, KeySource(self._content, slot, encoded, self._until))
+        value = decode_value(encoded, self._annotation, key)
         return _lend(self._content, self._until, self._annotation, slot, value, encoded)
 
     def __setitem__(self, key: str, value: T) -> None:
@@ -470,7 +471,7 @@ def blind[S](state: S) -> S:
 
 
 def _lend(content: Content, until: float | None, annotation: Any, slot: Slot, value: Any, encoded: bytes) -> Any:
-    """Return a decoded value in a form that writes through. A list or dict from ``read_value`` is copied."""
+    """Return a decoded value in a form that writes through."""
     if annotation is Any and not is_packed(encoded):
         return content.lent.lend(value, KeySource(content, slot, encoded, until))
     if not can_change(value):

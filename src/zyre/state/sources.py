@@ -6,6 +6,7 @@ from contextlib import AbstractContextManager, nullcontext, suppress
 from typing import Any, Self, cast
 
 from zyre.conversion import UnsendableValue, to_frames
+from zyre.conversion.quick_json import is_small_json
 from zyre.errors import StoreError
 from zyre.state.content import Content
 from zyre.state.live_objects import adopt, connect, unwatch
@@ -13,7 +14,6 @@ from zyre.state.overwriting import Origins, encode_over, has_fields, origins_of
 from zyre.state.replica import MAP, Slot
 from zyre.state.values import MapClosed, StateError
 from zyre.support.live_values import Source
-from zyre.support.quick_json import is_small_json
 
 __all__ = ["CounterTotals", "KeySource", "ObjectSource", "check_open"]
 

@@ -13,10 +13,10 @@ from typing import Any, Final, NamedTuple
 from zyre.conversion import UnsendableValue, WrongValue, from_frames, from_plain, to_frames
 from zyre.conversion.arrays.layout import MARK
 from zyre.conversion.faults import shorten
+from zyre.conversion.quick_json import quick_json
 from zyre.errors import Closed, UsageError
 from zyre.payload import codec_of
 from zyre.state.wire import MAX_SECTION_NAME_BYTES
-from zyre.support.quick_json import quick_json
 
 __all__ = [
     "MAX_VALUE_BYTES",

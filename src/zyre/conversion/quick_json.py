@@ -1,4 +1,4 @@
-"""Encodes small values that have only the types of JSON, in less time than ``zyre.conversion`` needs for its survey."""
+"""Encodes small values that have only the types of JSON, in less time than ``to_frames`` needs for its survey."""
 
 from __future__ import annotations
 
