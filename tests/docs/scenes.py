@@ -239,6 +239,12 @@ def player(stage):
     stage.provide(player=SimpleNamespace(running=True, position=0.0))
 
 
+@scene("EventLog.on_record")
+def growing_log(stage):
+    stage.provide(log=stage.node.eventlog("SCORES"))
+    stage.node.eventlog("SCORES").append({"team": 3})
+
+
 @scene("EventLog.append")
 def event_log(stage):
     stage.provide(log=stage.node.eventlog("SCORES"))

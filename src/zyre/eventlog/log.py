@@ -164,7 +164,7 @@ class EventLog[T = Any](SharedData):
     def append(self, *content: Any, codec: str | Codec | None = None) -> Receipt:
         """Append a record. Its value can be anything that ``publish`` takes.
 
-            log.append(Goal(team=3, points=1))
+            log.append({"team": 3, "points": 1})
 
         A log without a type also takes several frames, or objects that ``codec`` encodes as frames.
 

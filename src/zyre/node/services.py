@@ -260,12 +260,12 @@ class Services:
     ) -> EventLog:
         """Join a group, and return its event log. Every member can append records, and gets the records of all members.
 
-            log = node.eventlog("SCORES", Goal)
-            log.append(Goal(team=3, points=1))
+            log = node.eventlog("SCORES")
+            log.append({"team": 3, "points": 1})
             for record in log.read(since="beginning"):
                 print(record.name, record.value)
 
-        With a ``type``, such as the dataclass ``Goal`` here, values are checked and converted as in ``subscribe``.
+        With a ``type``, such as a dataclass, values are checked and converted as in ``subscribe``.
 
         With ``order="agreed"``, all members read the records in one order, on which a majority of the voters decides. A
         member becomes a voter by giving ``size``, the number of voters. A voter needs a store. If you leave out
