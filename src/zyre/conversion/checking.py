@@ -67,9 +67,11 @@ def _usual_numbers(data: Any) -> Any:
 
 def _fault_of(error: msgspec.ValidationError, data: object) -> tuple[Fault, object]:
     """Return the fault, and the part of the data that msgspec itself has refused."""
-    problem, path = _ERROR.fullmatch(str(error)).groups("")  # type: ignore[union-attr]  # it matches any text
-    if isinstance(error.__cause__, Fault):
-        return error.__cause__.within(path), None
+    cause = error.__cause__ if isinstance(error.__cause__, Fault) else None
+    text = str(error).removeprefix(cause.problem if cause else "")  # a peer's text in it could look like a path
+    problem, path = _ERROR.fullmatch(text).groups("")  # type: ignore[union-attr]  # it matches any text
+    if cause is not None:
+        return cause.within(path), None
     found = _part_at(data, path)
     if wrong := _WRONG_TYPE.fullmatch(problem):
         expected = " or ".join(_OUR_NAMES.get(name, name) for name in wrong[1].split(" | "))

@@ -71,7 +71,7 @@ class Fault(ValueError):
     key to the path. It is a ValueError, so that msgspec adds its own part of the path."""
 
     def __init__(self, problem: str) -> None:
-        super().__init__()
+        super().__init__(problem)
         self.problem = problem
         self._path = ""
 

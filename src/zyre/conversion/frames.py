@@ -26,6 +26,8 @@ __all__ = ["from_frames", "read_plain", "to_frames"]
 #: Each mark has a tab; see ``marks``. Searching a frame for this one byte is several times faster than searching for
 #: the whole mark.
 _TAB: Final = ord("\t")
+#: A text with up to this many characters, or an integer with as many bits, needs no survey.
+_SMALL: Final = 4096
 
 _encode: Final = msgspec.json.Encoder(enc_hook=lambda model: msgspec.Raw(models.dump_json(model))).encode
 _decode: Final = msgspec.json.Decoder().decode
@@ -40,7 +42,7 @@ def to_frames(value: object, name: str = "value", join: Join = b"".join, *, anno
     UnsendableValue: if the value cannot be sent, or would change. In its text, the value has this ``name``.
     InvalidType: if no value can have this annotation.
     """
-    if type(value) is float and isfinite(value) and annotation in (Any, float):
+    if (annotation is Any or annotation is type(value)) and _is_small_scalar(value):
         return (_encode(value),)
     try:
         kinds = survey(value)
@@ -58,6 +60,14 @@ def to_frames(value: object, name: str = "value", join: Join = b"".join, *, anno
     except RecursionError:
         raise UnsendableValue(name, TOO_DEEP) from None
     return frames
+
+
+def _is_small_scalar(value: object) -> bool:
+    if type(value) is float:
+        return isfinite(value)
+    if type(value) is str:
+        return len(value) <= _SMALL and value.isascii()
+    return (type(value) is int and value.bit_length() <= _SMALL) or type(value) is bool or value is None
 
 
 def _write(value: object, join: Join, *, is_json: bool) -> Any:

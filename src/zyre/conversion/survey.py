@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Collection, Mapping, MappingView, Set
-from datetime import date, datetime, time
+from datetime import datetime, time, tzinfo
 from enum import Enum
 from math import isfinite
 from operator import attrgetter
@@ -19,6 +19,7 @@ from zyre.conversion.faults import too_large
 from zyre.conversion.kinds import cached_by_type, is_model
 from zyre.conversion.records import fields_of, has_properties, is_record
 from zyre.conversion.times import is_fixed
+from zyre.support.live_values import LiveDict, LiveList
 
 __all__ = ["NotJson", "survey"]
 
@@ -26,8 +27,9 @@ __all__ = ["NotJson", "survey"]
 _BYTES_PER_ELEMENT: Final = 2
 #: A list with more elements is first tested for having only numbers, which is faster than a loop.
 _FEW_ELEMENTS: Final = 32
-_ALWAYS_JSON: Final = frozenset((type(None), bool, int, date))
+_ALWAYS_JSON: Final = frozenset((type(None), bool, int))
 _NUMBERS: Final = frozenset((bool, int, float))
+_WRITTEN_ALIKE: Final = (("datetime", "date"), ("uuid", "UUID"), ("decimal", "Decimal"))
 
 type _Parts = Callable[[Any], Collection[Any]]
 
@@ -37,7 +39,7 @@ class NotJson:
 
 
 def survey(value: object) -> set[type]:
-    """Return the classes of a value's parts, except for the basic types of JSON. ``float``, ``dict`` and ``datetime``
+    """Return the classes of a value's parts, except for the basic types of JSON. ``float``, ``dict`` and ``tzinfo``
     are included only if they are a reason for NotJson. Raises Fault if the value is too large, and RecursionError."""
     found: set[type] = set()
     _visit((value,), found, MAX_JSON_BYTES)
@@ -60,9 +62,9 @@ def _visit(parts: Collection[Any], found: set[type], room: int) -> int:
                 found |= {NotJson, float}
         elif kind in _ALWAYS_JSON:
             pass
-        elif kind is list or kind is tuple:
+        elif kind is list or kind is tuple or kind is LiveList:
             room = _visit(part, found, room)
-        elif kind is dict:
+        elif kind is dict or kind is LiveDict:
             for key in part:
                 if type(key) is str:
                     room -= len(key)
@@ -70,8 +72,9 @@ def _visit(parts: Collection[Any], found: set[type], room: int) -> int:
                     found |= {NotJson, dict, type(key)}
             room = _visit(part.values(), found, room)
         elif kind is datetime or kind is time:
+            found.add(kind)
             if not is_fixed(part.tzinfo):
-                found |= {NotJson, datetime}
+                found |= {NotJson, tzinfo}
         else:
             room = _visit_object(part, found, room)
     if room < 0:
@@ -118,4 +121,4 @@ def _look_at(kind: type) -> tuple[bool, _Parts | None]:
         return False, lambda mapping: (mapping.keys(), mapping.values())
     if issubclass(kind, (list, tuple, Set, MappingView, deque, range)):
         return kind in (set, frozenset), lambda collection: collection
-    return (kind.__module__, kind.__name__) in (("uuid", "UUID"), ("decimal", "Decimal")), None
+    return (kind.__module__, kind.__name__) in _WRITTEN_ALIKE, None

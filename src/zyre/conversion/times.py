@@ -11,7 +11,7 @@ import msgspec
 from zyre.conversion.faults import Fault, mismatch, shorten
 from zyre.conversion.marks import ZonedText
 
-__all__ = ["is_fixed", "read_duration", "read_moment", "write_duration", "write_moment"]
+__all__ = ["is_fixed", "read_duration", "read_moment", "with_zone", "write_duration", "write_moment"]
 
 _EXAMPLES: Final = {datetime: "2030-12-31T23:59:00+01:00", date: "2030-12-31", time: "23:59:00"}
 _MINUTE: Final = timedelta(minutes=1)
@@ -34,13 +34,18 @@ def write_moment(moment: date | time) -> str:
     if text.endswith("+00:00"):
         text = f"{text[:-6]}Z"  # as msgspec writes it
     zone = getattr(moment, "tzinfo", None)
-    if zone is not None and isinstance(moment, datetime) and (name := _name_of(zone)):
-        return ZonedText.of(text, name)
-    if zone is None or zone.utcoffset(None) is not None:
+    text = with_zone(text, moment)
+    if zone is None or isinstance(text, ZonedText) or zone.utcoffset(None) is not None:
         return text
     if isinstance(moment, time):
         raise Fault("would lose its zone, which has no offset without a date: send a datetime")
     raise Fault("would lose its zone, which has no name: convert it with .astimezone(zoneinfo.ZoneInfo(NAME))")
+
+
+def with_zone(text: str, moment: object) -> str:
+    """Add the name of its zone to the text of a datetime, if it has one."""
+    name = _name_of(moment.tzinfo) if isinstance(moment, datetime) and moment.tzinfo is not None else None
+    return text if name is None else ZonedText.of(text, name)
 
 
 def write_duration(duration: timedelta) -> float:

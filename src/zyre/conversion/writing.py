@@ -6,7 +6,7 @@ import json
 import sys
 from collections import deque
 from collections.abc import Callable, Mapping, MappingView, Set
-from datetime import date, datetime, time, timedelta
+from datetime import date, time, timedelta, tzinfo
 from enum import Enum
 from functools import partial
 from math import isfinite
@@ -29,7 +29,7 @@ __all__ = ["make_plain", "to_plain"]
 
 _LEAVES: Final = frozenset((type(None), bool, int, float, str, bytes, complex))
 #: If the survey of a model's field finds one of these classes, pydantic's JSON would lose something.
-_LOST_IN_JSON: Final = (float, complex, bytes, bytearray, dict, datetime)
+_LOST_IN_JSON: Final = (float, complex, bytes, bytearray, dict, tzinfo)
 
 
 def to_plain(value: object, name: str = "value") -> Any:

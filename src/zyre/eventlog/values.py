@@ -8,16 +8,14 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from contextlib import suppress
-from datetime import date, datetime, timedelta
-from functools import lru_cache
+from datetime import date, datetime, timedelta, tzinfo
 from typing import Any, Final, NamedTuple
 
 from zyre.conversion import WrongValue, from_frames, from_plain, to_frames
 from zyre.conversion.annotations import members_of
 from zyre.conversion.arrays.packing import pack_value
-from zyre.conversion.kinds import CACHED_TYPES
-from zyre.conversion.quick_json import quick_json
-from zyre.conversion.survey import survey
+from zyre.conversion.kinds import cached_by_type
+from zyre.conversion.survey import NotJson, survey
 from zyre.errors import UsageError
 from zyre.eventlog.wire import Content
 from zyre.payload import Codec, encode_content
@@ -37,7 +35,7 @@ TUPLE: Final = 5
 
 #: The classes that ``unpack`` returns unchanged within a dict, apart from those of NumPy.
 _PACKED_KINDS: Final = frozenset(
-    (type(None), bool, int, float, complex, str, bytes, bytearray, list, tuple, date, datetime, timedelta)
+    (NotJson, type(None), bool, int, float, complex, str, bytes, bytearray, date, datetime, tzinfo, timedelta)
 )
 _USE_FRAMES: Final = "read it with .text, .json(), .unpack(), .decode(codec) or .content"
 
@@ -61,8 +59,6 @@ def encode_record(content: tuple[Any, ...], codec: str | Codec | None, annotatio
         return _as_it_is(value) or (_form_of(value), frames)
     if type(value) is bytes:
         return BYTES, content
-    if type(value) is not str and (frame := quick_json(value)):
-        return VALUE, (frame,)
     if type(value) is Encoded:
         return value
     return _as_it_is(value) or _as_dict(value) or (_form_of(value), to_frames(value))
@@ -86,14 +82,14 @@ def _as_dict(value: object) -> tuple[int, Content] | None:
     """Encode a dict as ``shout`` does, if it can: ``unpack`` then returns its dates and NumPy scalars as such."""
     if isinstance(value, Mapping):
         try:
-            if _can_pack(survey(value).kinds):
+            if (kinds := survey(value)) and _can_pack(frozenset(kinds)):
                 return VALUE, (b"".join(pack_value(value)),)
         except ValueError:  # ``to_frames`` accepts more, and gives the better error
             pass
     return None
 
 
-@lru_cache(CACHED_TYPES)
+@cached_by_type
 def _can_pack(kinds: frozenset[type]) -> bool:
     return all(kind in _PACKED_KINDS or issubclass(kind, Mapping) or kind.__module__ == "numpy" for kind in kinds)
 

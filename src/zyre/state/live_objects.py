@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable, Iterable
 from copy import copy
-from functools import lru_cache, partial
+from functools import partial
 from inspect import isdatadescriptor
 from operator import is_, setitem
 from typing import Any, Final
@@ -19,7 +19,7 @@ from weakref import ref
 
 import msgspec
 
-from zyre.conversion.kinds import CACHED_TYPES, is_array, is_model
+from zyre.conversion.kinds import cached_by_type, is_array, is_model
 from zyre.conversion.records import fields_of, is_named_tuple, is_record
 from zyre.support import live_values
 from zyre.support.live_values import LiveDict, LiveList, LiveSet, Source, change_and_save
@@ -36,10 +36,10 @@ _HOLDERS: Final = ("__dict__", "__pydantic_extra__", "__pydantic_fields_set__")
 #: The source of each instance of a dataclass or model that writes through, by its id. The source holds the instance.
 _sources: Final[dict[int, ref[Source]]] = {}
 
-_is_record: Final[Callable[[Any], bool]] = lru_cache(CACHED_TYPES)(is_record)
+_is_record: Final[Callable[[Any], bool]] = cached_by_type(is_record)
 
 
-@lru_cache(CACHED_TYPES)
+@cached_by_type
 def _is_mutable(kind: Any) -> bool:
     if not is_record(kind):
         return issubclass(kind, (list, dict, set, deque, bytearray, memoryview))

@@ -8,12 +8,11 @@ from collections import defaultdict, deque
 from collections.abc import Iterable, Iterator, Mapping, Set
 from contextlib import suppress
 from datetime import datetime
-from functools import lru_cache
 from typing import Any, Final
 
 from zyre.conversion import UnsendableValue, WrongValue, from_frames, from_plain, read_plain, to_frames
 from zyre.conversion.annotations import field_types, members_of, split
-from zyre.conversion.kinds import CACHED_TYPES, is_model
+from zyre.conversion.kinds import cached_by_type, is_model
 from zyre.conversion.marks import ScalarKey, UnsetKey, ZonedText
 from zyre.conversion.records import fields_of, is_named_tuple, is_record, tag_of
 from zyre.conversion.survey import survey
@@ -61,7 +60,7 @@ def encode_over(
 
 
 def _writes_marks(value: object) -> bool:
-    return any(is_model(kind) or issubclass(kind, datetime) for kind in survey(value).kinds)
+    return any(is_model(kind) or issubclass(kind, datetime) for kind in survey(value))
 
 
 def _is_all_known(stored: bytes, annotation: Any) -> bool:
@@ -82,7 +81,7 @@ def has_fields(annotation: Any) -> bool:
         return _has_fields(annotation, [])
 
 
-@lru_cache(CACHED_TYPES)
+@cached_by_type
 def _has_fields_cached(annotation: Any) -> bool:
     return _has_fields(annotation, [])
 

@@ -3,17 +3,17 @@
 from __future__ import annotations
 
 from contextlib import AbstractContextManager, nullcontext, suppress
+from math import isfinite
 from typing import Any, Self, cast
 
 from zyre.conversion import UnsendableValue, to_frames
-from zyre.conversion.quick_json import is_small_json
 from zyre.errors import StoreError
 from zyre.state.content import Content
 from zyre.state.live_objects import adopt, connect, unwatch
 from zyre.state.overwriting import Origins, encode_over, has_fields, origins_of
 from zyre.state.replica import MAP, Slot
 from zyre.state.values import MapClosed, StateError
-from zyre.support.live_values import Source
+from zyre.support.live_values import LiveDict, LiveList, Source
 
 __all__ = ["CounterTotals", "KeySource", "ObjectSource", "check_open"]
 
@@ -60,7 +60,7 @@ class KeySource(Source):
 
     def _note_saved(self, value: Any, encoded: bytes) -> None:
         self.saved = encoded
-        if type(self) is KeySource and not is_small_json(value):  # the program has added an object that may change, too
+        if type(self) is KeySource and not _is_json(value):  # the program has added an object that may change, too
             self.__class__ = ObjectSource
             cast("ObjectSource", self).begin(Any)
 
@@ -114,6 +114,15 @@ class ObjectSource(KeySource):
         kept = [part for origins in self._origins for part, _ in origins.values()]
         self._parts, self._links, self._records = connect(self, whole, self._parts, self._records, kept)
         self._snapshot = snapshot
+
+
+def _is_json(value: object) -> bool:
+    """Whether a value has only the types of JSON. It must not contain itself."""
+    if type(value) is list or type(value) is LiveList:
+        return all(map(_is_json, value))
+    if type(value) is dict or type(value) is LiveDict:
+        return all(type(key) is str and _is_json(item) for key, item in value.items())
+    return type(value) in (type(None), bool, int, str) or (type(value) is float and isfinite(value))
 
 
 def _snapshot_of(value: object) -> bytes | str:

@@ -13,7 +13,6 @@ from typing import Any, Final, NamedTuple
 from zyre.conversion import UnsendableValue, WrongValue, from_frames, from_plain, to_frames
 from zyre.conversion.arrays.layout import MARK
 from zyre.conversion.faults import shorten
-from zyre.conversion.quick_json import quick_json
 from zyre.errors import Closed, UsageError
 from zyre.payload import codec_of
 from zyre.state.wire import MAX_SECTION_NAME_BYTES
@@ -135,7 +134,7 @@ def check_name(name: str) -> str:
 
 def encode_value(key: str, value: object, annotation: Any = Any) -> bytes:
     """Return a value as bytes. Raises StateError, also if the value would not be read unchanged as ``annotation``."""
-    encoded = (annotation is Any and quick_json(value)) or _convert(key, value, annotation)
+    encoded = _convert(key, value, annotation)
     if len(encoded) > MAX_VALUE_BYTES:
         raise StateError(
             key,

@@ -17,6 +17,7 @@ from zyre.conversion.arrays.element_types import MAX_CACHE_ENTRIES
 from zyre.conversion.arrays.layout import ALIGNMENT, KEY_LIMIT, MARK, MAX_DEPTH, MAX_JSON_BYTES, PREFIX
 from zyre.conversion.arrays.sources import Elements, elements_of
 from zyre.conversion.marks import ScalarKey, quote
+from zyre.conversion.times import with_zone
 
 __all__ = ["pack", "pack_value"]
 
@@ -120,7 +121,8 @@ class _Packer:
 
     def _write_rare(self, value: object) -> str:
         if isinstance(value, date):
-            return self._write_tagged("datetime" if isinstance(value, datetime) else "date", quote(value.isoformat()))
+            text = quote(with_zone(value.isoformat(), value))
+            return self._write_tagged("datetime" if isinstance(value, datetime) else "date", text)
         if isinstance(value, timedelta):
             return self._write_tagged("timedelta", f"[{value.days},{value.seconds},{value.microseconds}]")
         if isinstance(value, complex):

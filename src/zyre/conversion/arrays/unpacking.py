@@ -9,12 +9,13 @@ import json
 import sys
 from collections.abc import Callable
 from datetime import date, datetime, timedelta
-from functools import lru_cache
+from functools import lru_cache, partial
 from typing import Any, Final, TypeAlias
 
 from zyre.conversion.arrays.element_types import MAX_CACHE_ENTRIES, VIEW_FORMATS, load_numpy, parse_dtype
 from zyre.conversion.arrays.layout import KEY_LIMIT, MARK, MAX_DEPTH, check_shape, split
 from zyre.conversion.marks import read_marked, without_marks
+from zyre.conversion.times import read_moment
 
 __all__ = ["unpack", "unpack_marked"]
 
@@ -173,7 +174,7 @@ def _numbers(values: object) -> list[float]:
 _READERS: Final[dict[str, Callable[[Any], object]]] = {
     "float": float,
     "complex": lambda parts: complex(*_numbers(parts)),
-    "datetime": datetime.fromisoformat,
+    "datetime": partial(read_moment, datetime),
     "date": date.fromisoformat,
     "timedelta": lambda parts: timedelta(*_numbers(parts)),
     "dict": _read_pairs,
