@@ -148,6 +148,8 @@ if _typing.TYPE_CHECKING:  # many programs never use these names, so ``__getattr
     from zyre.files import Offer as Offer
     from zyre.gossip import AsyncGossip, Delivery, Gossip
     from zyre.groups import AsyncGroup, Group
+    from zyre.jobs import CallTicket as CallTicket
+    from zyre.jobs import FunctionJobs as FunctionJobs
     from zyre.jobs import Job as Job
     from zyre.jobs import Jobs as Jobs
     from zyre.jobs import Ticket as Ticket
@@ -352,6 +354,8 @@ _LATER: _typing.Final = {
     "Missed": "eventlog",
     "Record": "eventlog",
     "Offer": "files",
+    "CallTicket": "jobs",
+    "FunctionJobs": "jobs",
     "Job": "jobs",
     "Jobs": "jobs",
     "Ticket": "jobs",

@@ -3,7 +3,7 @@
 import pytest
 
 import zyre
-from zyre.jobs import JobFailed
+from zyre.jobs import JobFailed, contents
 
 
 def test_a_job_of_a_worker_that_is_cut_off_is_done_by_another_one(lan):
@@ -120,9 +120,10 @@ def test_a_job_that_waits_for_another_one_keeps_its_timeout(lan):
         node.jobs("RENDER").put(tries=1).result(2.6)
 
 
-def test_a_job_and_its_result_may_have_8_mib(lan):
+def test_a_job_and_its_result_may_reach_the_limit(lan, monkeypatch):
+    monkeypatch.setattr(contents, "MAX_BYTES", 8 << 20)
     jobs = lan.node("alone").jobs("RENDER")
-    largest = bytes((8 << 20) - 8)  # the number of frames and the size of this one count, too
+    largest = bytes((8 << 20) - 9)  # the number of frames, and the size and form of this one count, too
     ticket, job = jobs.put(largest), jobs.get(1)
     for call in (jobs.put, job.done):
         with pytest.raises(zyre.InvalidConfig, match="at most 8 MiB"):

@@ -18,7 +18,7 @@ from tests.jobs.test_lan import poll
 from tests.support.loops import LOOPS
 from tests.support.nodes import maker, meeting, until, unused_port
 from tests.support.patience import PATIENCE
-from zyre.jobs import Job, JobCancelled, JobFailed, JobTimeout, nested_jobs
+from zyre.jobs import Job, JobCancelled, JobFailed, JobTimeout, contents, nested_jobs
 
 
 def in_background(function, *arguments):
@@ -204,7 +204,7 @@ def test_work_takes_no_job_for_something_that_cannot_do_it(pair):
     async def render(job): ...
 
     ticket = issuer.put("scene", tries=1)
-    for wrong, remedy in ((render, "async for"), (None, "function"), (lambda job: (yield), "with 'return'")):
+    for wrong, remedy in ((render, "AsyncNode"), (None, "function"), (lambda job: (yield), "with 'return'")):
         with pytest.raises(zyre.UsageError, match=remedy):
             worker.work(wrong)
     in_background(worker.work, lambda job: "picture")
@@ -306,14 +306,14 @@ def test_a_restarted_issuer_without_a_store_gets_no_results_of_its_former_jobs(t
 
 def test_wrong_calls_are_refused(pair):
     jobs, _ = pair
-    with pytest.raises(zyre.InvalidFrame):
-        jobs.put(7)
+    with pytest.raises(zyre.InvalidPayload):
+        jobs.put(object())
     for name, wrong in (("tries", 0), ("priority", "high"), ("priority", 1_000_001)):
         with pytest.raises(zyre.InvalidConfig, match=f"{name}="):
             jobs.put("a", **{name: wrong})
     with pytest.raises(zyre.InvalidConfig, match="not the id of a job"):
         jobs.cancel("17")
-    with pytest.raises(zyre.UsageError, match="choose from: waiting"):
+    with pytest.raises(zyre.UsageError, match="choose from: scheduled, waiting"):
         jobs.list("lost")
     assert jobs.list() == []
     with pytest.raises(zyre.NodeNotStarted):
@@ -335,14 +335,15 @@ def test_a_signal_still_ends_a_program_that_works(pair):
 @pytest.mark.parametrize(
     ("result", "reason"),
     [
-        (b"x" * (9 << 20), "at most 8 MiB"),
-        ({1, 2}, "frame 0 is set"),
-        (range(3), "frame 0 is range"),
-        ({"a": {1}}, "set"),
+        (b"x" * (2 << 20), "at most 1 MiB"),
+        (object(), "result"),
+        ({"a": print}, "result"),
     ],
+    ids=["too large", "an object", "a function"],
 )
-def test_a_result_that_cannot_be_sent_fails_once(pair, result, reason):
+def test_a_result_that_cannot_be_sent_fails_once(pair, result, reason, monkeypatch):
     """The whole work was repeated three times, and failed each time for the same reason."""
+    monkeypatch.setattr(contents, "MAX_BYTES", 1 << 20)
     issuer, worker = pair
     calls = []
     in_background(worker.work, lambda job: calls.append(job.text) or result)
@@ -359,13 +360,13 @@ def test_a_refused_result_fails_once_in_a_loop(pair, on_error):
     def work():
         for job in worker:
             try:
-                job.done({3})
+                job.done(object())
             except zyre.UsageError as error:
                 on_error(job, str(error))
 
     ticket = issuer.put("film")
     in_background(_quietly, work)
-    with pytest.raises(JobFailed, match="frame 0 is set"):
+    with pytest.raises(JobFailed, match="result"):
         ticket.result(PATIENCE)
     assert ticket.info.tries == 1
 

@@ -16,11 +16,13 @@ import zyre
 from tests.support.nodes import maker, unused_port
 from tests.support.patience import PATIENCE
 from zyre.jobs import JobFailed
-from zyre.jobs.store import JobStore, State
+from zyre.jobs.store import JobStore, Plan, State
 from zyre.jobs.tables import LOST
 from zyre.jobs.wire import pack_content
 
 VERSION_1 = Path(__file__).parent / "version-1.jobs"
+VERSION_2 = Path(__file__).parents[1] / "compatibility/samples/b217c3594/services/jobs/farm.db.jobs"
+PLAN = Plan("f()", "key", b"digest", 5.0, 5.0, 4.0, 0.0)
 
 
 @pytest.fixture
@@ -49,6 +51,29 @@ def test_a_file_of_version_1_opens(tmp_path):
     assert stored.outcome(1)[1] == pack_content((b"picture 1", b"\0"))
     assert [job.number for job in stored.next("RENDER", 10, 1 << 20)] == [4]
     stored.close()
+
+
+@pytest.mark.parametrize("is_damaged", [False, True])
+def test_a_file_of_version_2_gets_the_table_of_plans(tmp_path, is_damaged):
+    path = str(shutil.copyfile(VERSION_2, tmp_path / "farm.db.jobs"))
+    if is_damaged:
+        change(path, "UPDATE jobs SET priority = 77 WHERE state = ?", (State.FAILED,))
+    with closing(JobStore(path)) as stored:
+        assert (stored.repairs, stored.counts.total()) == (is_damaged, 3 - is_damaged)
+        number = stored.put("f()", pack_content(()), 0, 3, 1.0, PLAN)
+        stored.commit()
+    with closing(JobStore(path)) as stored:
+        assert (stored.repairs, stored.plan(number), stored.counts["RENDER", State.WAITING]) == (0, PLAN, 1)
+
+
+def test_a_scheduled_job_that_has_lost_its_date_fails(tmp_path):
+    path = str(tmp_path / "farm.jobs")
+    with closing(JobStore(path)) as stored:
+        number = stored.put("f()", pack_content(()), 0, 3, 1.0, PLAN)
+        stored.commit()
+    change(path, "UPDATE plans SET due = 7")
+    with closing(JobStore(path)) as stored:
+        assert (stored.find(number).state, stored.first_due("f()")) == (State.FAILED, None)
 
 
 def test_a_file_of_a_later_version_is_left_as_it_is(tmp_path):

@@ -63,7 +63,7 @@ def test_contents_keep_their_values():
     for frames in ((), (b"",), (b"a", b"", b"\0" * 1000)):
         assert unpack_content(pack_content(frames)) == frames
     with pytest.raises(DecodeError):
-        unpack_content(pack_content((b"a",)) + b"b")
+        unpack_content(pack_content((b"a",)) + b"bb")
 
 
 def test_the_longest_lists_that_a_node_sends_are_accepted():

@@ -26,6 +26,7 @@ ELSEWHERE = {
     "BRIDGE": "test_a_bridge_carries_a_stranger_as_a_stranger",
     "DIAGNOSIS": "test_the_doctor_names_a_stranger_and_tells_it_nothing",
     "PAIRINGS": "test_an_open_node_takes_no_list_from_a_friend",
+    "SUMMONS": "test_strangers_take_no_part_even_if_the_function_is_open",
 }
 #: The services that have no data of a program: they open a connection, count published messages, or refuse.
 WITHOUT_DATA = {"KNOCK", "FIRSTS", "HIDDEN"}

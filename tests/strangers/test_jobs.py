@@ -113,3 +113,37 @@ def test_put_ends_beside_an_open_stranger(home, stranger, port):
     stranger("worker", open=True).jobs("RENDER")
     code, _, error = run("jobs", "put", "RENDER", "scene", "--interface", "lo", "--port", str(port))
     assert (code, f"has a worker in RENDER. 'worker' {ADVICE}" in error) == (1, True)
+
+
+def square(x: int) -> int:
+    return x * x
+
+
+def negate(x: int) -> int:
+    return -x
+
+
+def test_strangers_take_no_part_even_if_the_function_is_open(lan):
+    mine, eve, calls = lan.node("mine"), lan.node("eve", paired=False, open=True), []
+    mine.function(lambda x: calls.append(x), name="square", open=True)
+    eve.function(lambda x: calls.append(x), name="negate")
+    heard = overhear(lan, eve)
+    for ticket in (mine.jobs(negate).put(987654), eve.jobs(square).put(1)):
+        with pytest.raises(zyre.Timeout):
+            ticket.result(20)
+    with pytest.raises(zyre.Timeout):
+        eve.jobs(square, peer="mine").put(1)
+    with pytest.raises(zyre.Timeout, match="not paired"):
+        mine.jobs(negate, peer="eve").put(987654)
+    assert (calls, b"987654" in heard) == ([], False)
+
+
+def test_a_friend_gets_the_jobs_of_its_function_but_no_keeper(lan):
+    worker, bob = lan.node("worker"), lan.node("bob", paired_for=["square"])
+    worker.function(square)
+    worker.function(negate)
+    assert bob.jobs(square).put(3).result(30) == 9
+    with pytest.raises(zyre.Timeout):
+        bob.jobs(negate).put(1).result(20)
+    with pytest.raises(zyre.Timeout):
+        bob.jobs(square, peer="worker").put(3)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import inspect
 import logging
+import sys
 import threading
 import traceback as tracebacks
 from collections.abc import AsyncGenerator, Callable, Generator, Iterator
@@ -42,6 +43,7 @@ class _Function:
 
     def __init__(self, offers: Offers, function: Callable[..., Any], name: str, *, sends_traceback: bool) -> None:
         self.function, self.name = function, name
+        self.at_once: int | None = None
         self.definition = Definition(function)
         self.parameters = Parameters(function, name)
         # A synchronous decorator around an ``async def`` may either return the coroutine or run it. An AsyncNode
@@ -139,6 +141,7 @@ class Offers:
         self._host.restrict_header(HEADER, KIND, None)
         knocking_of(runtime).hides[KIND] = self._hides_functions
         runtime.last_messages.add(self._before_stop)
+        runtime.services[Offers] = self  # for the workers of jobs
 
     def add(
         self,
@@ -167,7 +170,7 @@ class Offers:
             serve = new.serve_in_task if new.is_async else new.serve
             kind = KIND if is_open else CLOSED
             self.runtime.calls.offer(name, serve, at_once=at_once, in_loop=new.is_async, replace=True, open_as=kind)
-            self._functions[name] = new
+            self._functions[name], new.at_once = new, at_once
             self._offered_at = self._host.now()
             announce(HEADER, " ".join(self._functions))
 
@@ -192,6 +195,13 @@ class Offers:
     def name_of(self, function: object) -> str | None:
         """The name under which this node offers a function; None if it does not."""
         return next((name for name, known in list(self._functions.items()) if known.function == function), None)
+
+    def capacity_of(self, name: str) -> int | None:
+        """The ``at_once`` of a function, or 0 if it has none. None if this node does not offer the function."""
+        return None if (known := self._functions.get(name)) is None else int(min(known.at_once or 0, sys.maxsize))
+
+    def is_async(self, name: str) -> bool:
+        return self._functions[name].is_async
 
     def on_call(self, request: Request) -> None:
         self._was_called = True

@@ -17,7 +17,7 @@ __all__ = ["Answers", "Survey"]
 #: Largest number of rows in one message with a list of jobs.
 _MAX_ROWS: Final = 500
 #: Value of ``state`` in a request for the jobs of all states.
-_ALL_STATES: Final = 0xFF
+_ALL_STATES: Final = -1
 
 
 class Answers:
@@ -132,7 +132,8 @@ class Survey:
 
     def _on_list(self, peer: PeerId, message: List) -> None:
         state = None if message.state == _ALL_STATES else message.state
-        rows = tuple(self._book.rows(self._group, min(message.after, 1 << 62), _MAX_ROWS, state))
+        found = self._book.rows(self._group, min(message.after, 1 << 62), _MAX_ROWS, state)
+        rows = tuple(map(self._issuer.explain, found))
         flags = Flag.HAS_MORE if len(rows) == _MAX_ROWS else 0
         self._send_message(peer, Listed(self._group, message.request, flags, self._book.queue, rows))
 

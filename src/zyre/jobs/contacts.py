@@ -58,6 +58,13 @@ class Surroundings:
         has refused so far."""
         return False, 0
 
+    def providers(self, function: str) -> Collection[PeerId]:
+        """Return the admitted nodes that offer a function. This node may be one of them."""
+        return ()
+
+    def summon(self, peer: PeerId, function: str) -> None:
+        """Ask a node to do the jobs of a function, or with "" to keep jobs for this node; see ``summons``."""
+
 
 def _role(prefix: str, group: str) -> str:
     name = (prefix + group).encode()

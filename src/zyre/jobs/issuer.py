@@ -18,16 +18,20 @@ a worker keeps its job as long as its process is running.
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Sequence
+from contextlib import suppress
 from enum import Enum, auto
 from itertools import islice
 from typing import Final, NamedTuple
 
 from zyre.core.timers import NEVER
+from zyre.errors import InvalidConfig
 from zyre.identity import PeerId
 from zyre.jobs import wire
+from zyre.jobs.function_groups import function_of
+from zyre.jobs.schedule import Options, Schedule
 from zyre.jobs.store import JobStore, State, StoredJob
-from zyre.jobs.values import id_of
-from zyre.jobs.wire import Assignment, Outcome, Report, StuckJob
+from zyre.jobs.values import id_of, parse_id
+from zyre.jobs.wire import Assignment, Outcome, Report, Row, StuckJob
 from zyre.services.machine import Frames
 
 __all__ = ["MAX_INTERRUPTIONS", "MAX_LOSSES", "Departure", "Issuer"]
@@ -169,6 +173,7 @@ class Issuer:
         """For each worker, the jobs with an outcome that we have stored but not acknowledged yet."""
         self._ack_at = NEVER
         """The time at which the outcomes in ``_stored`` are acknowledged."""
+        self._schedule = Schedule(group, store, clock(), now)
         self.restore(now)
 
     def restore(self, now: float) -> None:
@@ -188,6 +193,7 @@ class Issuer:
             self._owners[number] = peer
         rows = self._store.unfinished(self.group, State.RETRYING)
         self._retries = {number: _Retry(now, peer) for number, peer in rows}
+        self._schedule.restore(now)
         self._plan(now)
 
     @property
@@ -210,14 +216,29 @@ class Issuer:
         stuck = (_describe_stuck(member.name, member.stuck[0]) for member in self._members.values() if member.stuck)
         return list(islice(stuck, 3))
 
+    def explain(self, row: Row) -> Row:
+        """If the job of a function waits because there is no worker, add that to its row as the reason."""
+        if row.state != State.WAITING or not (function := function_of(self.group)) or self.workers:
+            return row
+        return row._replace(reason=f"no worker that offers the function {function!r} has been found")
+
     def is_worker(self, peer: PeerId) -> bool:
         return peer in self._members and self._members[peer].works
 
     # -- the program's side ------------------------------------------------------------------------------------------
 
-    def put(self, content: bytes, priority: int, tries: int, now: float) -> int:
-        """Add a job, and return its number."""
-        number = self._store.put(self.group, content, priority, tries, self._clock())
+    def put(self, content: bytes, priority: int, tries: int, now: float, options: Options | None = None) -> int:
+        """Add a job, and return its number. If a job with the id in ``options`` is stored, return that one's number
+        instead. Raises InvalidConfig if it has another content."""
+        if options is None:
+            number = self._store.put(self.group, content, priority, tries, self._clock())
+        else:
+            number, is_new = self._schedule.put(content, priority, tries, options, now)
+            if not is_new:
+                return number
+            if options.delay:
+                self.changed[number], self.has_put = State.SCHEDULED, True
+                return number
         self.changed[number], self.has_put = State.WAITING, True
         if not self._owners:
             self._announce(now)
@@ -227,9 +248,11 @@ class Issuer:
         return number
 
     def cancel(self, numbers: Iterable[int]) -> list[int]:
-        """Cancel jobs, and return the numbers of those that were not finished."""
+        """Cancel jobs, and return the numbers of those that were not finished. Cancelling any run of a periodic job
+        ends the whole series."""
         cancelled = []
-        for number in numbers:
+        for given in numbers:
+            number = self._schedule.present_run(given)
             kept = self._find(number)
             if kept is None or kept.state >= State.DONE:
                 continue
@@ -237,8 +260,26 @@ class Issuer:
             if owner is not None:
                 self._send_numbers(owner, wire.CANCEL, [number])
             self._release(number, kept.state, State.CANCELLED)
-            cancelled.append(number)
+            self._schedule.periodic.discard(number)
+            cancelled.append(given)
         return cancelled
+
+    def end_periods(self) -> None:
+        """Put no further runs of the periodic jobs, and cancel those that have not begun."""
+        periodic, self._schedule.periodic = self._schedule.periodic, set()
+        self.cancel(periodic - self._owners.keys())
+
+    def number_of(self, id: str) -> int | None:
+        """Return the number of a listed job, given its id or the one that the program has chosen."""
+        with suppress(InvalidConfig):
+            queue, number = parse_id(id)
+            if queue == self._store.queue and self._find(number) is not None:
+                return number
+        return self._store.number_of(self.group, id) if id else None
+
+    def _repeat(self, number: int, now: float) -> None:
+        if (next_run := self._schedule.repeat(number, now)) is not None:
+            self.changed[next_run] = State.SCHEDULED
 
     def retry(self, number: int, now: float) -> bool:
         """Requeue a failed job, and reset its counts of failures. Returns False if the job is not in the state
@@ -334,9 +375,9 @@ class Issuer:
             elif place >= member.slots or culprit is not None:  # the worker had not begun this job
                 self._release(number, State.RUNNING, State.WAITING)
             elif departure is Departure.STOPPED:
-                self._count_interruption(number, worker)
+                self._count_interruption(number, worker, now)
             else:
-                self._count_loss(number, kept, worker, "vanished")
+                self._count_loss(number, kept, worker, now, "vanished")
         member.jobs.clear()
         self._announce(now)
         self._plan(now)
@@ -352,22 +393,24 @@ class Issuer:
         number = next(iter(member.jobs))
         return number if number == member.alone or number in self._suspects else None
 
-    def _count_interruption(self, number: int, worker: str) -> None:
+    def _count_interruption(self, number: int, worker: str, now: float) -> None:
         """Requeue a job because its worker was stopped in an orderly way, or fail it if that has happened too often."""
         count = self._interruptions[number] = self._interruptions.get(number, 0) + 1
         if count >= MAX_INTERRUPTIONS:
             reason = f"{MAX_INTERRUPTIONS} workers were stopped while they did this job"
             self._release(number, State.RUNNING, State.FAILED, losses=1, reason=reason)
+            self._repeat(number, now)
         else:
             self._release(number, State.RUNNING, State.WAITING, losses=1, reason=f"the worker {worker} was stopped")
 
-    def _count_loss(self, number: int, kept: StoredJob, worker: str, verb: str, cause: str = "") -> None:
+    def _count_loss(self, number: int, kept: StoredJob, worker: str, now: float, verb: str, cause: str = "") -> None:
         """Requeue a job because its worker is gone, or fail it if that has happened too often. ``verb`` is "vanished"
         or "ended", for the reason that users see."""
         cause = cause and f": {cause}"
         if kept.losses - self._interruptions.get(number, 0) + 1 >= MAX_LOSSES:
             reason = f"{MAX_LOSSES} workers have {verb} while they did this job{cause}"
             self._release(number, State.RUNNING, State.FAILED, losses=1, reason=reason)
+            self._repeat(number, now)
         else:
             reason = f"the worker {worker} has {verb}{cause}"
             self._release(number, State.RUNNING, State.WAITING, losses=1, reason=reason)
@@ -479,7 +522,7 @@ class Issuer:
         for number, tries, outcome, content, _ in reports:
             owner = self._owners.get(number)
             if outcome == Outcome.DONE:
-                self._take_result(peer, number, content)
+                self._take_result(peer, number, content, now)
             elif owner == peer:
                 if outcome in (Outcome.FAILED, Outcome.FINAL):
                     reason = content.decode("utf-8", "replace")
@@ -496,7 +539,7 @@ class Issuer:
             self._announce(now)
         self._plan(now)
 
-    def _take_result(self, peer: PeerId, number: int, result: bytes) -> None:
+    def _take_result(self, peer: PeerId, number: int, result: bytes, now: float) -> None:
         """Store the result of a job. The first result counts, even if the job was assigned to another worker in the
         meantime."""
         owner = self._forget(number)
@@ -513,6 +556,7 @@ class Issuer:
         self._interruptions.pop(number, None)
         self._suspects.discard(number)
         name = self._members[peer].name if peer in self._members else ""
+        self._repeat(number, now)
         self._store.finish(self.group, number, state, result, peer, name, self._clock())
         self.changed[number] = State.DONE
 
@@ -523,6 +567,7 @@ class Issuer:
         self._forget(number)
         if is_final or kept.failures + 1 >= kept.tries:
             self._release(number, State.RUNNING, State.FAILED, failures=1, reason=reason)
+            self._repeat(number, now)
             return
         self._release(number, State.RUNNING, State.RETRYING, failures=1, reason=reason)
         delay = min(_MAX_RETRY_DELAY, _FIRST_RETRY_DELAY * 2.0 ** min(kept.failures, 10))
@@ -537,14 +582,14 @@ class Issuer:
         worker, is_culprit = member.name or peer.short, self._only_job(member) == number
         self._forget(number)
         if outcome == Outcome.INTERRUPTED:
-            self._count_interruption(number, worker)
+            self._count_interruption(number, worker, now)
             return
         self._suspects.add(number)
         if is_culprit:
             self._fail(peer, number, tries, f"the worker {worker} has ended{cause and ': '}{cause}", False, now)
         else:
             member.is_shared = True  # or else the last job that it reports would seem to be its only one
-            self._count_loss(number, kept, worker, "ended", cause)
+            self._count_loss(number, kept, worker, now, "ended", cause)
 
     def on_alone(self, peer: PeerId, number: int | None) -> None:
         """Note which job a worker runs alone. ``number`` is None if another job has begun beside it."""
@@ -594,11 +639,15 @@ class Issuer:
     @property
     def next_timeout(self) -> float:
         """The time at which ``handle_timeout`` must be called."""
-        return min(self._next, self._offer_at, self._offer_to_all_at, self._ack_at)
+        return min(self._next, self._offer_at, self._offer_to_all_at, self._ack_at, self._schedule.next_timeout)
 
     def handle_timeout(self, now: float) -> None:
         """Run the timers that are due: offer waiting jobs, acknowledge outcomes, and requeue the jobs of workers that
         have not returned."""
+        if self._schedule.next_timeout <= now:
+            while (number := self._schedule.take_due(now)) is not None:
+                self._release(number, State.SCHEDULED, State.WAITING)
+            self._announce(now)
         if self._offer_at <= now:
             self._offer_at = NEVER
             self._announce(now)

@@ -3,18 +3,19 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from contextlib import suppress
 from typing import TYPE_CHECKING
 from weakref import ref
 
-from zyre.errors import DecodeError, InvalidConfig, UsageError
+from zyre.errors import DecodeError, UsageError
+from zyre.jobs.contents import Content, encode
 from zyre.jobs.nested_jobs import begun
 from zyre.jobs.takers import Taker, current_taker
 from zyre.jobs.unreported import outcome_of
 from zyre.jobs.values import id_of, reason_of
-from zyre.jobs.wire import Outcome, pack_content, unpack_content
-from zyre.payload import Codec, Payload, encode_content
+from zyre.jobs.wire import Outcome, unpack_with_forms
+from zyre.payload import Codec
 from zyre.support.plain_text import safe
 
 if TYPE_CHECKING:
@@ -26,8 +27,8 @@ __all__ = ["Job", "begin_job"]
 _log = logging.getLogger("zyre")
 
 
-class Job(Payload):
-    """A job that this program does: ``content``, ``text``, ``json()``. End it with ``done`` or ``fail``.
+class Job(Content):
+    """A job that this program does: ``value``, ``text``, ``content``. End it with ``done`` or ``fail``.
 
     If the program drops this object without calling either method, the job counts as failed. The exception is a program
     that is ending, or a task that was cancelled: then the job goes to another worker.
@@ -40,7 +41,6 @@ class Job(Payload):
         "_refusal",
         "_task",
         "_was_dropped",
-        "content",
         "id",
         "name",
         "peer",
@@ -54,7 +54,7 @@ class Job(Payload):
         """The error with which ``done`` has rejected the latest result, for example for its size. Another try would
         probably produce the same result, so the job is then not retried."""
         self._was_dropped = False
-        self.content = unpack_content(task.content)
+        self.content, self._forms = unpack_with_forms(task.content)
         self._task = task
         self.id = id_of(task.queue, task.number)
         """Identifies the job in all tries, on all nodes."""
@@ -73,21 +73,16 @@ class Job(Payload):
         return self._task.is_cancelled
 
     def done(self, *result: object, codec: str | Codec | None = None) -> bool:
-        """Report that the job is done. ``result`` has the frames of its result, or objects that ``codec`` encodes.
+        """Report that the job is done. ``result`` may be any value that ``node.publish`` takes, or several.
 
-        Returns False if the job was cancelled, or has already ended. Raises InvalidFrame, InvalidPayload.
+        Returns False if the job was cancelled, or has already ended. Raises InvalidPayload, InvalidConfig.
         """
-        return self.finish(lambda: encode_content(result, codec))
+        return self.finish(lambda: encode(result, codec, "result"))
 
-    def finish(self, encode: Callable[[], Sequence[bytes]]) -> bool:
-        """Like ``done``. ``encode`` returns the frames of the result, or raises a UsageError."""
+    def finish(self, pack: Callable[[], bytes]) -> bool:
+        """Like ``done``. ``pack`` returns the encoded result, or raises a UsageError."""
         try:
-            content = pack_content(encode())
-            if len(content) > self._group.most_bytes:
-                raise InvalidConfig(
-                    f"a result has at most {self._group.most_bytes >> 20} MiB, not {len(content):,} bytes: send larger "
-                    "ones with node.files"
-                )
+            content = pack()
         except UsageError as error:
             self._refusal = error
             raise
@@ -119,7 +114,7 @@ class Job(Payload):
     def progress(self, *content: object, codec: str | Codec | None = None) -> bool:
         """Send a progress report to the node that has put the job. Only the latest report counts, and it can be lost.
         Returns False if the job was cancelled, or has already ended."""
-        data = pack_content(encode_content(content, codec))
+        data = encode(content, codec, "progress report")
         return not self._task.is_over and self._group.report_progress(self._task, data)
 
     def _end(self, outcome: int, content: bytes) -> bool:

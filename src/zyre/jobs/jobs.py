@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import inspect
 import logging
-from collections.abc import AsyncIterator, Callable, Iterator, Sequence
+from collections.abc import AsyncIterator, Callable, Coroutine, Iterator, Sequence
 from functools import partial
-from typing import Any, Final, TypeAlias
+from typing import Any, Final, TypeAlias, overload
 
 from zyre.errors import (
     InvalidConfig,
@@ -19,16 +19,16 @@ from zyre.errors import (
     require_function,
 )
 from zyre.identity import NamedPeer, PeerId
+from zyre.jobs.contents import MAX_BYTES, encode
 from zyre.jobs.job import Job, begin_job
 from zyre.jobs.nested_jobs import doing
 from zyre.jobs.service import GroupJobs
 from zyre.jobs.takers import Taker, asking_taker
 from zyre.jobs.ticket import Ticket
-from zyre.jobs.values import STATES, JobInfo, info_of, parse_id, reason_of
-from zyre.jobs.wire import pack_content
+from zyre.jobs.values import STATES, JobInfo, info_of, parse_id, reason_of, require_priority_and_tries
 from zyre.jobs.worker import Task
-from zyre.jobs.working import do_job, work_with_limit
-from zyre.payload import Codec, encode_content
+from zyre.jobs.working import do_job, work_in_task, work_with_limit
+from zyre.payload import Codec
 from zyre.services.feed import Feed
 from zyre.support.deadline import deadline_of, require_seconds, seconds_until
 from zyre.support.hints import Hinting
@@ -42,8 +42,6 @@ Infos: TypeAlias = list[JobInfo]
 
 #: Number of jobs that are read from the file at once.
 _PAGE_JOBS: Final = 1000
-_MAX_PRIORITY: Final = 1_000_000
-_MAX_TRIES: Final = 10_000
 _FORGOTTEN: Final = (
     "the program took its next job without job.done() or job.fail(). A loop over the jobs does one at a time: to hand "
     "jobs to other threads or tasks, take them with jobs.get() or 'await jobs.get_async()'"
@@ -57,7 +55,7 @@ class Jobs(Hinting):
 
     _hint_place = "jobs"
 
-    MOST_BYTES: Final = GroupJobs.most_bytes
+    MOST_BYTES: Final = MAX_BYTES
     """Largest size in bytes of the content of a job, and of its result."""
 
     def __init__(self, group: GroupJobs) -> None:
@@ -72,25 +70,17 @@ class Jobs(Hinting):
     # -- the issuer --------------------------------------------------------------------------------------------------
 
     def put(self, *content: object, codec: str | Codec | None = None, priority: int = 0, tries: int = 3) -> Ticket:
-        """Add a job for one worker of the group. ``content`` has its frames, or objects that ``codec`` encodes.
+        """Add a job for one worker of the group. ``content`` may be any value that ``node.publish`` takes, or several.
+        The worker reads it as ``job.value``.
 
         Jobs with a higher ``priority`` come first, otherwise the oldest ones. After ``tries`` failures, the job is
         listed as failed. A crash of a worker that runs only this job is a failure, too. If the node has a store, the
         job is in it when this call returns.
 
-        Raises InvalidFrame, InvalidPayload, InvalidConfig, StoreError, WouldBlock, NodeStopped.
+        Raises InvalidPayload, InvalidConfig, StoreError, WouldBlock, NodeStopped.
         """
-        if isinstance(priority, bool) or not isinstance(priority, int) or abs(priority) > _MAX_PRIORITY:
-            raise InvalidConfig(f"priority= is a whole number up to {_MAX_PRIORITY:,}, not {priority!r}")
-        if isinstance(tries, bool) or not isinstance(tries, int) or not 1 <= tries <= _MAX_TRIES:
-            raise InvalidConfig(f"tries= is a whole number from 1 to {_MAX_TRIES:,}, not {tries!r}")
-        data = pack_content(encode_content(content, codec))
-        if len(data) > self._group.most_bytes:
-            raise InvalidConfig(
-                f"a job has at most {self._group.most_bytes >> 20} MiB, not {len(data):,} bytes: share larger files "
-                "with node.files, and put their names"
-            )
-        return self._group.put(data, priority, tries)
+        require_priority_and_tries(priority, tries)
+        return self._group.put(encode(content, codec, "job"), priority, tries)
 
     def ticket(self, id: str) -> Ticket | None:
         """Return the ticket of a job that this node has put, even if the node was restarted since then. Returns None if
@@ -240,23 +230,37 @@ class Jobs(Hinting):
     def __aiter__(self) -> AsyncIterator[Job]:
         return _Loop(self)
 
+    @overload
+    def work(  # type: ignore[overload-overlap]  # the second form is for all other results
+        self,
+        function: Callable[[Job], Coroutine[Any, Any, Any]],
+        codec: str | Codec | None = None,
+        *,
+        limit: float | None = None,
+    ) -> Coroutine[Any, Any, None]: ...
+
+    @overload
+    def work(
+        self, function: Callable[[Job], object], codec: str | Codec | None = None, *, limit: float | None = None
+    ) -> None: ...
+
     def work(
         self, function: Callable[[Job], Any], codec: str | Codec | None = None, *, limit: float | None = None
-    ) -> None:
+    ) -> Coroutine[Any, Any, None] | None:
         """Call ``function`` with each job, until the node stops.
 
-        The function returns the result of the job: None, bytes, text, an array or a dict with arrays, a tuple of these,
-        or one object for ``codec``. Without ``codec``, other objects such as a list become JSON.
+        The function returns the result of the job, which may be any value that ``node.publish`` takes. On an AsyncNode,
+        it may be an ``async def``; then write ``await jobs.work(function)``.
 
         If the function raises an exception or calls ``sys.exit``, the job fails, and the next one begins. Ctrl-C, or
         ``sys.exit`` in a signal handler, gives the job back instead.
 
         With ``limit``, the function runs in another thread, and a job fails if it takes more than ``limit`` seconds.
         Python cannot stop the call, so it keeps running with ``job.cancelled`` set, while a new thread does the next
-        job.
+        job. An ``async def`` is cancelled instead.
 
-        Raises UsageError if ``function`` cannot be called, or is a coroutine function. Raises ResourceError if 100
-        calls are still running after their limit.
+        Raises UsageError if ``function`` cannot be called, or is an ``async def`` on a zyre.Node. Raises
+        ResourceError if 100 calls are still running after their limit.
         """
         require_function("work", function)
         if limit is not None:
@@ -266,19 +270,22 @@ class Jobs(Hinting):
                     f"limit is {limit!r}; it must be a positive number of seconds, or None for no limit"
                 )
         if inspect.iscoroutinefunction(function):
-            raise UsageError(f"{function!r} is a coroutine function: await it in a loop, 'async for job in jobs'")
+            if not self._group.service.is_async:
+                raise UsageError(f"{function!r} is a coroutine function: use zyre.AsyncNode to run it")
+            return work_in_task(self, function, codec, limit)
         if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
             raise UsageError(f"{function!r} is a generator function: return the result with 'return', not with 'yield'")
         do = partial(do_job, function, codec)
         if limit is not None:
             work_with_limit(self, do, limit, self._group.service.host)
-            return
+            return None
         token = doing.set(do)
         try:
             for job in self:
                 do(job)
         finally:
             doing.reset(token)
+        return None
 
     def __repr__(self) -> str:
         return f"<Jobs of {self.group}>"

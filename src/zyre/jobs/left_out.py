@@ -10,6 +10,7 @@ from typing import Any, Final
 
 from zyre.core.timers import NEVER
 from zyre.events import Enter, Join
+from zyre.jobs.function_groups import item_of
 from zyre.peer_versions import upgrade_advice
 from zyre.roster import Peer
 from zyre.services.knocking import knocking_of
@@ -105,10 +106,10 @@ class LeftOut:
         return members + self._knocking.refusing(peers, _KIND, group, now - _REFUSAL_LIFETIME)
 
     def _is_left_out(self, peer: Peer, group: str) -> bool:
-        return "services" in peer.extensions and not self._host.machine.trust.admits(peer, _KIND, group)
+        return "services" in peer.extensions and not self._host.machine.trust.admits(peer, *item_of(group))
 
     def _hides_jobs(self, peer: Peer) -> bool:
-        return not all(self._host.machine.trust.admits(peer, _KIND, group) for group in self._groups.copy())
+        return not all(self._host.machine.trust.admits(peer, *item_of(group)) for group in self._groups.copy())
 
     def _warn(self, group: str, members: Collection[Peer]) -> None:
         for peer in members:

@@ -19,10 +19,15 @@ from zyre.jobs import wire
 from zyre.jobs.all_jobs import Survey
 from zyre.jobs.contacts import Contacts, Surroundings
 from zyre.jobs.follow_ups import FollowUps
+from zyre.jobs.function_groups import item_of
 from zyre.jobs.isolation import Isolation
 from zyre.jobs.issuer import Departure, Issuer
+from zyre.jobs.keeper import Keeper
+from zyre.jobs.keeper_client import KeeperClient
 from zyre.jobs.refusals import LARGE_MESSAGE_BYTES, Refusals
+from zyre.jobs.schedule import Options
 from zyre.jobs.store import JobStore
+from zyre.jobs.summoning import Summoning
 from zyre.jobs.wire import Flag
 from zyre.jobs.worker import Task, Worker
 from zyre.services.group_machine import GroupMachine
@@ -55,11 +60,14 @@ class Section(NamedTuple):
     silent: Collection[PeerId]
     contacts: Contacts
     vanished: Mapping[PeerId, Departure]
+    summoning: Summoning
 
     @property
     def next_timeout(self) -> float:
         """The time at which ``handle_timeout`` must be called."""
-        return min(self.issuer.next_timeout, self.worker.next_timeout, self.contacts.next_timeout)
+        return min(
+            self.issuer.next_timeout, self.worker.next_timeout, self.contacts.next_timeout, self.summoning.next_timeout
+        )
 
     def handle_timeout(self, now: float) -> None:
         """Run the timers that are due."""
@@ -95,7 +103,7 @@ class Section(NamedTuple):
 class JobsMachine(GroupMachine[Section]):
     """All jobs of one node. ``clock`` returns the time in seconds since 1970. ``address_of`` returns the address at
     which the process of a peer can be checked, or None. ``join`` opens the jobs of a group for a job that this node
-    adopts, and returns whether it could."""
+    adopts or keeps, and returns whether it could."""
 
     service = JOBS
     has_items = True
@@ -130,6 +138,8 @@ class JobsMachine(GroupMachine[Section]):
         self._book = book
         self._clock = clock
         self._names: dict[PeerId, str] = {}
+        self.keeper = Keeper(self, book, join)
+        self.client = KeeperClient(self._send, self._node, self._find_keeper)
         self._to_self: deque[Frames] = deque()
         self._retry = NEVER
         self._unreadable: sqlite3.Error | None = None
@@ -148,7 +158,9 @@ class JobsMachine(GroupMachine[Section]):
                 worker.own_limit = max(0, self._node.largest_message - _MAX_ENVELOPE_BYTES)
             contacts = Contacts(self._own, issuer, worker, self._node)
             survey = Survey(group, self._book, issuer, contacts, self._send)
-            section = self.groups[group] = Section(issuer, worker, survey, self.silent.keys(), contacts, self._vanished)
+            summoning = Summoning(issuer, contacts, self._node)
+            section = Section(issuer, worker, survey, self.silent.keys(), contacts, self._vanished, summoning)
+            self.groups[group] = section
             worker.member_here(self._own, self._name, self._book.queue)
             issuer.member_here(self._own, self._name, False, now)
             for peer in self.members(group):
@@ -156,9 +168,16 @@ class JobsMachine(GroupMachine[Section]):
                 contacts.take_roles(peer, self.peers[peer])
         return section
 
-    def put(self, group: str, content: bytes, priority: int, tries: int, now: float) -> int:
-        """Add a job, and return its number. Raises StoreError if it cannot be stored."""
-        return self._store(lambda: self.groups[group].issuer.put(content, priority, tries, now), now)
+    def put(
+        self, group: str, content: bytes, priority: int, tries: int, now: float, options: Options | None = None
+    ) -> int:
+        """Add a job, and return its number; see ``Issuer.put``. Raises StoreError if it cannot be stored."""
+        return self._store(lambda: self.groups[group].issuer.put(content, priority, tries, now, options), now)
+
+    def end_periods(self, now: float) -> None:
+        """Run the periodic jobs no more, because the node is ending. Raises StoreError."""
+        for section in self.groups.values():
+            self._store(section.issuer.end_periods, now)
 
     def cancel(self, group: str, numbers: Sequence[int], now: float) -> list[int]:
         """Cancel jobs of this node, and return the numbers of those that were not finished. Raises StoreError."""
@@ -208,6 +227,15 @@ class JobsMachine(GroupMachine[Section]):
                 if self._book.repairs == repairs:
                     raise StoreError(f"the jobs cannot be {verb}: {self.failure}") from error
 
+    def may_use(self, peer: PeerId, kind: str, name: str) -> bool:
+        return super().may_use(peer, *item_of(name))
+
+    def _find_keeper(self, keeper: str) -> PeerId | None:
+        """Return the paired peer with this name or identity. After a restart, the crashed process may still be listed
+        under the same name, so the latest one counts."""
+        meant = (peer for peer, name in reversed(self._names.items()) if keeper in (peer, name))
+        return next((peer for peer in meant if peer not in self.restricted), None)
+
     def _send(self, peer: PeerId, frames: Frames) -> None:
         if peer == self._own:
             self._to_self.append(frames)
@@ -225,10 +253,13 @@ class JobsMachine(GroupMachine[Section]):
                 self._receive(self._own, self._to_self.popleft(), now)
                 self._isolation.update(now)
             self._book.commit()
+            self.keeper.after_commit()
         except sqlite3.Error as error:
             self._undo(error, now)
+        self.client.update(now)
         for section in self.groups.values():
             section.contacts.update(now)
+            section.summoning.update(now)
         for peer, frames in self.outbox:
             if len(frames) > 1 and sum(map(len, frames)) > LARGE_MESSAGE_BYTES:
                 self._refusals.watch(peer, now)
@@ -237,8 +268,14 @@ class JobsMachine(GroupMachine[Section]):
         """Resynchronize with each peer that has refused a large message, so that both sides retransmit what the other
         lacks."""
         for peer in self._refusals.take_refused(now):
+            self._reset_keeping(peer)
             for section in self.groups.values():
                 section.greet(peer, now)
+
+    def _reset_keeping(self, peer: PeerId) -> None:
+        """Let the requests between a keeper and its client be repeated, because messages may have been lost."""
+        self.keeper.reset(peer)
+        self.client.reset(peer)
 
     def _undo(self, error: sqlite3.Error, now: float) -> None:
         """After a database error, roll back the uncommitted changes. All unsent messages are dropped too, because they
@@ -273,7 +310,8 @@ class JobsMachine(GroupMachine[Section]):
     @property
     def next_timeout(self) -> float:
         """The time at which ``handle_timeout`` must be called."""
-        return min(self._retry, self._refusals.next_timeout, self._isolation.next_timeout, super().next_timeout)
+        own = min(self._retry, self._refusals.next_timeout, self._isolation.next_timeout, self.client.next_timeout)
+        return min(own, super().next_timeout)
 
     def handle_timeout(self, now: float) -> None:
         """Run the timers that are due."""
@@ -282,6 +320,8 @@ class JobsMachine(GroupMachine[Section]):
                 self._retry = NEVER
                 if self._unreadable is not None:
                     raise self._unreadable.with_traceback(None)
+                for peer in self.peers:
+                    self._reset_keeping(peer)
                 for group, section in self.groups.items():
                     for peer in (self._own, *self.members(group)):
                         section.greet(peer, now)
@@ -296,6 +336,11 @@ class JobsMachine(GroupMachine[Section]):
         super().peer_entered(peer, name, groups, now)
         self._names[peer] = name
         self._addresses[peer] = self._address_of(peer)
+        self.client.reset(peer)
+
+    def messages_lost(self, peer: PeerId, now: float) -> None:
+        super().messages_lost(peer, now)
+        self._reset_keeping(peer)
 
     def peer_broke_off(self, peer: PeerId) -> None:
         """Note that a peer is gone without saying goodbye. ``peer_exited`` follows, and then counts this as a crash."""
@@ -307,6 +352,8 @@ class JobsMachine(GroupMachine[Section]):
         self._vanished.pop(peer, None)
         self._refusals.forget(peer)
         self._names.pop(peer, None)
+        self.keeper.forget(peer)
+        self.client.reset(peer)
         self._addresses.pop(peer, None)
 
     def peer_fell_silent(self, peer: PeerId, now: float) -> None:
@@ -365,6 +412,11 @@ class JobsMachine(GroupMachine[Section]):
     def _receive(self, peer: PeerId, frames: Frames, now: float) -> None:
         first, *contents = map(bytes, frames)
         kind, group, cursor = wire.open_message(first)
+        if wire.SUBMIT <= kind <= wire.RESET:
+            # A kept job runs with the keeper's rights, so neither side may be a peer with fewer.
+            if peer not in self.restricted:
+                self._on_keeping(peer, kind, first, contents, now)
+            return
         section = self.groups.get(group)
         if section is None:
             return
@@ -390,6 +442,16 @@ class JobsMachine(GroupMachine[Section]):
             for number in wire.numbers_of(cursor):
                 if (job := self.follow_ups.get(number)) is not None and job.heir == peer:
                     self.groups[job.group].issuer.cancel([number])
+
+    def _on_keeping(self, peer: PeerId, kind: int, first: bytes, contents: list[bytes], now: float) -> None:
+        if kind == wire.READY:
+            self.client.on_ready(peer)
+        elif kind == wire.RESET:
+            self.client.reset(peer)
+        elif isinstance(message := wire.KEEPING.decode(first), wire.Tell):
+            self.client.on_reply(peer, message, contents)
+        else:
+            self.keeper.on_request(peer, message, contents, now)
 
     def _adopt(self, peer: PeerId, group: str, job: wire.Adoption, now: float) -> None:
         # The job will run with this node's rights, so it must not come from a peer with fewer.

@@ -12,19 +12,23 @@ do.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from contextvars import ContextVar
 from typing import TYPE_CHECKING, Final
-from weakref import ref
+from weakref import WeakValueDictionary, ref
 
 from zyre.errors import UsageError
+from zyre.jobs.function_groups import function_of
+from zyre.requests.nested_requests import current_call
 from zyre.support.deadline import deadline_of, seconds_until
 from zyre.waiting.waits import SILENCE
 
 if TYPE_CHECKING:
+    from zyre.identity import PeerId
     from zyre.jobs.job import Job
     from zyre.jobs.ticket import Ticket
 
-__all__ = ["begun", "doing", "pieces", "running_job"]
+__all__ = ["begun", "called", "doing", "freeing_thread", "pieces", "running_job"]
 
 #: While a job waits for another one, it checks at this interval, in seconds, whether it can do that job itself. The
 #: other job may have been requeued after a failure.
@@ -37,12 +41,35 @@ begun: Final[ContextVar[ref[Job] | None]] = ContextVar("zyre_job", default=None)
 """The job that this thread or task has begun last."""
 doing: Final[ContextVar[Callable[[Job], object] | None]] = ContextVar("zyre_work", default=None)
 """In a thread that runs ``Jobs.work``, a function that does one job and reports its outcome. None elsewhere."""
+called: Final[WeakValueDictionary[tuple[PeerId, int], Job]] = WeakValueDictionary()
+"""The jobs that run as calls of a function, by the node and the id of the call."""
+
+
+def _latest_job() -> Job | None:
+    if (serving := current_call.get()) is not None:
+        calls, call = serving
+        if call.request.peer == calls.identity and (job := called.get((calls.identity, call.id))) is not None:
+            return job
+    reference = begun.get()
+    return None if reference is None else reference()
+
+
+@contextmanager
+def freeing_thread() -> Iterator[None]:
+    """During a ``with`` block, the call that this thread serves does not count against ``Limits.service_threads``."""
+    if (call := current_call.get()) is None:
+        yield
+        return
+    call[0].count_wait(call[1], +1)
+    try:
+        yield
+    finally:
+        call[0].count_wait(call[1], -1)
 
 
 def running_job() -> Job | None:
     """The job that this thread or task is doing."""
-    reference = begun.get()
-    job = None if reference is None else reference()
+    job = _latest_job()
     return None if job is None or job.ended else job
 
 
@@ -52,8 +79,7 @@ def pieces(ticket: Ticket, timeout: float | None) -> Iterator[float | None]:
     If the calling thread is itself doing a job, it does awaited jobs between these waits. Raises UsageError if no
     worker could ever do the awaited job.
     """
-    reference = begun.get()
-    job = None if reference is None else reference()
+    reference, job = begun.get(), _latest_job()
     # If the job that this thread took last is the very one that it waits for, it must have handed that job to another
     # thread. So treat this thread as not doing any job.
     if job is not None and job.id == ticket.id:
@@ -78,9 +104,12 @@ def pieces(ticket: Ticket, timeout: float | None) -> Iterator[float | None]:
                     if deadline is None or now() < deadline:
                         continue
             elif now() - began > _DEADLOCK_TIMEOUT and ticket.is_in_group_of(job) and ticket.is_stuck(job):
+                remedy = "Put such jobs into a group with other workers, or use jobs.work(function), which does them"
+                if function_of(job.group.group):
+                    remedy = "Start another worker, or offer the function without at_once="
                 error = UsageError(
                     f"this job waits for the job {ticket.id} of its own group, and no other worker is there to do it. "
-                    "Put such jobs into a group with other workers, or use jobs.work(function), which does them itself"
+                    + remedy
                 )
                 job.fail(error, retry=False)
                 raise error

@@ -1,4 +1,4 @@
-"""Connects the state machine for jobs to its node: role groups, size limits, and the limit on connections.
+"""Connects the state machine for jobs to its node: role groups, providers, and limits on sizes and connections.
 
 If the process cannot open more than 1,024 files, an issuer uses at most 200 workers at a time, and a worker serves
 about 300 issuers.
@@ -13,11 +13,17 @@ from zyre.core.node import NodeMachine
 from zyre.engine.node_host import NodeHost
 from zyre.engine.transport.descriptor_budget import LINK, budget, open_limit
 from zyre.errors import NodeStopped
+from zyre.functions.directory import providers_in
+from zyre.functions.wire import HEADER
 from zyre.identity import PeerId
 from zyre.jobs.contacts import Surroundings
+from zyre.jobs.function_groups import item_of
+from zyre.jobs.summons import Summonses
 from zyre.process.limits import raise_open_limit
+from zyre.roster import Peer, Roster
 from zyre.services.runtime import ServiceNode, runtime_of
-from zyre.wire.services import JOBS, MARK
+from zyre.services.sending import send_to
+from zyre.wire.services import JOBS, MARK, SUMMONS
 
 __all__ = ["OwnNode"]
 
@@ -36,6 +42,22 @@ class OwnNode(Surroundings):
         self._host, self._limits = runtime_of(node).host, runtime_of(node).limits
         self.mesh = runtime_of(node).limits.mesh
         self.largest_message = self._limits.unfinished_bytes
+        self._own_summonses = Summonses(node)
+        self._providers: tuple[Roster | None, dict[str, list[Peer]]] = None, {}
+        """The providers of all functions, and the roster from which they were read."""
+
+    def providers(self, function: str) -> list[PeerId]:
+        machine, roster = self._host.machine, self._host.roster
+        if roster is not self._providers[0]:
+            self._providers = roster, providers_in(roster, self._host)
+        own = [machine.identity] if function in machine.headers.get(HEADER, "").split() else []
+        return own + [peer.uuid for peer in self._providers[1].get(function, ()) if peer.via is None]
+
+    def summon(self, peer: PeerId, function: str) -> None:
+        if peer == self._host.machine.identity:
+            self._own_summonses.follow(peer, function)
+        else:
+            send_to(self._host, peer, (MARK + bytes([SUMMONS]), function.encode()))
 
     def is_sparse(self) -> bool:
         return self._host.machine.is_sparse()
@@ -44,7 +66,7 @@ class OwnNode(Surroundings):
         with suppress(NodeStopped):
             if len(self._host.ask(lambda machine: machine.own_groups | {role})) > self._limits.groups:
                 return False
-            self._host.join(role, "jobs", item=("jobs", group))
+            self._host.join(role, "jobs", item=item_of(group))
         return True
 
     def large_messages(self, peer: PeerId) -> tuple[bool, int]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+import os
 import time
 import weakref
 from collections import Counter
@@ -16,6 +17,7 @@ from zyre.core.host import Lifecycle, why_not
 from zyre.engine.node_host import NodeHost
 from zyre.engine.transport.silent_processes import CHECK_INTERVAL, ProcessChecks
 from zyre.errors import NodeStopped, RecvTimeout, StoreError, WouldBlock, ZyreError
+from zyre.jobs.function_groups import function_of, item_of
 from zyre.jobs.left_out import LeftOut
 from zyre.jobs.machine import JobsMachine, Section
 from zyre.jobs.nested_jobs import running_job
@@ -26,7 +28,6 @@ from zyre.jobs.ticket import Ticket
 from zyre.jobs.unreported import Unreported
 from zyre.jobs.values import JobInfo, Result, info_of
 from zyre.jobs.waiting import wait_in_thread
-from zyre.jobs.wire import unpack_content
 from zyre.peer_versions import upgrade_advice
 from zyre.services.bell import Bell, BellWait
 from zyre.services.ending import PEER_TIMEOUT, End, Rest, Steps, Work, counted
@@ -38,6 +39,7 @@ from zyre.services.meeting.search import Search, poll_interval
 from zyre.services.runner import Runner
 from zyre.services.runtime import ServiceNode, runtime_of
 from zyre.services.trust import pairing_advice
+from zyre.support.disk.syncing import create_private
 from zyre.waiting.parkers import NewParker
 from zyre.waiting.waits import take_in_task
 from zyre.waiting.watchdog import CHECK_INTERVAL as WATCHDOG_INTERVAL
@@ -45,6 +47,7 @@ from zyre.waiting.watchdog import CHECK_INTERVAL as WATCHDOG_INTERVAL
 if TYPE_CHECKING:
     from zyre.identity import PeerId
     from zyre.jobs.all_jobs import Answers, Survey
+    from zyre.jobs.schedule import Options
     from zyre.jobs.worker import Task
 
 __all__ = ["GroupJobs", "JobsService"]
@@ -72,9 +75,12 @@ class JobsService:
         self.host = host
         self.watchdog = runtime_of(node).watchdog
         self.own = node.uuid
+        self.is_async = runtime_of(node).is_async
+        self.replied = Bell(host)
+        """Wakes the waiting threads and tasks when a keeper has replied."""
         self.book = JobStore(path)
         self._groups: dict[str, GroupJobs] = {}
-        self._is_closed = self._is_ending = False
+        self._is_started = self._is_closed = self._is_ending = False
         self._joinable = runtime_of(node).joinable
         self._repairs = self.book.repairs
         self._reported: set[str] = set()
@@ -101,6 +107,7 @@ class JobsService:
         self._last_messages.add(self._report_unfinished)
         if path is None:
             self._last_messages.add_work(Work.JOBS, self._rest)
+        self._is_started = True
 
     def _report_unfinished(self, timeout: float) -> None:
         """Before the node stops, report to the issuers why the program has not finished their jobs, and pass on the
@@ -118,16 +125,35 @@ class JobsService:
         if self._is_ending:
             return False
         try:
-            self.host.join(self._joinable(group), "jobs", item=("jobs", group))
+            self._join(group)
             self._open(group)
         except ZyreError:
             return False
         return True
 
+    def _join(self, group: str) -> None:
+        self.host.join(self._joinable(group), "jobs", item=item_of(group))
+
+    def keep_for(self, peer: PeerId) -> None:
+        """Resume the stored jobs of all functions, and tell a peer that this node keeps jobs for it."""
+        if (path := self.host.beside_store(".jobs-kept")) is not None:
+            # This empty file makes the node resume the jobs at its next start. If it cannot be created, they resume at
+            # a client's first request.
+            with suppress(OSError):
+                os.close(create_private(path))
+        with self.runner.use():
+            groups = {group for group, state in +self.book.counts if state < State.DONE and function_of(group)}
+        for group in sorted(groups):
+            self.open(group)
+        with self.runner.use() as machine:
+            machine.keeper.welcome(peer)
+
     def _rest(self, end: End) -> Steps:
         """Wait for the jobs that this node has put. It has no store, so they would be lost."""
         if self._failures_before_end is None:
             self._failures_before_end = self.failures
+        with self.runner.use() as machine:
+            machine.end_periods(self.host.unadjusted_time())
         outside_puts, least = self.outside_puts, inf
         while True:
             with self.runner.use():
@@ -145,12 +171,13 @@ class JobsService:
             least = min(least, left.total())
             # If a thread keeps putting jobs, their changes would go on forever.
             progress = self.changes if self.outside_puts == outside_puts else -least
-            is_running = any(state in (State.RUNNING, State.RETRYING) for _, state in counts)
+            is_running = any(state in (State.RUNNING, State.RETRYING, State.SCHEDULED) for _, state in counts)
             patience = _JOB_TIMEOUT if is_running else PEER_TIMEOUT
             yield Rest("; ".join(parts), progress, patience if left else 0.0)
 
     def open(self, group: str) -> GroupJobs:
-        """Return the jobs of a group, which the node has joined."""
+        """Join a group, and return its jobs."""
+        self._join(group)
         with self.runner.use():
             found = self._open(group)
         self.left_out.watch(group)
@@ -195,8 +222,11 @@ class JobsService:
 
     def _after(self, now: float) -> None:
         """Pass changes to the program. Called each time after the state machine has run, under its lock."""
-        if self._is_closed or not self._groups:
+        if self._is_closed or not self._is_started:
             return
+        if self._machine.client.has_replies or self.runner.over:
+            self._machine.client.has_replies = False
+            self.replied.ring()
         for group in list(self._groups.values()):
             if group.notify_program(self.runner.over) and self._syncing is not None:
                 self._syncing.note()
@@ -218,9 +248,6 @@ class JobsService:
 
 class GroupJobs:
     """The jobs of one group on one node, as ``Jobs``, ``Job`` and ``Ticket`` use them."""
-
-    most_bytes: Final = 8 << 20
-    """Largest size in bytes of the content of a job, and of its result."""
 
     def __init__(self, service: JobsService, section: Section) -> None:
         self.service = service
@@ -269,7 +296,7 @@ class GroupJobs:
     def notify_program(self, is_over: bool) -> bool:
         """Pass changes on to the tickets and watchers, and wake waiting threads and tasks. ``is_over`` is true if the
         node has stopped. Returns whether a job has changed."""
-        issuer, worker, survey, _, _, _ = self._section
+        issuer, worker, survey, *_ = self._section
         while worker.warnings:
             _log.warning("%s", worker.warnings.pop(0))
         if worker.stuck.cancelled and not self._is_watched:
@@ -328,7 +355,7 @@ class GroupJobs:
         else:
             if progress is not None and outcome[2]:
                 _, _, peer, name, _ = outcome
-                ticket.progress = Result(unpack_content(progress), type(self.service.own).parse(peer), name)
+                ticket.progress = Result(progress, type(self.service.own).parse(peer), name)
             ticket.settle(*outcome)
 
     # -- the issuer --------------------------------------------------------------------------------------------------
@@ -347,8 +374,9 @@ class GroupJobs:
             self.check_running("jobs")
             raise
 
-    def put(self, content: bytes, priority: int, tries: int) -> Ticket:
-        """Add a job. Raises StoreError, WouldBlock, NodeStopped."""
+    def put(self, content: bytes, priority: int, tries: int, options: Options | None = None) -> Ticket:
+        """Add a job, or find the one with the id in ``options``. Raises InvalidConfig, StoreError, WouldBlock,
+        NodeStopped."""
         self.check_running("jobs")
         if not self._has_put:
             self._has_put = True
@@ -361,11 +389,15 @@ class GroupJobs:
                     f"{MAX_MEMORY_BYTES >> 20} MiB of jobs wait in memory: let workers finish some, or create the node "
                     "with store=, which keeps them on disk"
                 )
-            number = machine.put(self.group, content, priority, tries, self._host.unadjusted_time())
-            ticket = self._tickets[number] = Ticket(self, number)
+            number = machine.put(self.group, content, priority, tries, self._host.unadjusted_time(), options)
+            ticket = self._tickets.get(number)
+            if ticket is None:
+                ticket = self._tickets[number] = Ticket(self, number)
+                if options is not None:
+                    self._settle(ticket, None)
             if (parent := running_job()) is None or parent.group.service is not self.service:
                 self.service.outside_puts += 1
-            elif self.service.book.path is None:
+            elif self.service.book.path is None and options is None:
                 machine.follow_ups.add(number, self.group, priority, tries, parent.task, parent.group.group)
         return ticket
 
@@ -378,6 +410,11 @@ class GroupJobs:
                 ticket = self._tickets[number] = Ticket(self, number)
                 self._settle(ticket, None)
         return ticket
+
+    def number_of(self, id: str) -> int | None:
+        """Return the number of a listed job, given its id or the one that the program has chosen."""
+        with self._use():
+            return self.service.read(lambda book: self._section.issuer.number_of(id))
 
     def cancel(self, numbers: Sequence[int]) -> list[int]:
         """Cancel jobs of this node, and return the numbers of those that were not finished."""
@@ -401,7 +438,8 @@ class GroupJobs:
 
     def describe_rest(self, count: int) -> str:
         """Name the unfinished jobs at the end of a node without a store."""
-        why = "wait for ticket.result()" if self.has_workers else "no worker is running: start one"
+        is_served = self.has_workers or count == self.count(State.SCHEDULED)
+        why = "wait for ticket.result()" if is_served else "no worker is running: start one"
         return f"{counted(count, 'job')} of {self.group!r} ({why}, or give the node a store)"
 
     def why_unfinished(self, number: int) -> str:
@@ -411,11 +449,18 @@ class GroupJobs:
             return "it is not listed any more"
         if info.state == "running":
             return f"it is running on {info.worker}"
+        if info.state == "scheduled":
+            return "it is scheduled for later"
         with self._use():
             stuck = self._section.issuer.describe_stuck()
         start = f"start a worker: node.jobs({self.group!r}).work(function)"
-        advice = pairing_advice(unpaired_nodes(self._host, "jobs", self.group), self.group)
+        kind, name = item_of(self.group)
+        advice = pairing_advice(unpaired_nodes(self._host, kind, name), name)
         strangers = advice and f"; {advice}"
+        if function_of(self.group):
+            if self.has_workers:
+                return f"it is {info.state}" + (f", after a failure: {info.reason}" if info.reason else "")
+            return f"no worker offers the function {name!r}; a program offers it with @node.function{strangers}"
         if members := self._host.roster.in_group(self.group):
             why = f"it is {info.state}" + (f", after a failure: {info.reason}" if info.reason else "")
             if not self.has_workers:
@@ -457,12 +502,14 @@ class GroupJobs:
         """Return up to ``count`` jobs of this node with numbers above ``after``."""
         with self._use():
             rows = self.service.read(lambda book: list(book.rows(self.group, after, count, state)))
+            rows = list(map(self._section.issuer.explain, rows))
         return [info_of(self.service.own, self.queue, row) for row in rows]
 
     def info(self, number: int) -> JobInfo | None:
         """Return one job of this node."""
         with self._use():
             row = self.service.read(lambda book: book.row(self.group, number))
+            row = row and self._section.issuer.explain(row)
         return None if row is None else info_of(self.service.own, self.queue, row)
 
     def take_changes(self, watcher: Watcher) -> list[JobInfo]:
@@ -499,7 +546,7 @@ class GroupJobs:
             self._expect_members()
 
     def wait(self, change: int) -> None:
-        """Add ``change``, 1 or -1, to the number of threads and tasks that wait for a job."""
+        """Add ``change`` to the number of threads and tasks that wait for a job."""
         with self._runner.use():
             self._section.worker.wait(change, self._host.unadjusted_time())
 
@@ -531,7 +578,8 @@ class GroupJobs:
         return bool(self._section.survey.members or contacts.workers or contacts.issuers)
 
     def _expect_members(self) -> None:
-        self.service.left_out.expect_members(self.group, lambda: not self.has_members, only_works=not self._has_put)
+        if not function_of(self.group):
+            self.service.left_out.expect_members(self.group, lambda: not self.has_members, only_works=not self._has_put)
 
     async def meet_members(self, deadline: float | None, new_parker: NewParker) -> list[PeerId] | None:
         """Wait until a new node has discovered its peers, and until it is known which members use jobs. Returns None

@@ -19,7 +19,8 @@ import os
 import sqlite3
 import threading
 from collections import Counter
-from collections.abc import Container, Iterable, Iterator, Sequence
+from collections.abc import Collection, Container, Iterable, Iterator, Sequence
+from contextlib import suppress
 from itertools import islice
 from secrets import randbelow
 from typing import Any, Final, NamedTuple
@@ -29,14 +30,19 @@ from zyre.engine.storage.sqlite_file import SqliteFile
 from zyre.engine.storage.sqlite_rows import PAGE, Damaged
 from zyre.engine.storage.sqlite_tables import SealedTables
 from zyre.identity import PeerId
-from zyre.jobs.tables import CONTENTS, FORMAT, JOBS, MAX_INLINE_BYTES, Column, Kind, State
+from zyre.jobs.tables import CONTENTS, FORMAT, JOBS, MAX_INLINE_BYTES, PLANS, Column, Kind, State
 from zyre.jobs.wire import Assignment, Row
 from zyre.support.disk.syncing import sync
 
-__all__ = ["JobStore", "StoredJob", "State", "Syncing"]
+__all__ = ["OWN_KEY_PREFIX", "JobStore", "Plan", "StoredJob", "State", "Syncing"]
 
 #: Largest number of finished jobs of each state in the list of a group. The oldest are removed first.
 MAX_FINISHED_JOBS: Final = 10_000
+#: In a file, a job with an id that the program has chosen stays for at least this many seconds after it was put, even
+#: if there are more. A restarted program must find all results of a long ``map``.
+_MIN_KEY_LIFETIME: Final = 7 * 86400.0
+#: An id begins with this if zyre has chosen it, and not the program.
+OWN_KEY_PREFIX: Final = "zyre:"
 #: When memory is short, at most this many finished jobs are removed in one step, so that the removal does not hold up
 #: other jobs for long.
 _MAX_REMOVED_JOBS: Final = 1000
@@ -74,6 +80,24 @@ class StoredJob(NamedTuple):
     """Number of workers that have vanished or were stopped while they did this job."""
 
 
+class Plan(NamedTuple):
+    """The id and the times of a job. Dates are in seconds since 1970."""
+
+    group: str
+    key: str
+    """The id that the program has chosen, or ""."""
+    digest: bytes
+    """The hash of the job's content, which is still needed after the result has replaced the content."""
+    due: float
+    """The date at which the job leaves the state SCHEDULED. 0 in all other states."""
+    slot: float
+    """The date for which the job was scheduled."""
+    span: float
+    """The longest time in seconds for which the job may be scheduled."""
+    every: float
+    """The period in seconds, or 0."""
+
+
 class JobStore:
     """The database of the jobs that one node has put. Without a ``path``, it is kept in memory. All methods must be
     called under one lock. They raise sqlite3.Error if the file cannot be used."""
@@ -95,6 +119,8 @@ class JobStore:
         self._cached_bytes = 0
         self.counts: Counter[tuple[str, int]] = Counter()
         """Number of jobs for each group and state."""
+        self._trim_at: Counter[tuple[str, int]] = Counter()
+        """For each group and state, the number of jobs below which ``_trim`` would mostly find jobs that must stay."""
         self.unreported: set[int] = set()
         """Finished jobs that were not reported to the program yet. ``_trim`` must not remove them."""
         self.readers: WeakSet[Container[int]] = WeakSet()
@@ -115,6 +141,11 @@ class JobStore:
     def commit(self) -> None:
         """Write all changes."""
         self._tables.commit()
+
+    def sync(self) -> None:
+        """Wait until the committed changes are on the disk."""
+        if self.path is not None:
+            _sync_log(self.path)
 
     def undo(self, error: sqlite3.Error | None = None) -> None:
         """Drop the changes since the last commit, and repair the file if the error shows damage. Raises StoreError if
@@ -142,13 +173,16 @@ class JobStore:
 
     # -- changes -----------------------------------------------------------------------------------------------------
 
-    def put(self, group: str, content: bytes, priority: int, tries: int, time: float) -> int:
+    def put(self, group: str, content: bytes, priority: int, tries: int, time: float, plan: Plan | None = None) -> int:
         """Add a job, and return its number."""
         number = self._last = self._last + 1
+        state = State.SCHEDULED if plan is not None and plan.due else State.WAITING
+        if plan is not None:
+            self._write_plan(number, None, plan)
         job = [
             number,
             None,
-            State.WAITING,
+            state,
             priority,
             tries,
             0,
@@ -167,7 +201,7 @@ class JobStore:
         self._tables.write(JOBS, job)
         if self.counts[group, State.WAITING] < _SHORT_QUEUE_JOBS:
             self._cache(job)
-        self.counts[group, State.WAITING] += 1
+        self.counts[group, state] += 1
         return number
 
     def next(self, group: str, count: int, max_bytes: int) -> list[Assignment]:
@@ -237,18 +271,21 @@ class JobStore:
 
     def _move(self, job: list[Any], state: int, time: float) -> None:
         before = job[Column.STATE]
+        if before == State.SCHEDULED and (plan := self.plan(job[0])) is not None:
+            self.set_plan(job[0], plan._replace(due=0.0))
         job[Column.STATE], job[Column.CHANGED_AT] = state, time
         self._tables.write(JOBS, job)
-        self._count(job[Column.GROUP], job[0], before, state)
+        self._count(job[Column.GROUP], job[0], before, state, time)
 
-    def _count(self, group: str, number: int, before: int, after: int) -> None:
+    def _count(self, group: str, number: int, before: int, after: int, time: float) -> None:
         self.counts[group, before] -= 1
         self.counts[group, after] += 1
         if after >= State.DONE:
             self.unreported.add(number)
             finished = self.counts[group, after]
             if finished > MAX_FINISHED_JOBS and finished % (MAX_FINISHED_JOBS // 10) == 0:
-                self._trim(group, after, finished - MAX_FINISHED_JOBS)
+                if finished >= self._trim_at[group, after]:
+                    self._trim(group, after, finished - MAX_FINISHED_JOBS, self._with_young_keys(group, time))
             elif self.is_full:
                 self._trim(group, after, min(finished // 2, _MAX_REMOVED_JOBS))
 
@@ -260,17 +297,59 @@ class JobStore:
                 self._trim(group, state, count // 2)
         return not self.is_full
 
-    def _trim(self, group: str, state: int, count: int) -> None:
-        """Remove the ``count`` oldest jobs of a final state, except those with outcomes that the program has not read
-        yet."""
+    def _with_young_keys(self, group: str, time: float) -> set[int]:
+        query = "SELECT id FROM plans WHERE groupname = ? AND key != '' AND key NOT GLOB ? AND every = 0 AND slot > ?"
+        rows = self._tables.ask(query, group, f"{OWN_KEY_PREFIX}*", time - _MIN_KEY_LIFETIME) if self.path else ()
+        return {number for (number,) in rows}
+
+    def _trim(self, group: str, state: int, count: int, kept: Collection[int] = ()) -> None:
+        """Remove the ``count`` oldest jobs of a final state, except those in ``kept``, and those with outcomes that the
+        program has not read yet."""
         found = self._tables.select(JOBS, "groupname = ? AND state = ?", group, state, limit=count)
-        needed = (self.unreported, *self.readers)
+        needed = (kept, self.unreported, *self.readers)
         jobs = [job for job in found if not any(job[0] in numbers for numbers in needed)]
         for job in jobs:
             self._jobs.pop(job[0], None)
         for table in (JOBS, CONTENTS):
             self._tables.delete(table, jobs)
         self.counts[group, state] -= len(jobs)
+        self._trim_at[group, state] = int(1.1 * self.counts[group, state]) if kept else 0
+        if numbers := {job[0] for job in jobs}:
+            plans = self._tables.ask("SELECT id, seal FROM plans WHERE id BETWEEN ? AND ?", min(numbers), max(numbers))
+            self._tables.delete(PLANS, [plan for plan in plans if plan[0] in numbers])
+
+    # -- plans -------------------------------------------------------------------------------------------------------
+
+    def plan(self, number: int) -> Plan | None:
+        row = self._tables.find(PLANS, number)
+        return None if row is None else _plan(row)
+
+    def set_plan(self, number: int, plan: Plan) -> None:
+        """Replace the plan of a job."""
+        self._write_plan(number, self._tables.require(PLANS, number)[1], plan)
+
+    def _write_plan(self, number: int, seal: bytes | None, plan: Plan) -> None:
+        self._tables.write(PLANS, [number, seal, *map(float, plan[3:]), *plan[:3]])
+
+    def number_of(self, group: str, key: str) -> int | None:
+        """Return the number of the latest job with the id ``key``."""
+        rows = list(self._tables.read(PLANS, "WHERE groupname = ? AND key = ? ORDER BY id DESC LIMIT 1", group, key))
+        return rows[0][0] if rows else None
+
+    def first_due(self, group: str) -> tuple[int, float] | None:
+        """Return the number and the date of the scheduled job that is due first."""
+        rows = list(self._tables.read(PLANS, "WHERE groupname = ? AND due > 0 ORDER BY due LIMIT 1", group))
+        return (rows[0][0], _plan(rows[0]).due) if rows else None
+
+    def plans_too_late(self, group: str, date: float) -> list[tuple[int, Plan]]:
+        """Return the scheduled jobs that are due more than their ``span`` after ``date``."""
+        rows = self._tables.read(PLANS, "WHERE groupname = ? AND due > 0 AND due > span + ?", group, date)
+        return [(row[0], _plan(row)) for row in rows]
+
+    def periodic(self, group: str) -> list[int]:
+        """Return the numbers of the latest runs of periodic jobs, if they are not finished."""
+        latest = "SELECT MAX(id) FROM plans WHERE groupname = ? AND every > 0 GROUP BY key"
+        return [row[0] for row in self._tables.read(JOBS, f"WHERE id IN ({latest}) AND state < ?", group, State.DONE)]
 
     # -- rows --------------------------------------------------------------------------------------------------------
 
@@ -383,6 +462,11 @@ def _row(job: Sequence[Any]) -> Row:
     )
 
 
+def _plan(row: Sequence[Any]) -> Plan:
+    _, _, due, slot, span, every, group, key, digest = row
+    return Plan(group, key, digest, due, slot, span, every)
+
+
 def _preview(content: bytes) -> bytes:
     """Return the beginning of a job's first frame. ``content`` has all its frames, encoded by ``wire.pack_content``."""
     frames = int.from_bytes(content[:4], "big")
@@ -398,7 +482,7 @@ class Syncing:
     _SYNC_DELAY: Final = 0.5
 
     def __init__(self, path: str) -> None:
-        self._path = f"{path}-wal"
+        self._path = path
         self._has_changes = threading.Event()
         self._over = threading.Event()
         threading.Thread(target=self._run, name="zyre-jobs", daemon=True).start()
@@ -418,13 +502,15 @@ class Syncing:
             self._has_changes.wait()
             self._over.wait(self._SYNC_DELAY)
             self._has_changes.clear()
-            try:
-                descriptor = os.open(self._path, os.O_RDWR)
-                try:
-                    sync(descriptor)
-                finally:
-                    os.close(descriptor)
-            except OSError:
-                # Ignore the error. Either the database was closed, which deletes its write-ahead log, or the disk is
-                # failing, and then the next write to the database reports an error.
-                pass
+            _sync_log(self._path)
+
+
+def _sync_log(path: str) -> None:
+    # Ignore errors. Either the database was closed, which deletes its write-ahead log, or the disk is failing, and then
+    # the next write to the database reports an error.
+    with suppress(OSError):
+        descriptor = os.open(f"{path}-wal", os.O_RDWR)
+        try:
+            sync(descriptor)
+        finally:
+            os.close(descriptor)

@@ -1,8 +1,9 @@
-"""Defines the SQLite tables that store jobs, and migrates stored files from version 1 of the format."""
+"""Defines the SQLite tables that store jobs, and migrates stored files from earlier versions of the format."""
 
 from __future__ import annotations
 
 from contextlib import suppress
+from dataclasses import replace
 from typing import Final
 
 from zyre.engine.storage.sqlite_format import Format, FormerRows
@@ -11,7 +12,7 @@ from zyre.engine.storage.sqlite_tables import SealedTables
 from zyre.errors import DecodeError
 from zyre.jobs.wire import pack_content, unpack_content
 
-__all__ = ["CONTENTS", "FORMAT", "JOBS", "MAX_INLINE_BYTES", "LOST", "Column", "Kind", "State"]
+__all__ = ["CONTENTS", "FORMAT", "JOBS", "MAX_INLINE_BYTES", "LOST", "PLANS", "Column", "Kind", "State"]
 
 _NAME: Final = "zyre jobs"
 #: The ``reason`` that users see for a job that was lost in a damaged file.
@@ -32,6 +33,8 @@ JOBS: Final = Table(
     blobs="peer preview content",
 )
 CONTENTS: Final = Table(_NAME, "contents", integers="kind", blobs="content", is_bulky=True)
+#: Only a job with an id, a delay or a period has a row here, with the job's number as its id; see ``store.Plan``.
+PLANS: Final = Table(_NAME, "plans", reals="due slot span every", texts="groupname key", blobs="digest")
 
 
 class Column:
@@ -44,6 +47,8 @@ class Column:
 class State:
     """States of a job. The states from DONE on are final."""
 
+    SCHEDULED: Final = -2
+    """Waits until it is due."""
     WAITING: Final = 0
     RETRYING: Final = 1
     """Waits for another try after a failure."""
@@ -77,6 +82,15 @@ def _reconcile(tables: SealedTables) -> int:
     tables.delete(
         CONTENTS, ask("SELECT id FROM contents WHERE id NOT IN (SELECT id FROM jobs WHERE content = x'')").fetchall()
     )
+    tables.delete(PLANS, ask("SELECT id, seal FROM plans WHERE id NOT IN (SELECT id FROM jobs)").fetchall())
+    released = f"WHERE due > 0 AND id NOT IN (SELECT id FROM jobs WHERE state = {State.SCHEDULED})"
+    for number, seal, _, *others in list(tables.read(PLANS, released)):
+        tables.write(PLANS, [number, seal, 0.0, *others])
+    unplanned = f"WHERE state = {State.SCHEDULED} AND id NOT IN (SELECT id FROM plans WHERE due > 0)"
+    undated = [list(row) for row in tables.read(JOBS, unplanned)]
+    for job in undated:
+        job[Column.STATE], job[Column.REASON] = State.FAILED, LOST
+        tables.write(JOBS, job)
     numbers = [number for (number,) in ask(_MISMATCHES)]
     for number in numbers:
         job = list(tables.require(JOBS, number))
@@ -84,7 +98,7 @@ def _reconcile(tables: SealedTables) -> int:
             job[Column.STATE], job[Column.REASON] = State.FAILED, LOST
             tables.write(JOBS, job)
         tables.write(CONTENTS, [number, None, Kind.LOST, pack_content(())])
-    return len(numbers)
+    return len({*numbers, *(job[0] for job in undated)})
 
 
 def _upgrade(former: FormerRows, tables: SealedTables) -> None:
@@ -108,7 +122,7 @@ def _upgrade(former: FormerRows, tables: SealedTables) -> None:
             )
 
 
-FORMAT: Final = Format(
+_VERSION_2: Final = Format(
     name=_NAME,
     version=2,
     records=JOBS,
@@ -125,4 +139,14 @@ FORMAT: Final = Format(
     mismatches=_MISMATCHES,
     reconcile=_reconcile,
     owns_name=True,
+)
+FORMAT: Final = replace(
+    _VERSION_2,
+    version=3,
+    others=(CONTENTS, PLANS),
+    other_indexes=(
+        "CREATE INDEX keys ON plans (groupname, key)",
+        "CREATE INDEX dues ON plans (groupname, due) WHERE due > 0",
+    ),
+    previous=_VERSION_2,
 )

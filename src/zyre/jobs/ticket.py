@@ -8,11 +8,10 @@ from typing import TYPE_CHECKING, Any
 
 from zyre.identity import PeerId
 from zyre.jobs.job import Job, begin_job
-from zyre.jobs.nested_jobs import pieces
+from zyre.jobs.nested_jobs import freeing_thread, pieces
 from zyre.jobs.store import State
 from zyre.jobs.takers import current_taker
 from zyre.jobs.values import JobCancelled, JobFailed, JobInfo, JobTimeout, Result, id_of
-from zyre.jobs.wire import unpack_content
 from zyre.support.hints import Hinting
 from zyre.waiting.waits import explain_wait
 
@@ -104,8 +103,10 @@ class Ticket(Hinting):
         wait = object()
         self._group.add_wait(wait)
         job.group.blocked.add(wait)
+        job.group.arrived.ring()  # the worker of a function may now take another job
         try:
-            yield
+            with freeing_thread():
+                yield
         finally:
             self._group.waits.discard(wait)
             job.group.blocked.discard(wait)
@@ -151,7 +152,7 @@ class Ticket(Hinting):
     def settle(self, state: int, result: bytes, peer: bytes, name: str, reason: str) -> None:
         """Store the outcome of the job. ``GroupJobs`` calls this when the job has ended."""
         if state == State.DONE:
-            self._outcome = Result(unpack_content(result), PeerId.parse(peer), name)
+            self._outcome = Result(result, PeerId.parse(peer), name)
         elif state == State.FAILED:
             self._outcome = JobFailed(self.id, reason)
         elif state == State.CANCELLED:

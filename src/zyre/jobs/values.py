@@ -6,12 +6,13 @@ from typing import Final, NamedTuple
 
 from zyre.errors import InvalidConfig, PeerError, RecvTimeout
 from zyre.identity import PeerId
+from zyre.jobs.contents import Content
 from zyre.jobs.store import State
-from zyre.jobs.wire import QUEUE_BYTES, Row
-from zyre.payload import Payload
+from zyre.jobs.wire import QUEUE_BYTES, Row, unpack_with_forms
 from zyre.support.plain_text import safe, text_of
 
 __all__ = [
+    "NOT_LISTED",
     "STATES",
     "JobCancelled",
     "JobFailed",
@@ -22,9 +23,11 @@ __all__ = [
     "info_of",
     "parse_id",
     "reason_of",
+    "require_priority_and_tries",
 ]
 
 STATES: Final = {
+    "scheduled": State.SCHEDULED,
     "waiting": State.WAITING,
     "retrying": State.RETRYING,
     "running": State.RUNNING,
@@ -33,6 +36,9 @@ STATES: Final = {
     "cancelled": State.CANCELLED,
 }
 _NAMES: Final = {number: name for name, number in STATES.items()}
+NOT_LISTED: Final = "it is not listed: the id is wrong, or the job has ended long ago"
+_MAX_PRIORITY: Final = 1_000_000
+_MAX_TRIES: Final = 10_000
 _MICROSECOND: Final = 1e-6
 #: The reason for a failure is cut off after this many characters.
 _MAX_REASON_CHARS: Final = 2000
@@ -43,7 +49,7 @@ class JobInfo(NamedTuple):
 
     id: str
     state: str
-    """"waiting", "retrying" after a failure, "running", "done", "failed" or "cancelled"."""
+    """"scheduled" for later, "waiting", "retrying" after a failure, "running", "done", "failed" or "cancelled"."""
     text: str
     """The beginning of the job's first frame, as text."""
     priority: int
@@ -52,7 +58,8 @@ class JobInfo(NamedTuple):
     worker: str
     """Name of the worker that has the job, or had it last."""
     reason: str
-    """Why the last try has failed. If a cancelled job kept running, this has the source line that it was executing."""
+    """Why the last try has failed, or why the job of a function waits. If a cancelled job kept running, this has the
+    source line that it was executing."""
     put_at: float
     """Time at which the job was put, in seconds since 1970."""
     changed_at: float
@@ -61,13 +68,13 @@ class JobInfo(NamedTuple):
     """The node that has put the job."""
 
 
-class Result(Payload):
-    """The result of a job, or a progress report: ``text``, ``json()``, ``content``."""
+class Result(Content):
+    """The result of a job, or a progress report: ``value``, ``text``, ``json()``, ``content``."""
 
-    __slots__ = ("content", "name", "peer")
+    __slots__ = ("name", "peer")
 
-    def __init__(self, content: tuple[bytes, ...], peer: PeerId, name: str) -> None:
-        self.content = content
+    def __init__(self, packed: bytes, peer: PeerId, name: str) -> None:
+        self.content, self._forms = unpack_with_forms(packed)
         self.peer = peer
         """The worker."""
         self.name = name
@@ -110,6 +117,14 @@ class JobTimeout(RecvTimeout):
 
     def __str__(self) -> str:
         return f"the job {self.id} has no result after {self.timeout:g} s: {self.reason}"
+
+
+def require_priority_and_tries(priority: object, tries: object) -> None:
+    """Raise InvalidConfig unless a job can have these options."""
+    if isinstance(priority, bool) or not isinstance(priority, int) or abs(priority) > _MAX_PRIORITY:
+        raise InvalidConfig(f"priority= is a whole number up to {_MAX_PRIORITY:,}, not {priority!r}")
+    if isinstance(tries, bool) or not isinstance(tries, int) or not 1 <= tries <= _MAX_TRIES:
+        raise InvalidConfig(f"tries= is a whole number from 1 to {_MAX_TRIES:,}, not {tries!r}")
 
 
 def id_of(queue: bytes, number: int) -> str:

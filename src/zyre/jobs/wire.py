@@ -24,10 +24,15 @@
     ADOPTED        numbers, 8 each                  the receiver of ADOPT has put these jobs as its own
     ALONE          number, 8, or nothing            the only job that the worker's program runs; nothing if another one
                                                     has begun beside it
+    SUBMIT         see ``Submit``                   then the content: a client puts a job into the queue of a keeper
+    INQUIRE        see ``Inquire``                  a client asks about a job, cancels it or retries it
+    TELL           see ``Tell``                     then the result, if it was asked for: the keeper's reply to both
+    READY          nothing                          the keeper's reply to a summons; the group is empty
+    RESET          nothing                          the keeper may have lost requests or replies; the group is empty
 
 An issuer is the node that has put a job. It gives its jobs increasing numbers. ``queue`` is the random id of the
 issuer's queue, which is stored with the jobs, so that a job keeps its identity after a restart. The content of each job
-is one frame; see ``pack_content``.
+is one frame; see ``pack_content``. ``keeper`` explains clients and keepers, and ``summons`` how a node's jobs start.
 """
 
 from __future__ import annotations
@@ -38,7 +43,7 @@ from typing import Annotated, Final, NamedTuple, TypeAlias
 
 from zyre.errors import DecodeError
 from zyre.wire.codec import Codec, Count, Number1, Number2, Number4, Number8, ShortStr, number, raw
-from zyre.wire.fields import Cursor, pack_frames, pack_string
+from zyre.wire.fields import Cursor, pack_string
 
 __all__ = [
     "ADOPT",
@@ -50,7 +55,9 @@ __all__ = [
     "DONE",
     "HELD",
     "HERE",
+    "INQUIRE",
     "JOBS",
+    "KEEPING",
     "LIST",
     "LISTED",
     "MAX_JOBS_PER_MESSAGE",
@@ -58,25 +65,35 @@ __all__ = [
     "OFFER",
     "PROGRESS",
     "QUEUE_BYTES",
+    "READY",
+    "RESET",
     "STUCK",
+    "SUBMIT",
     "SURVEY",
     "TAKEN_BACK",
     "TAKE_BACK",
+    "TELL",
     "TO_ISSUER",
     "TO_WORKER",
     "WANT",
+    "Action",
     "Adoption",
     "Assignment",
     "Flag",
+    "Form",
+    "Inquire",
     "List",
     "Listed",
     "Outcome",
     "Report",
     "Row",
     "StuckJob",
+    "Submit",
     "SurveyMessage",
     "TakeBack",
     "TakenBack",
+    "Tell",
+    "Verdict",
     "batches",
     "begin",
     "decode_adopt",
@@ -92,6 +109,7 @@ __all__ = [
     "pack_content",
     "pack_numbers",
     "unpack_content",
+    "unpack_with_forms",
 ]
 
 Frames: TypeAlias = tuple[bytes, ...]
@@ -115,6 +133,11 @@ STUCK: Final = 15
 ADOPT: Final = 16
 ADOPTED: Final = 17
 ALONE: Final = 18
+SUBMIT: Final = 19
+INQUIRE: Final = 20
+TELL: Final = 21
+READY: Final = 22
+RESET: Final = 23
 
 TO_ISSUER: Final = frozenset((WANT, DONE, HELD, PROGRESS, STUCK, ALONE))
 TO_WORKER: Final = frozenset((OFFER, JOBS, CONFIRM, CANCEL, AUDIT))
@@ -170,6 +193,41 @@ class Outcome:
     """The worker's program has ended by itself, perhaps because of the job."""
 
 
+class Form:
+    """How to read a frame of a content."""
+
+    UNKNOWN: Final = 0
+    BYTES: Final = 1
+    TEXT: Final = 2
+    VALUE: Final = 3
+    """Encoded by ``zyre.conversion.to_frames``."""
+    TUPLE: Final = 4
+    """Like VALUE, and the value is a tuple."""
+    MSGPACK: Final = 5
+
+
+class Action:
+    """What a client wants of a job."""
+
+    DESCRIBE: Final = 1
+    AWAIT: Final = 2
+    """The keeper replies at once. If the job is not finished, it replies again when the job ends."""
+    CANCEL: Final = 3
+    RETRY: Final = 4
+
+
+class Verdict:
+    """How a keeper has handled a request."""
+
+    YES: Final = 1
+    NO: Final = 2
+    """The job is not listed, or its state does not allow the action."""
+    CONFLICT: Final = 3
+    """The id belongs to another job."""
+    NO_SPACE: Final = 4
+    """The keeper cannot store the job, or cannot read it."""
+
+
 class Report(NamedTuple):
     """The outcome of one job."""
 
@@ -218,7 +276,7 @@ class Row(NamedTuple):
     """A job in a list."""
 
     number: Number8
-    state: Number1
+    state: Annotated[int, number("b")]
     priority: Annotated[int, number("i")]
     failures: Number2
     losses: Number2
@@ -241,7 +299,7 @@ class List(NamedTuple):
     group: ShortStr
     request: Number4
     after: Number8
-    state: Number1
+    state: Annotated[int, number("b")]
 
 
 class Listed(NamedTuple):
@@ -269,6 +327,38 @@ class TakenBack(NamedTuple):
 SurveyMessage: TypeAlias = List | Listed | TakeBack | TakenBack
 #: The codec for the messages that list or cancel the jobs of other members: the kinds from LIST to TAKEN_BACK.
 SURVEY: Final[Codec[SurveyMessage]] = Codec(*[None] * (LIST - 1), List, Listed, TakeBack, TakenBack, begin=b"\1")
+
+
+class Submit(NamedTuple):
+    group: ShortStr
+    request: Number4
+    priority: Annotated[int, number("i")]
+    tries: Annotated[int, number("H", 1, _MAX_TRIES)]
+    delay: Number8
+    """In microseconds, like ``every``."""
+    every: Number8
+    key: ShortStr
+
+
+class Inquire(NamedTuple):
+    group: ShortStr
+    request: Number4
+    action: Number1
+    id: ShortStr
+    """The job's id, or the one that the program has chosen."""
+
+
+class Tell(NamedTuple):
+    group: ShortStr
+    request: Number4
+    verdict: Number1
+    queue: _Queue
+    why: str
+    rows: Annotated[tuple[Row, ...], Count("", 1)]
+
+
+#: The codec for the messages between a keeper and its clients: the kinds from SUBMIT to TELL.
+KEEPING: Final[Codec[Submit | Inquire | Tell]] = Codec(*[None] * (SUBMIT - 1), Submit, Inquire, Tell, begin=b"\1")
 
 
 def begin(kind: int, group: str, fields: bytes = b"") -> bytes:
@@ -385,18 +475,25 @@ def _entries(cursor: Cursor, entry: struct.Struct, count: int) -> Iterable[tuple
     return entries
 
 
-#: Encodes the frames of a job, a result or a progress report.
-pack_content: Final = pack_frames
+def pack_content(frames: Sequence[bytes], forms: bytes = b"") -> bytes:
+    """Encode the frames of a job, a result or a progress report: count, 4 | sizes, 4 each | frames | forms, 1 each.
+    The jobs that zyre 1.1 or older has stored have no forms."""
+    return b"".join((struct.pack(f">{len(frames) + 1}I", len(frames), *map(len, frames)), *frames, forms))
 
 
-def unpack_content(data: bytes) -> tuple[bytes, ...]:
-    """Decode the frames that ``pack_content`` has encoded. Raises DecodeError."""
+def unpack_with_forms(data: bytes) -> tuple[tuple[bytes, ...], bytes]:
+    """Decode the frames and forms that ``pack_content`` has encoded. Raises DecodeError."""
     cursor = Cursor(data)
     sizes = [cursor.number4("size") for _ in cursor.count("frames", least=4)]
     frames = tuple(cursor.raw(size, "frame") for size in sizes)
-    if cursor.left:
+    if cursor.left not in (0, len(frames)):
         raise DecodeError("the frames of a job have a wrong size")
-    return frames
+    return frames, cursor.raw(cursor.left, "forms")
+
+
+def unpack_content(data: bytes) -> tuple[bytes, ...]:
+    """Like ``unpack_with_forms``, but returns only the frames."""
+    return unpack_with_forms(data)[0]
 
 
 def batches(numbers: Iterable[int]) -> Iterable[Sequence[int]]:

@@ -3,28 +3,28 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Callable, Iterable
+from collections.abc import AsyncIterable, Awaitable, Callable, Iterable
 from contextvars import copy_context
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from zyre.core.host import ThreadKilled
-from zyre.errors import InvalidPayload, NodeStopped, ResourceError
+from zyre.errors import NodeStopped, ResourceError
+from zyre.jobs.contents import encode_returned
 from zyre.jobs.job import Job
 from zyre.jobs.nested_jobs import doing
 from zyre.jobs.takers import asking_taker
-from zyre.payload import Codec, Frame, encode_frames, encode_objects
+from zyre.payload import Codec
 from zyre.services.bell import Bell
+from zyre.support.event_loop import running_trio
 from zyre.support.signals import ends_program, is_from_handler
 from zyre.support.system.stuck_functions import STUCK_AFTER
 
 if TYPE_CHECKING:
     from zyre.core.host import Host
 
-__all__ = ["do_job", "work_with_limit"]
+__all__ = ["do_job", "work_in_task", "work_with_limit"]
 
-#: Types of results that are sent as JSON.
-_JSON: Final = (dict, list, int, float)
 #: A call that exceeds its time limit cannot be stopped, and keeps its thread and its memory. When this many of them are
 #: still running, ``work`` raises ResourceError.
 _MAX_ABANDONED_CALLS: Final = 100
@@ -36,20 +36,62 @@ def do_job(function: Callable[[Job], Any], codec: str | Codec | None, job: Job) 
     """Call the function with a job, and report the outcome. Raises only exceptions that are meant to end the worker."""
     outer = sys.exception()
     try:
-        result = function(job)
-        job.finish(partial(_encode_result, result, codec))
+        job.finish(partial(encode_returned, function(job), codec))
     except ThreadKilled:
         raise
     except BaseException as error:  # such as SystemExit, which many scripts raise for wrong arguments
-        if _ends_worker(job, error) or _hides_interruption(job, error, outer):
-            job.interrupt(error)
+        if not _report_error(job, error, outer):
             raise
-        if job.was_signalled or (isinstance(error, NodeStopped) and job.group.is_over):
-            # The program is being stopped. Ctrl-C and systemd also kill the function's subprocesses, which probably
-            # caused this error, so give the job back instead of counting a failure.
-            job.interrupt(error)
-        else:
-            job.fail(error)
+
+
+async def work_in_task(
+    jobs: AsyncIterable[Job], function: Callable[[Job], Awaitable[Any]], codec: str | Codec | None, limit: float | None
+) -> None:
+    """Await the function with each job, and report the outcome. After ``limit`` seconds, the function is cancelled."""
+    outer = sys.exception()
+    async for job in jobs:
+        try:
+            job.finish(partial(encode_returned, await _within(limit, function(job)), codec))
+        except BaseException as error:
+            taker = job.task.taker
+            if isinstance(error, GeneratorExit) or (not isinstance(error, Exception) and taker and taker.was_cancelled):
+                job.interrupt(error)
+                raise
+            if not _report_error(job, error, outer):
+                raise
+
+
+async def _within(limit: float | None, call: Awaitable[Any]) -> Any:
+    """Await a call. Raises TimeoutError after ``limit`` seconds."""
+    if limit is None:
+        return await call
+    if (trio := running_trio()) is not None:
+        with trio.move_on_after(limit):
+            return await call
+    else:
+        import asyncio
+
+        try:
+            async with asyncio.timeout(limit) as scope:
+                return await call
+        except TimeoutError:
+            if not scope.expired():
+                raise
+    raise TimeoutError(f"took longer than {limit:g} s")
+
+
+def _report_error(job: Job, error: BaseException, outer: BaseException | None) -> bool:
+    """Report a job after its function has raised ``error``. Returns False if the error is meant to end the worker."""
+    if _ends_worker(job, error) or _hides_interruption(job, error, outer):
+        job.interrupt(error)
+        return False
+    if job.was_signalled or (isinstance(error, NodeStopped) and job.group.is_over):
+        # The program is being stopped. Ctrl-C and systemd also kill the function's subprocesses, which probably caused
+        # this error, so give the job back instead of counting a failure.
+        job.interrupt(error)
+    else:
+        job.fail(error)
+    return True
 
 
 def _ends_worker(job: Job, error: BaseException) -> bool:
@@ -169,23 +211,3 @@ class _JobThread:
             self._do(job)
         finally:
             self._begun.pop()
-
-
-def _encode_result(result: Any, codec: str | Codec | None) -> tuple[bytes, ...]:
-    """Return the frames of a function's result. Without ``codec``, numbers, lists and dicts become JSON. Raises
-    InvalidFrame, InvalidPayload, InvalidConfig."""
-    if codec is not None:
-        return encode_objects(codec, (result,))
-    if result is None:
-        return ()
-    values = result if isinstance(result, tuple) else (result,)
-    return encode_frames(tuple(_prefer_json(value) if isinstance(value, _JSON) else value for value in values))
-
-
-def _prefer_json(value: object) -> Frame:
-    try:
-        return encode_objects("json", (value,))[0]
-    except InvalidPayload:
-        if isinstance(value, dict):  # it may contain arrays
-            return value
-        raise

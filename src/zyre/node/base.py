@@ -293,6 +293,7 @@ class BaseNode(Offering, Registering, Sends, Services, Hinting):
                 self.join(group)
             self.headers.update(headers)
         self._host.start()
+        self._resume_kept_jobs()
         self._starter = id(current_caller())
         if self._handlers.registered:
             self._watch_handlers()

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Coroutine
 from functools import partial
-from typing import TYPE_CHECKING, Any, Literal, cast, overload
+from typing import TYPE_CHECKING, Any, Literal, Unpack, cast, overload
 
 from zyre.core.host import require_own_process
 from zyre.errors import UsageError
@@ -22,7 +22,9 @@ if TYPE_CHECKING:
     from zyre.eventlog.log import EventLog
     from zyre.flight.service import RecordingService
     from zyre.guests.service import Guests
-    from zyre.jobs import Jobs
+    from zyre.jobs import FunctionJobs, Jobs
+    from zyre.jobs.function_jobs import JobOptions
+    from zyre.jobs.summons import Summonses
     from zyre.node.base import BaseNode
     from zyre.share.node_files import NodeFiles
     from zyre.state import State
@@ -56,6 +58,12 @@ def _files(node: ServiceNode) -> NodeFiles:
     return service_of(node, "files", NodeFiles)
 
 
+def _summonses(node: ServiceNode) -> Summonses:
+    from zyre.jobs.summons import Summonses
+
+    return service_of(node, Summonses, Summonses)
+
+
 class Services:
     """The services of a node, such as file transfer, shared state and a common clock."""
 
@@ -66,16 +74,23 @@ class Services:
         """Prepare the services that start when a peer first sends them a message, even if this node's program never
         uses them."""
         from zyre.services.on_demand import OnDemand, decline_fences
-        from zyre.wire.services import DIAGNOSIS, FILES, RECORDING, VITALS
+        from zyre.wire.services import DIAGNOSIS, FILES, RECORDING, SUMMONS, VITALS
 
         node = cast("BaseNode", self)
         OnDemand(node, VITALS, _vitals)
         OnDemand(node, RECORDING, _recording)
         OnDemand(node, FILES, _files, checks_peers=True)
+        OnDemand(node, SUMMONS, _summonses, checks_peers=True)
         if node._host.machine.extensions:
             decline_fences(node._host)
             diagnosis = OnDemand(node, DIAGNOSIS, _doctor, checks_peers=True)
             node._host.answer_doctor(diagnosis.start_soon)
+
+    def _resume_kept_jobs(self) -> None:
+        """If this node has kept jobs for its peers in an earlier run, go on with them."""
+        node = cast("BaseNode", self)
+        if (path := node._host.beside_store(".jobs-kept")) is not None and os.path.exists(path):
+            _summonses(node).follow(node.uuid, "")
 
     def _service[T](self, key: str, make: Callable[[ServiceNode], T]) -> T:
         return service_of(cast("BaseNode", self), key, make)
@@ -318,30 +333,64 @@ class Services:
         documents.wait_for(name, document)
         return DocumentHandle.of(document, self._node_runtime.host)
 
-    def jobs(self, group: str, *, open: bool = False) -> Jobs:
-        """Join a group, and return its jobs. Each job goes to one free worker of the group; see ``zyre.jobs``.
+    @overload
+    def jobs(self, group: str, *, open: bool = False) -> Jobs: ...
 
-            jobs = node.jobs("RENDER")
-            ticket = jobs.put("frame 1")
-            print(ticket.result(timeout=60).text)
+    @overload
+    def jobs[**P, R](
+        self, group: Callable[P, Coroutine[Any, Any, R]], **options: Unpack[JobOptions]
+    ) -> FunctionJobs[P, R]: ...
 
-        Each worker takes one job after the other, until its node stops:
+    @overload
+    def jobs[**P, R](self, group: Callable[P, R], **options: Unpack[JobOptions]) -> FunctionJobs[P, R]: ...
+
+    def jobs(
+        self, group: str | Callable[..., object], *, open: bool = False, **options: Unpack[JobOptions]
+    ) -> Jobs | FunctionJobs[..., Any]:
+        """Return the queue of a function, or the queue with a name; see ``zyre.jobs``.
+
+            def render(scene: str, width: int) -> bytes: ...
+
+            ticket = node.jobs(render).put("kitchen", 640)
+            picture = ticket.result(timeout=60)
+
+        A job is a call that waits until a node that offers the function with ``@node.function`` is free. If that worker
+        vanishes or fails, another one gets the job. With ``Node(store=...)``, jobs and results are also kept on disk,
+        beside the store, and survive a restart of the node that has put them. The options are:
+
+            priority: jobs with a higher one come first. The default is 0.
+            tries: the number of failures after which a job is given up. The default is 3.
+            id: a name for the job. If a job with this name is stored, ``put`` returns its ticket.
+            delay: seconds before the job may begin.
+            every: seconds after which the job is repeated, until it is cancelled.
+            peer: the name or uuid of the node that keeps the queue, if it is not this one.
+            timeout: seconds to wait for each reply of ``peer``. The default is ``Timing.request``.
+            name: the name under which the function is offered, if the Python function has another one.
+
+        With a name in place of a function, the node joins that group, and workers take the jobs themselves:
+
+            ticket = node.jobs("RENDER").put("frame 1")
 
             for job in node.jobs("RENDER"):
-                job.done(render(job.text))
-
-        If a worker vanishes or fails, another one gets its job. With ``Node(store=...)``, jobs and results are also
-        kept on disk, beside the store, and survive a restart of the node that has put them.
+                job.done(render(job.value))
 
         Only paired computers take part. With ``open=True``, so does every other one that has opened the group, too.
 
-        Raises InvalidName, NodeNotStarted, StoreError.
+        Raises InvalidName, InvalidConfig, InvalidType, NodeNotStarted, StoreError.
         """
-        from zyre.jobs import Jobs
+        from zyre.jobs import FunctionJobs, Jobs
         from zyre.jobs.service import JobsService
 
+        if callable(group):
+            if open is not False:
+                raise UsageError("the jobs of a function cannot be open: pair the computers, or use a named queue")
+            return FunctionJobs(cast("BaseNode", self), group, **options)
+        if options:
+            raise UsageError(
+                f"node.jobs({group!r}) takes no {next(iter(options))}=. Give priority= and tries= to put(). For the "
+                "other options, pass a function in place of the name"
+            )
         self._node_runtime.joinable(group)
         jobs = self._service("jobs", JobsService)
         self._open_if_asked(open, "jobs", group)
-        self._node_runtime.host.join(group, "jobs", item=("jobs", group))
         return Jobs(jobs.open(group))

@@ -33,6 +33,7 @@ __all__ = [
     "RETAINED",
     "SHARE",
     "STATE",
+    "SUMMONS",
     "TIMELINE",
     "VITALS",
     "WEB",
@@ -63,6 +64,7 @@ FIRSTS: Final = 17
 RETAINED: Final = 18
 PAIRINGS: Final = 19
 HIDDEN: Final = 20  # only tells a stranger that it must pair
+SUMMONS: Final = 21  # only starts the service JOBS
 #: The frame after the marker in a message of ``wire.fences``. The other messages of shared data begin with 0 or 1.
 FENCE: Final = b"\x02"
 #: The services that only carry published messages, or a refusal. Strangers may use them, although nothing is open.

@@ -21,6 +21,7 @@ ELSEWHERE = {
     "BRIDGE": "test_bridges.py",
     "FIRSTS": "only between nodes that see each other across a bridge; test_bridges.py",
     "DIAGNOSIS": "test_errors.py",
+    "SUMMONS": "goes only to the nodes that JOBS may use",
     "KNOCK": "has no content, and no service reads it",
 }
 NUMBERS = {name: number for name, number in vars(services).items() if name.isupper() and isinstance(number, int)}

@@ -20,6 +20,7 @@ from zyre.cli.common.output import Output
 from zyre.cli.common.sending import forget_events
 from zyre.cli.common.terminal import warn
 from zyre.cli.common.waiting import deadline_after
+from zyre.cli.data_and_work.job_results import MAX_BYTES
 from zyre.jobs import Job, Jobs
 from zyre.jobs.values import reason_of
 from zyre.support.disk.temporary import temporary_file
@@ -153,7 +154,7 @@ class JobPrograms:
                 is_late = deadline is not None and time.monotonic() > deadline
                 # A result above the size limit cannot be sent anyway, and a program that never stops printing would
                 # fill the disk. So end the program as soon as its output exceeds the limit.
-                is_too_long = os.fstat(result.fileno()).st_size > Jobs.MOST_BYTES
+                is_too_long = os.fstat(result.fileno()).st_size > MAX_BYTES
                 if job.cancelled:
                     job.drop()  # the program may take some seconds to end, but it is not stuck
                 if job.cancelled or self._over.is_set() or is_late or is_too_long:
@@ -174,12 +175,12 @@ class JobPrograms:
         else:
             state, reason = "done", ""
             result.seek(0)
-            try:
-                job.done(result.read(Jobs.MOST_BYTES + 1))
-            except zyre.UsageError as error:
-                state, reason = "failed", str(error)
-                # The result is too large. The job fails permanently, because a retry would produce the same result.
-                job.fail(reason)
+            output = result.read(MAX_BYTES + 1)
+            if len(output) <= MAX_BYTES:
+                job.done(output)
+            else:
+                state, reason = "failed", f"a result has at most {MAX_BYTES >> 20} MiB: share larger ones as files"
+                job.fail(reason, retry=False)  # another try would print as much
         with self._guard:
             self._output.result(
                 "job",

@@ -17,8 +17,11 @@ from zyre.support.disk.busy_files import remove_file, replace_file
 from zyre.support.disk.holes import SparseFile
 from zyre.support.disk.modes import NO_LIMIT, file_mode, mode_of
 
-__all__ = ["ResultFiles"]
+__all__ = ["MAX_BYTES", "ResultFiles"]
 
+#: Largest size in bytes of a file that is put as a job, and of the output of a program. The limit is far below that of
+#: other jobs, because `zyre jobs put` reads all its files at once, and a program may print without end.
+MAX_BYTES: Final = 8 << 20
 #: Suffix of a file that is not complete yet.
 _PARTIAL: Final = ".part"
 #: Largest number of bytes of a job's text in the name of its file. Most file systems allow names of 255 bytes.

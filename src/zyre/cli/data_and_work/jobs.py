@@ -29,7 +29,7 @@ from zyre.cli.common.sending import EVENT_DISCARD_INTERVAL, forget_events
 from zyre.cli.common.terminal import warn
 from zyre.cli.common.unpaired_nodes import unpaired_advice, unpaired_reported
 from zyre.cli.common.waiting import let_others_answer
-from zyre.cli.data_and_work.job_results import ResultFiles
+from zyre.cli.data_and_work.job_results import MAX_BYTES, ResultFiles
 from zyre.jobs import JobFailed, JobInfo, Jobs
 from zyre.jobs.values import STATES, parse_id
 from zyre.peer_versions import upgrade_advice
@@ -48,8 +48,6 @@ _SETTLE_DELAY = 0.5
 _NO_WORKER_WARNING_DELAY = 5.0
 #: If a stranger has jobs, and no paired worker has appeared after this many seconds, ``put`` ends.
 _PAIRING_TIMEOUT = 1.5
-#: Maximum size of a file that is put as a job. It is 1 KiB below the limit for jobs, which also covers the file's name.
-_MAX_FILE_BYTES = Jobs.MOST_BYTES - 1024
 #: Matches the suffixes of the additional files that a node keeps beside its store.
 _BESIDE_STORE = r"(\.(identity|jobs|eventlogs|secured)\b.*|-wal|-shm|-commits)?"
 _FINAL = ("done", "failed", "cancelled")
@@ -193,9 +191,9 @@ def _obstacle(path: str) -> str:
         return f"a folder: name its files, as in {os.path.join(path, '*')}"
     if not os.path.isfile(path):
         return "not a regular file"
-    if os.path.getsize(path) > _MAX_FILE_BYTES:
+    if os.path.getsize(path) > MAX_BYTES:
         return (
-            f"larger than {Jobs.MOST_BYTES >> 20} MiB: share its folder with the workers, for instance "
+            f"larger than {MAX_BYTES >> 20} MiB: share its folder with the workers, for instance "
             "with 'zyre share', and put its name without --file"
         )
     return ""
@@ -380,7 +378,10 @@ def list_jobs(
     timeout: float,
     as_json: bool,
 ) -> None:
-    """List the jobs of all nodes of GROUP. Exit code 1 if no node with jobs is found."""
+    """List the jobs of all nodes of GROUP. For the jobs of a function, GROUP is 'NAME()'.
+
+    Exit code 1 if no node with jobs is found.
+    """
     output = make_output(as_json)
     with settings.node("jobs", store=store) as node:
         queue = node.jobs(group)

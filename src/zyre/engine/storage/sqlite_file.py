@@ -142,9 +142,13 @@ class SqliteFile(SealedTables):
         ask(f"PRAGMA synchronous={self.format.synchronous}")
         ask(f"PRAGMA wal_autocheckpoint={self.format.log_pages}")
         tables = {name for (name,) in ask("SELECT name FROM sqlite_master WHERE type = 'table'")}
+        stored_format = self.format
         if "tally" in tables:
-            self._require_version(dict(ask("SELECT key, value FROM about")))
-            self.check(with_bulky=size <= _MAX_FULLY_CHECKED_BYTES)
+            about = dict(ask("SELECT key, value FROM about"))
+            self._require_version(about)
+            if self.format.previous is not None and about.get("version") == self.format.previous.version_text:
+                stored_format = self.format.previous
+            self.check(with_bulky=size <= _MAX_FULLY_CHECKED_BYTES, format=stored_format)
             self.compare(self._tally.read(self.file_id))
             self._require_owner(dict(ask("SELECT key, value FROM about")))
         if self._tally.read(self.file_id if "tally" in tables else None).commit > self.commits and not may_be_empty:
@@ -161,15 +165,28 @@ class SqliteFile(SealedTables):
             self._upgrade(tables)
         ask("PRAGMA journal_mode=WAL")
         self.begin()  # tests that the file is writable, without needing free space
-        if tables:
+        if stored_format is not self.format:
+            self._extend(stored_format)
+        elif tables:
             self.rollback()
         else:
             self.create(self._about)
             self.commit()
 
+    def _extend(self, previous: Format) -> None:
+        """Add the tables and indexes that a file of the previous version lacks."""
+        for statement in self.format.schema:
+            if statement not in previous.schema:
+                self.connection.execute(statement)
+        (row,) = self.read(self.format.about, "WHERE key = 'version'")
+        self.write(self.format.about, [*row[:-1], self.format.version_text])
+        self.commit()
+
     def _require_version(self, about: Mapping[str, str]) -> None:
+        oldest = self.format.previous or self.format  # the first version with checksums
+        known = self.format.version_text, oldest.version_text, *map(str, range(1, oldest.version))
         found = re.fullmatch(r"([0-9]+)|v([0-9]+) v\2", str(about.get("version")))
-        if found and found[0] not in (self.format.version_text, *map(str, range(1, self.format.version))):
+        if found and found[0] not in known:
             raise StoreError(
                 f"the store {self._name} was made by another version of zyre ({found[1] or found[2]}): upgrade zyre, "
                 "or give this node another store="

@@ -58,6 +58,10 @@ class Format:
     """Whether zyre chooses the name of the file. If so, a file with unrecognizable content is treated as a damaged
     store. Otherwise it may be some other file of the user, and is left alone.
     """
+    other_indexes: tuple[str, ...] = ()
+    """The statements that create further indexes."""
+    previous: Format | None = None
+    """An earlier version with checksums that only lacks some tables and indexes. They are added to its files."""
 
     @property
     def version_text(self) -> str:
@@ -84,7 +88,7 @@ class Format:
 
     @property
     def schema(self) -> list[str]:
-        return [self.tally.create, *(table.create for table in self.tables), self.index]
+        return [self.tally.create, *(table.create for table in self.tables), self.index, *self.other_indexes]
 
     def fits_former(self, name: str, row: Sequence[Any]) -> bool:
         """Whether the values of ``row`` match the column types that the table ``name`` had in an earlier format."""

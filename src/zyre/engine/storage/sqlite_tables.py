@@ -92,9 +92,10 @@ class SealedTables:
         for id, fact in enumerate(facts.items(), 1):
             self.write(self.format.about, [id, None, *fact])
 
-    def check(self, *, with_bulky: bool) -> None:
-        """Verify the structure and the rows of an existing file, and load its id and totals. Raises Damaged."""
-        format, ask = self.format, self.connection.execute
+    def check(self, *, with_bulky: bool, format: Format | None = None) -> None:
+        """Verify the structure and the rows of an existing file, and load its id and totals. ``format`` is that of the
+        file, if it is not the present one. Raises Damaged."""
+        format, ask = format or self.format, self.connection.execute
         self.check_structure(None if with_bulky else format.records)
         if not set(format.schema) <= {statement for (statement,) in ask("SELECT sql FROM sqlite_master")}:
             raise Damaged("its tables have changed")
