@@ -26,7 +26,6 @@ assert_type(node.jobs("RENDER").put(5), zyre.Ticket)
 node.jobs(add).put("1")  # wrong
 node.jobs(add).put()  # wrong
 node.jobs(add).put(1).result().upper()  # wrong
-node.jobs(later).map([1])  # wrong
 node.jobs(add, priority="high")  # wrong
 node.jobs("RENDER", delay=3)  # wrong
 

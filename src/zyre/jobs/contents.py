@@ -103,7 +103,7 @@ def require_size(content: bytes, name: str) -> bytes:
 
 
 def _is_frame(value: object) -> bool:
-    return isinstance(value, (str, *_BYTES)) or bool(getattr(value, "ndim", 0))
+    return isinstance(value, (str, dict, *_BYTES)) or bool(getattr(value, "ndim", 0))
 
 
 def _encode_one(value: object, name: str) -> tuple[bytes, int]:

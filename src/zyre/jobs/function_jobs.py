@@ -7,7 +7,7 @@ import typing
 from collections import abc
 from collections.abc import Callable, Iterable
 from contextlib import suppress
-from typing import Any, Final, TypedDict, overload
+from typing import Any, Final, TypedDict
 
 from zyre.conversion import check_annotation, from_frames, to_frames
 from zyre.core.host import is_name
@@ -107,12 +107,6 @@ class FunctionJobs[**P, R]:
         """Return the ticket of an earlier job, given ``ticket.id`` or the option ``id``. If there is no such job, the
         ticket's ``info`` is None, and waiting for its result raises JobFailed. Raises InvalidName."""
         return CallTicket(self._holder.find(check_text("id", id)), self._read)
-
-    @overload
-    def map[A](self: FunctionJobs[[A], R], items: Iterable[A], /) -> MappedResults[R]: ...
-
-    @overload
-    def map(self, first: Iterable[Any], second: Iterable[Any], /, *more: Iterable[Any]) -> MappedResults[R]: ...
 
     def map(self, *iterables: Iterable[Any]) -> MappedResults[R]:
         """Put a job for each item, and return an iterator over the results, in the order of the items. Read it with
