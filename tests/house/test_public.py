@@ -28,6 +28,7 @@ PUBLIC = {
     "Request", "Reply",
     # types for annotations
     "Clock", "EventLog", "Missed", "Record", "Offer", "Job", "Jobs", "Ticket", "SharedFolder", "State", "Timeline",
+    "CallTicket", "FunctionJobs",
     "Stream", "AsyncStream", "Message", "Subscription", "AsyncSubscription",
     # settings
     "ClusterConfig", "GossipConfig", "NodeConfig", "Timing", "Limits",

@@ -238,6 +238,22 @@ def test_clients_share_the_queue_of_a_keeper(lan):
     assert (second.ticket(ticket.id).result(60), ticket.result(60), len(calls)) == (49, 49, 1)
 
 
+def test_a_keeper_puts_each_job_once_although_its_link_breaks(lan):
+    client, keeper, calls = lan.node("client"), lan.node("keeper"), record(lan, 0.3, at_once=1)
+
+    def break_link():
+        for seconds in (0.1, 0.7, 3, 0.01, 40, 1, 12):
+            lan.sleep(0.9)
+            lan.partition([client], [keeper])
+            lan.sleep(seconds)
+            lan.heal()
+
+    lan.spawn(break_link)
+    jobs = client.jobs(square, peer="keeper", timeout=100)
+    assert [jobs.put(x).result(200) for x in range(40)] == [x * x for x in range(40)]
+    assert [x for x, _ in calls] == list(range(40))
+
+
 def test_a_worker_sends_and_starts_nothing_before_a_job_exists(lan):
     worker, issuer = lan.node("worker"), lan.node("issuer")
     worker.function(square)

@@ -7,9 +7,10 @@ otherwise in memory. A job is either a call of a function (``FunctionJobs``), or
 """
 
 from zyre.jobs.call_ticket import CallTicket
-from zyre.jobs.function_jobs import FunctionJobs
+from zyre.jobs.function_jobs import FunctionJobs, JobOptions
 from zyre.jobs.job import Job
 from zyre.jobs.jobs import Jobs
+from zyre.jobs.mapping import MappedResults
 from zyre.jobs.ticket import Ticket
 from zyre.jobs.values import JobCancelled, JobFailed, JobInfo, JobTimeout, Result
 
@@ -20,8 +21,10 @@ __all__ = [
     "JobCancelled",
     "JobFailed",
     "JobInfo",
+    "JobOptions",
     "JobTimeout",
     "Jobs",
+    "MappedResults",
     "Result",
     "Ticket",
 ]

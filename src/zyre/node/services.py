@@ -22,8 +22,7 @@ if TYPE_CHECKING:
     from zyre.eventlog.log import EventLog
     from zyre.flight.service import RecordingService
     from zyre.guests.service import Guests
-    from zyre.jobs import FunctionJobs, Jobs
-    from zyre.jobs.function_jobs import JobOptions
+    from zyre.jobs import FunctionJobs, JobOptions, Jobs
     from zyre.jobs.summons import Summonses
     from zyre.node.base import BaseNode
     from zyre.share.node_files import NodeFiles
