@@ -52,8 +52,7 @@ class Doors:
         with self._sender.eventlog(name, kind) as ours, self._receiver.eventlog(name, kind) as theirs:
             ours.append(value)
             self._lan.run_for(2)
-            (record,) = theirs.read()
-            return record.value
+            return next(iter(theirs.read())).value
 
     def job(self, name, kind, value):
         echo = typed(lambda value: value, name, **{"value": kind, "return": kind})

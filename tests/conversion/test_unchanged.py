@@ -289,6 +289,11 @@ def test_a_reader_without_a_type_gets_a_time_without_its_zone():
         assert [(type(item), item) for item in from_frames(frames, annotation).values()] == [(str, text)]
 
 
+def test_a_set_is_written_in_order():
+    assert to_frames({"b", "c", "a"}) == (b'["a","b","c"]',)
+    assert to_frames({(2, "a"), (1, "b"), None}) == (b'[null,[1,"b"],[2,"a"]]',)
+
+
 def test_the_missing_values_of_pandas_arrive_as_none():
     rows = [pandas.NaT, pandas.NA, pandas.Timestamp("2030-01-02")]
     assert from_frames(to_frames(rows), list[datetime | None]) == [None, None, datetime(2030, 1, 2)]

@@ -20,7 +20,7 @@ from zyre.conversion.marks import has_marks
 from zyre.conversion.reading import reader_of
 from zyre.conversion.records import fields_of, has_own_code, hints_of, is_record
 from zyre.conversion.survey import survey
-from zyre.conversion.writing import make_plain
+from zyre.conversion.writing import in_order, make_plain
 
 __all__ = ["compare", "is_worth_comparing", "may_change"]
 
@@ -73,7 +73,7 @@ def compare(sent: Any, received: Any, *, keeps_types: bool = False) -> None:
     elif isinstance(sent, _SEQUENCES) and isinstance(received, _SEQUENCES) and len(sent) == len(received):
         _compare_parts(zip(range(len(sent)), sent, received, strict=True), step_to, keeps_types)
     elif isinstance(sent, (set, frozenset)) and isinstance(received, list) and len(sent) == len(received):
-        compare(list(sent), received)
+        compare(in_order(sent), received)
     elif is_secret(type(sent)):
         raise Fault(SECRET)
     elif not _is_parsed(sent, received) and not _are_written_alike(sent, received):

@@ -120,5 +120,5 @@ def _look_at(kind: type) -> tuple[bool, _Parts | None]:
     if issubclass(kind, Mapping):
         return False, lambda mapping: (mapping.keys(), mapping.values())
     if issubclass(kind, (list, tuple, Set, MappingView, deque, range)):
-        return kind in (set, frozenset), lambda collection: collection
+        return False, lambda collection: collection
     return (kind.__module__, kind.__name__) in _WRITTEN_ALIKE, None

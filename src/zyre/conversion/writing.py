@@ -25,7 +25,7 @@ from zyre.conversion.records import fields_of, is_record, tag_of
 from zyre.conversion.survey import survey
 from zyre.conversion.times import write_duration, write_moment
 
-__all__ = ["make_plain", "to_plain"]
+__all__ = ["in_order", "make_plain", "to_plain"]
 
 _LEAVES: Final = frozenset((type(None), bool, int, float, str, bytes, complex))
 #: If the survey of a model's field finds one of these classes, pydantic's JSON would lose something.
@@ -144,9 +144,16 @@ def _simplifier_of(kind: type) -> Callable[[Any], Any] | None:
         return sys.modules["pydantic_core"].to_jsonable_python  # type: ignore[no-any-return]
     if issubclass(kind, Mapping) and not issubclass(kind, dict):
         return dict
-    if issubclass(kind, (Set, MappingView, deque, range)):
+    if issubclass(kind, (MappingView, deque, range)):
         return list
-    return None
+    return in_order if issubclass(kind, Set) else None
+
+
+def in_order(elements: Set[Any]) -> list[Any]:
+    """Return the elements of a set in the same order in each process, so that equal sets have equal frames."""
+    if set(map(type, elements)) in ({int}, {str}):
+        return sorted(elements)
+    return sorted(elements, key=lambda element: repr(make_plain(element)))
 
 
 def _record_to_fields(record: Any) -> object:

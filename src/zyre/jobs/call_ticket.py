@@ -8,12 +8,13 @@ from typing import Any
 from zyre.jobs.holders import HeldJob
 from zyre.jobs.values import JobInfo, Result
 from zyre.support.deadline import require_seconds
+from zyre.support.hints import Hinting
 from zyre.waiting.parkers import run
 
 __all__ = ["CallTicket"]
 
 
-class CallTicket[R]:
+class CallTicket[R](Hinting):
     """Stands for a call that waits in a queue.
 
         ticket.result(timeout=60)       # in a thread
@@ -24,6 +25,8 @@ class CallTicket[R]:
     """
 
     __slots__ = ("_job", "_read")
+
+    _hint_place = "ticket"
 
     def __init__(self, job: HeldJob, read: Callable[[Result], R]) -> None:
         self._job, self._read = job, read

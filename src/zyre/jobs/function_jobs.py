@@ -9,12 +9,12 @@ from collections.abc import Callable, Iterable
 from contextlib import suppress
 from typing import Any, Final, TypedDict
 
-from zyre.conversion import check_annotation, from_frames, to_frames
+from zyre.conversion import check_annotation, from_frames
 from zyre.core.host import is_name
 from zyre.errors import InvalidConfig, InvalidType, PayloadError, UsageError
 from zyre.functions.offering import Offers
 from zyre.functions.parameters import Parameters
-from zyre.functions.wire import check_function, pack_arguments
+from zyre.functions.wire import check_function
 from zyre.identity import PeerId
 from zyre.jobs.call_ticket import CallTicket
 from zyre.jobs.contents import pack_values
@@ -27,6 +27,7 @@ from zyre.jobs.service import JobsService
 from zyre.jobs.values import Result, require_priority_and_tries
 from zyre.services.runtime import ServiceNode, runtime_of, service_of
 from zyre.support.deadline import require_seconds
+from zyre.support.hints import Hinting
 from zyre.valid_names import check_group, check_text
 from zyre.waiting.parkers import run
 from zyre.waiting.waits import checkpoint
@@ -54,8 +55,10 @@ class JobOptions(TypedDict, total=False):
     name: str | None
 
 
-class FunctionJobs[**P, R]:
+class FunctionJobs[**P, R](Hinting):
     """The queue of a function, with the options of its jobs: see ``node.jobs``."""
+
+    _hint_place = "function jobs"
 
     def __init__(
         self,
@@ -75,6 +78,7 @@ class FunctionJobs[**P, R]:
         self._kept_node = self._host.owner()
         self._name = check_function(_name_of(node, function) if name is None else name)
         self._parameters = Parameters(function, self._name)
+        self._parameters.check_stub()
         _require_one_result(function, self._parameters, self._name)
         require_priority_and_tries(priority, tries)
         self._priority, self._tries = priority, tries
@@ -90,7 +94,7 @@ class FunctionJobs[**P, R]:
         queue has a store, the job is in it when this call returns.
 
         Raises:
-            TypeError, InvalidPayload: if the arguments do not fit the function.
+            InvalidArguments, InvalidPayload: if the arguments do not fit the function.
             InvalidConfig: if ``id`` belongs to a job with other arguments.
             RequestTimeout: if ``peer`` does not reply.
             StoreError, WouldBlock: if the disk or the memory is full.
@@ -133,7 +137,7 @@ class FunctionJobs[**P, R]:
         with suppress(TypeError):
             bound = self._parameters.signature.bind(*args, **kwargs)
             args, kwargs = bound.args, bound.kwargs
-        return pack_values(_encode_call(self._parameters, args, kwargs), "job")
+        return pack_values(self._parameters.encode_call(args, kwargs), "job")
 
     def _read(self, result: Result) -> R:
         try:
@@ -145,11 +149,6 @@ class FunctionJobs[**P, R]:
 
     def __repr__(self) -> str:
         return f"<Jobs of the function {self._name!r}>"
-
-
-def _encode_call(parameters: Parameters, args: tuple[object, ...], kwargs: dict[str, object]) -> tuple[bytes, ...]:
-    parameters.signature.bind(*args, **kwargs)
-    return to_frames(pack_arguments(args, kwargs), "arguments")
 
 
 def _name_of(node: ServiceNode, function: Callable[..., object]) -> str:

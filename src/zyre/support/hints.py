@@ -33,6 +33,11 @@ HINTS: Final[Mapping[str, Mapping[str, str]]] = {
         "revoke": "use cancel(ID)",
         "AsyncResult fetch_job result": "use ticket(ID).result()",
     },
+    "function jobs": {
+        "submit enqueue apply_async delay remote": "use put(...), which returns a ticket",
+        "work worker": "a worker only offers the function, with @node.function",
+        "AsyncResult fetch_job result": "use ticket(ID).result()",
+    },
     "ticket": {
         "get wait": "use result(timeout)",
         "ready done": "use the attribute finished",
