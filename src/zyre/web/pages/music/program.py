@@ -136,7 +136,7 @@ class _Music:
         """Remove a waiting song for the guest who has added it, or for the host. The guest could not delete the entry
         after someone else has moved or restored it."""
         with self._queue_lock:
-            entry = self._queue.get(song, {})
+            entry: dict[str, Any] = self._queue.get(song, {})
             if not _is_song(entry):
                 return
             if not guest.is_host and entry.get("uuid") != guest.uuid:
