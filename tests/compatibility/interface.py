@@ -178,9 +178,9 @@ def _signature(item, *, bound=True):
         else parameter.replace(annotation=parameter.empty)
         for parameter in parameters
     ]
-    awaited = inspect.iscoroutinefunction(item) or str(signature.return_annotation).startswith(
-        ("Awaitable", "Coroutine")
-    )
+    result = str(signature.return_annotation)
+    is_awaitable = result.startswith(("Awaitable", "Coroutine")) and not result.endswith("] | None")
+    awaited = inspect.iscoroutinefunction(item) or is_awaitable
     return ("async " if awaited else "") + str(signature.replace(parameters=plain, return_annotation=signature.empty))
 
 

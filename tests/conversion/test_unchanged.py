@@ -4,6 +4,7 @@ import enum
 import json
 import math
 import tracemalloc
+from collections import deque
 from dataclasses import InitVar, dataclass, field
 from datetime import UTC, date, datetime, time, timedelta, timezone
 from decimal import Decimal
@@ -178,6 +179,18 @@ class Deadline(BaseModel):
     at: datetime | str
 
 
+class Query(BaseModel):
+    text: str = None
+    tags: set[str] = set()
+    zone: ZoneInfo = BERLIN
+
+
+@dataclass
+class Search:
+    text: str = None
+    since: float = 0.0
+
+
 class Hidden(BaseModel):
     note: str = Field("", exclude=True)
 
@@ -258,6 +271,8 @@ UNCHANGED = [
     (Loose(anything={1: [math.inf, b"text"]}, at=NOON, data=b"/w==", more=1), Loose),
     (Loose(anything=1), Loose | None),
     (Revealed(password="sesame"), Revealed),
+    (Query(), Query),
+    (Search(), Search),
     (Aliased(C=21.5), Aliased),
     (pydantic.RootModel[list[float]]([math.inf]), pydantic.RootModel[list[float]]),
 ]
@@ -291,6 +306,7 @@ def test_a_reader_without_a_type_gets_a_time_without_its_zone():
 
 def test_a_set_is_written_in_order():
     assert to_frames({"b", "c", "a"}) == (b'["a","b","c"]',)
+    assert b'["a","b","c"]' in to_frames(Query(tags={"b", "c", "a"}))[0]
     assert to_frames({(2, "a"), (1, "b"), None}) == (b'[null,[1,"b"],[2,"a"]]',)
 
 
@@ -306,7 +322,9 @@ def test_the_missing_values_of_pandas_arrive_as_none():
         (Cents(2), r"value\.amount would arrive as 20000"),
         (Millis(value=1), r"value\.value would arrive as 1000000"),
         (Deadline(at="2030-01-02T03:04:00"), r"value\.at would arrive as datetime"),
-        (Hidden(note="a"), r"value\.note would arrive as ''"),
+        (Hidden(note="a"), r"value\.note is not sent by pydantic"),
+        (Search(since=2**53 + 1), r"value\.since would arrive as .* Declare it as int"),
+        (pandas.DataFrame({"a": [1]}), "to_dict"),
         (Zoo([Dog("Rex", 3)]), r"value\.animals\[0\] is a Dog.*Animal \| Dog"),
         (Site(sensor=Thermometer(name="a", celsius=1)), r"value\.sensor is a Thermometer"),
         (Login(password="sesame"), r"value\.password is a secret"),
@@ -337,6 +355,10 @@ def test_a_sender_that_knows_the_type_checks_the_value():
         to_frames(Dog("Rex"), annotation=Animal)
     with pytest.raises(InvalidPayload, match=r"value\.name must be str"):
         to_frames(Animal(5), annotation=Animal)
+    with pytest.raises(InvalidPayload, match="would lose its maxlen"):
+        to_frames({"a": deque([1], 2)}, annotation=dict[str, deque[int]])
+    assert to_frames(deque([1], 2), annotation=list[int]) == (b"[1]",)
+    assert to_frames({"at": NOON}, annotation=dict[str, Any])
     assert to_frames({"x": 1}, annotation=Move) == (b'{"x":1}',)
     assert to_frames("2030-01-02T03:04", annotation=datetime)
 

@@ -56,6 +56,7 @@ def test_each_service_has_figures_for_two_sizes():
     # "knock" is one message without an answer, and only an overloaded node in a large group sends it.
     # "hidden" is one question to each stranger after a call has found no provider. "pairings" follows only a change of
     # the pairings, and tests/strangers/test_spreading.py checks that.
-    names -= {"relay", "diagnosis", "firsts", "knock", "hidden", "pairings"}
+    # "summons" is one message to each provider of a function, when its first job waits.
+    names -= {"relay", "diagnosis", "firsts", "knock", "hidden", "pairings", "summons"}
     wanted = {f"{name} {size}" for name in names for size in (3, 30)}
     assert wanted - figures.read().keys() == set()

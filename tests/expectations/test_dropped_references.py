@@ -55,6 +55,14 @@ def cancelled_ticket(node, place):
     return ticket
 
 
+def square(x: int) -> int: ...
+
+
+def cancelled_call_ticket(node, place):
+    (ticket := node.jobs(square).put(2)).cancel()
+    return ticket
+
+
 def taken_job(node, place):
     jobs = node.jobs("G")
     place.kept.append(ticket := place.peer.jobs("G").put("work"))
@@ -122,6 +130,9 @@ CASES = {
     "jobs.Jobs as an iterator": lambda node, place: iter(node.jobs("G")),
     "jobs.Ticket": cancelled_ticket,
     "jobs.Job": taken_job,
+    "jobs.FunctionJobs": lambda node, place: node.jobs(square),
+    "jobs.CallTicket": cancelled_call_ticket,
+    "jobs.MappedResults": lambda node, place: node.jobs(square).map([1]),
     "clock.Clock": used_clock,
     "topics.Subscription": lambda node, place: node.subscribe("G"),
     "timeline.Timeline": lambda node, place: node.timeline("film"),

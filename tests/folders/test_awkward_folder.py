@@ -173,6 +173,7 @@ OTHERS = {
         "share.ignoring.upgrade",
         "share.programs.git_branches",
         "share.programs.git_history",
+        "web.pages.inbox.storage",
     },
     "tested below": {"engine.security.certificate_files", "web.pages.films.posters", "web.pages.films.subtitles"},
     "reads only its own files": {

@@ -120,6 +120,18 @@ def test_a_cancelled_job_keeps_its_place_until_its_function_returns(lan, queue):
     assert second.result(200) == 4
 
 
+def test_an_id_finds_a_job_with_equal_arguments_after_the_stub_has_grown(queue):
+    def before(scale: float, options: dict) -> None: ...
+    def after(scale: float, options: dict, form: str = "pdf") -> None: ...
+
+    first = queue(before, name="report", id="one").put(2, {"a": 1, "b": 2})
+    again = queue(after, name="report", id="one")
+    assert again.put(2.0, {"b": 2, "a": 1}).id == again.put(2, {"a": 1, "b": 2}, form="pdf").id == first.id
+    with pytest.raises(zyre.InvalidConfig, match="other arguments"):
+        again.put(2, {"a": 1, "b": 2}, form="png")
+    assert first.cancel()
+
+
 def test_an_id_finds_its_job_again(lan, queue):
     calls = record(lan)
     first = queue(square, id="one").put(2)

@@ -7,7 +7,6 @@ import pytest
 
 import zyre
 from zyre.jobs import Result
-from zyre.jobs.wire import pack_content
 
 
 @dataclass
@@ -43,7 +42,7 @@ def test_dicts_and_arrays_can_also_be_unpacked(jobs, value):
 
 
 def test_a_frame_of_unknown_form_is_not_guessed():
-    result = Result(pack_content((b"5",)), zyre.PeerId.parse(bytes(16)), "worker")
+    result = Result((b"5",), zyre.PeerId.parse(bytes(16)), "worker")
     assert result.json() == 5
     with pytest.raises(zyre.PayloadError, match="its type is not known"):
         _ = result.value

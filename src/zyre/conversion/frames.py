@@ -3,6 +3,7 @@ has the format of ``zyre.conversion.arrays``."""
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Sequence
 from contextlib import suppress
 from math import isfinite
@@ -17,8 +18,10 @@ from zyre.conversion.arrays.unpacking import unpack_marked
 from zyre.conversion.faults import TOO_DEEP, Fault, UnsendableValue, WrongValue, mismatch, too_large
 from zyre.conversion.marks import has_marks, read_marked, write_marked
 from zyre.conversion.reading import reader_for
-from zyre.conversion.survey import NotJson, survey
+from zyre.conversion.records import is_record
+from zyre.conversion.survey import BoundedDeque, NotJson, survey
 from zyre.conversion.writing import make_plain
+from zyre.errors import InvalidType
 from zyre.payload import Join
 
 __all__ = ["from_frames", "read_plain", "to_frames"]
@@ -51,8 +54,12 @@ def to_frames(value: object, name: str = "value", join: Join = b"".join, *, anno
             received = from_frames(frames, annotation, name)
             if rehearsal.is_worth_comparing(frozenset(kinds)):
                 rehearsal.compare(value, received)
+            if BoundedDeque in kinds and deque in survey(received):
+                raise Fault(
+                    "has a deque that would lose its maxlen: use a list, and shorten it with del items[:-COUNT]"
+                )
         elif kinds and rehearsal.may_change(frozenset(kinds)):
-            rehearsal.compare(value, read_plain(frames, name))
+            rehearsal.compare(value, _read_back(frames, type(value)))
     except Fault as fault:
         raise UnsendableValue(fault.path_from(name), fault.problem) from fault.__cause__
     except WrongValue as error:
@@ -60,6 +67,14 @@ def to_frames(value: object, name: str = "value", join: Join = b"".join, *, anno
     except RecursionError:
         raise UnsendableValue(name, TOO_DEEP) from None
     return frames
+
+
+def _read_back(frames: tuple[bytes, ...], kind: type) -> object:
+    """Return the copy of a value for a rehearsal. A record is read as its class at once, because that is faster."""
+    if is_record(kind):
+        with suppress(WrongValue, InvalidType):
+            return from_frames(frames, kind)
+    return read_plain(frames)
 
 
 def _is_small_scalar(value: object) -> bool:

@@ -104,6 +104,14 @@ class ModelReader:
 
     def read(self, data: object) -> Any:
         try:
+            return self._read(data)
+        except Fault:
+            if not self._has_marks:
+                raise
+        return self._read(_without_unset_nones(data))
+
+    def _read(self, data: object) -> Any:
+        try:
             value = self._validate(data if self.reads_own_keys else _by_name(data, self._annotation))
         except RecursionError, Fault:
             raise
@@ -129,6 +137,14 @@ class ModelReader:
             if any(one["type"] in _WRONG_SCALARS for one in getattr(error, "errors", list)()):
                 raise
         return self._adapter.validate_python(exact, strict=False, **_NAMES)
+
+
+def _without_unset_nones(data: Any) -> Any:
+    """pydantic doesn't validate a default, so ``note: str = None`` accepts None only if the field is left out."""
+    if type(data) is dict:
+        items = data.items()
+        return {key: _without_unset_nones(item) for key, item in items if item is not None or type(key) is not UnsetKey}
+    return list(map(_without_unset_nones, data)) if type(data) is list else data
 
 
 def _with_objects(data: Any) -> Any:

@@ -22,6 +22,8 @@ class Field(NamedTuple):
     """The name in the constructor, or None if the constructor doesn't take the field."""
     is_required: bool
     is_always_sent: bool = True
+    defaults_to_none: bool = False
+    """If so, None is accepted whatever the annotation says, as in ``note: str = None``."""
 
 
 def is_record(kind: object) -> bool:
@@ -78,12 +80,24 @@ def _struct_fields(kind: Any) -> tuple[Field, ...]:
 
 def _dataclass_field(field: dataclasses.Field[Any]) -> Field:
     has_default = field.default is not dataclasses.MISSING or field.default_factory is not dataclasses.MISSING
-    return Field(field.name, field.name, field.name if field.init else None, field.init and not has_default)
+    return Field(
+        field.name,
+        field.name,
+        field.name if field.init else None,
+        field.init and not has_default,
+        defaults_to_none=field.default is None,
+    )
 
 
 def _attrs_field(field: Any) -> Field:
     has_default = field.default is not sys.modules["attr"].NOTHING  # attrs is loaded, because it has made the class
-    return Field(field.name, field.name, field.alias if field.init else None, field.init and not has_default)
+    return Field(
+        field.name,
+        field.name,
+        field.alias if field.init else None,
+        field.init and not has_default,
+        defaults_to_none=field.default is None,
+    )
 
 
 def hints_of(kind: Any) -> dict[str, Any]:

@@ -16,7 +16,7 @@ from zyre.conversion.annotations import split
 from zyre.conversion.arrays.packing import pack_value
 from zyre.conversion.faults import SECRET, Fault, shorten, step_to
 from zyre.conversion.kinds import cached_by_type, is_array, is_model, is_secret
-from zyre.conversion.marks import has_marks
+from zyre.conversion.marks import has_marks, without_marks
 from zyre.conversion.reading import reader_of
 from zyre.conversion.records import fields_of, has_own_code, hints_of, is_record
 from zyre.conversion.survey import survey
@@ -31,6 +31,8 @@ _SEQUENCES: Final = (list, tuple, deque)
 def may_change(kinds: frozenset[type]) -> bool:
     """Whether a value with parts of these classes needs a rehearsal."""
     records = list(filter(is_record, kinds))
+    if records and int in kinds:  # a field of the type float would round it
+        return True
     if any(models.has_own_rules(kind) if is_model(kind) else has_own_code(kind) for kind in records):
         return True
     bases = {base for kind in records for base in kind.__mro__[1:] if is_record(base)}
@@ -81,10 +83,12 @@ def compare(sent: Any, received: Any, *, keeps_types: bool = False) -> None:
 
 
 def _changed(sent: object, received: object) -> Fault:
-    return Fault(
-        f"would arrive as {shorten(repr(received))} instead of {shorten(repr(sent))}. If its class converts it, do "
-        "that in a classmethod, because the receiver runs the constructor again; or send the fields as a dict"
+    remedy = (
+        "If a constructor, validator or serializer converts it, do that in a classmethod: the receiver runs them again"
     )
+    if type(sent) is not type(received):
+        remedy = f"Declare it as {type(sent).__name__} alone"
+    return Fault(f"would arrive as {shorten(repr(received))} instead of {shorten(repr(sent))}. {remedy}")
 
 
 def _compare_records(sent: Any, received: Any) -> None:
@@ -102,7 +106,14 @@ def _compare_records(sent: Any, received: Any) -> None:
         hints = hints_of(kind)  # pydantic allows any union, and picks a member by rules of its own
     for name in names:
         part = name, getattr(sent, name), getattr(received, name, None)
+        if is_model(kind) and _is_left_out(kind, name) and not _are_equal(*part[1:]):
+            remedy = "make it an ordinary field, or send model.model_dump() to do without it"
+            raise Fault(f"is not sent by pydantic, and would arrive as its default: {remedy}").within(f".{name}")
         _compare_parts([part], ".{}".format, name in hints and _names_all_types(hints[name]))
+
+
+def _is_left_out(model: Any, name: str) -> bool:
+    return name in model.__private_attributes__ or bool(getattr(model.model_fields.get(name), "exclude", False))
 
 
 def _names_all_types(annotation: Any) -> bool:
@@ -143,7 +154,7 @@ def _is_parsed(sent: object, received: object) -> bool:
 def _are_written_alike(one: object, other: object) -> bool:
     """Compares NaN and arrays, too, and finds a date equal to its text in a field of the type Any."""
     try:
-        pairs = zip(pack_value(make_plain(one)), pack_value(make_plain(other)), strict=True)
+        pairs = zip(*(pack_value(without_marks(make_plain(value))) for value in (one, other)), strict=True)
         return all(bytes(part) == bytes(rival) for part, rival in pairs)  # memoryviews compare slowly
     except ValueError:
         return False

@@ -21,13 +21,13 @@ from zyre.conversion.records import fields_of, has_properties, is_record
 from zyre.conversion.times import is_fixed
 from zyre.support.live_values import LiveDict, LiveList
 
-__all__ = ["NotJson", "survey"]
+__all__ = ["BoundedDeque", "NotJson", "survey"]
 
 #: Each element of a list or dict takes at least this many bytes of JSON.
 _BYTES_PER_ELEMENT: Final = 2
 #: A list with more elements is first tested for having only numbers, which is faster than a loop.
 _FEW_ELEMENTS: Final = 32
-_ALWAYS_JSON: Final = frozenset((type(None), bool, int))
+_LARGEST_EXACT: Final = 2**53
 _NUMBERS: Final = frozenset((bool, int, float))
 _WRITTEN_ALIKE: Final = (("datetime", "date"), ("uuid", "UUID"), ("decimal", "Decimal"))
 
@@ -38,9 +38,16 @@ class NotJson:
     """In the result of a survey, this means that the JSON of msgspec would not have all of the value."""
 
 
+class BoundedDeque:
+    """In the result of a survey, this stands for a deque with a ``maxlen``."""
+
+
 def survey(value: object) -> set[type]:
     """Return the classes of a value's parts, except for the basic types of JSON. ``float``, ``dict`` and ``tzinfo``
-    are included only if they are a reason for NotJson. Raises Fault if the value is too large, and RecursionError."""
+    are included only if they are a reason for NotJson, and ``int`` only if a float could not hold it.
+
+    Raises Fault if the value is too large, and RecursionError.
+    """
     found: set[type] = set()
     _visit((value,), found, MAX_JSON_BYTES)
     return found
@@ -60,7 +67,10 @@ def _visit(parts: Collection[Any], found: set[type], room: int) -> int:
         elif kind is float:
             if not isfinite(part):
                 found |= {NotJson, float}
-        elif kind in _ALWAYS_JSON:
+        elif kind is int:
+            if not -_LARGEST_EXACT <= part <= _LARGEST_EXACT:
+                found.add(int)
+        elif kind is bool or part is None:
             pass
         elif kind is list or kind is tuple or kind is LiveList:
             room = _visit(part, found, room)
@@ -83,10 +93,10 @@ def _visit(parts: Collection[Any], found: set[type], room: int) -> int:
 
 
 def _are_finite_numbers(parts: Collection[Any]) -> bool:
-    try:
-        return set(map(type, parts)) <= _NUMBERS and isfinite(sum(parts))
-    except OverflowError:
+    kinds = set(map(type, parts))
+    if not kinds <= _NUMBERS or (int in kinds and max(map(abs, parts)) > _LARGEST_EXACT):
         return False
+    return isfinite(sum(parts))
 
 
 def _visit_object(value: Any, found: set[type], room: int) -> int:
@@ -94,6 +104,8 @@ def _visit_object(value: Any, found: set[type], room: int) -> int:
     is_json, parts_of = _look_at(kind)
     if not is_json or (parts_of is models.parts_of and not models.has_all_fields_set(value)):
         found.add(NotJson)
+    if kind is deque and value.maxlen is not None:
+        found.add(BoundedDeque)
     if parts_of is None:
         return room
     try:

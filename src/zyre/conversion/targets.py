@@ -46,6 +46,8 @@ _MAPPINGS: Final[dict[Any, Any]] = {
     Counter: lambda pairs: Counter(dict(pairs)),
     defaultdict: partial(defaultdict, None),
 }
+#: If an annotation is a subclass of one of these, the error suggests that class.
+_SUGGESTED: Final = (datetime, timedelta, list, dict, set)
 
 
 class Translation:
@@ -166,9 +168,9 @@ class Translation:
             return partial(leaves.read_numpy_scalar, kind)
         if isinstance(kind, type) and issubclass(kind, leaves.BUILT_IN):
             return partial(leaves.read_built_in, kind)
-        raise TypeError(
-            f"{type_name(annotation)} is not a type that zyre can build; use a dataclass, or Any for unchecked data"
-        )
+        bases = (base for base in _SUGGESTED if isinstance(kind, type) and issubclass(kind, base))
+        remedy = next((base.__name__ for base in bases), "a dataclass, or Any for plain data that is not checked")
+        raise TypeError(f"{type_name(annotation)} is not a type that zyre can build; use {remedy}")
 
 
 def _read_with_rules(target: Any, rules: tuple[msgspec.Meta, ...], data: object) -> object:
@@ -234,7 +236,8 @@ def _read_record(kind: Any, shape: Any, keys: list[str], data: object) -> object
         raise mismatch(f"a {'list or ' * is_list}dict with the fields of {kind.__name__}", data)
     if config is not None and config.forbid_unknown_fields and (unknown := data.keys() - keys):
         raise Fault("is unknown").within(f".{shorten(str(unknown.pop()))}")
-    values = convert({key: data[key] for key in keys if key in data}, shape)
+    defaults = {field.key for field in fields_of(kind) if field.defaults_to_none and data.get(field.key) is None}
+    values = convert({key: data[key] for key in keys if key in data and key not in defaults}, shape)
     fields = [field for field in fields_of(kind) if field.key in values]
     try:
         record = kind(**{field.parameter: values[field.key] for field in fields if field.parameter is not None})

@@ -28,8 +28,9 @@ from zyre.conversion.times import write_duration, write_moment
 __all__ = ["in_order", "make_plain", "to_plain"]
 
 _LEAVES: Final = frozenset((type(None), bool, int, float, str, bytes, complex))
-#: If the survey of a model's field finds one of these classes, pydantic's JSON would lose something.
-_LOST_IN_JSON: Final = (float, complex, bytes, bytearray, dict, tzinfo)
+#: If the survey of a model's field finds one of these classes, pydantic's JSON would lose something, or have no
+#: fixed order.
+_LOST_IN_JSON: Final = (float, complex, bytes, bytearray, dict, set, frozenset)
 
 
 def to_plain(value: object, name: str = "value") -> Any:
@@ -170,7 +171,7 @@ def _mode_for(value: object) -> str | None:
     if any(map(is_record, kinds)):
         return None
     is_lossy = any(issubclass(kind, _LOST_IN_JSON) or kind.__module__.startswith(("numpy", "pandas")) for kind in kinds)
-    return "python" if is_lossy else "json"
+    return "python" if is_lossy or tzinfo in kinds else "json"
 
 
 def _refuse_secret(_: object) -> None:

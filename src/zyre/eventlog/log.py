@@ -31,6 +31,7 @@ from zyre.services.machine import REPLY_TIMEOUT
 from zyre.services.meeting.answers import SyncProgress
 from zyre.services.meeting.handover import Handover, Writes
 from zyre.services.meeting.initial_sync import InitialSync, SharedData
+from zyre.services.runtime import runtime_of
 from zyre.support.signals import ShieldedLock
 from zyre.waiting.parkers import NewParker, blocking, run
 from zyre.waiting.waits import SILENCE, new_async_parker
@@ -41,7 +42,6 @@ if TYPE_CHECKING:
     from zyre.eventlog.machine import LogMachine
     from zyre.services.callbacks import Callback
     from zyre.services.runner import Runner
-    from zyre.services.runtime import Runtime
 
 __all__ = ["EventLog"]
 
@@ -75,12 +75,12 @@ class EventLog[T = Any](SharedData):
 
     def __init__(
         self,
-        runtime: Runtime,
         runner: Runner[LogMachine],
         replica: Replica | AgreedReplica,
         bell: Bell,
         clock: Callable[[], float],
         disk: Disk | AgreedDisk | None,
+        waits: bool,
         remove: Callable[[EventLog], object],
         limit: GroupLimit | None = None,
         handover: Handover | None = None,
@@ -90,13 +90,12 @@ class EventLog[T = Any](SharedData):
         self._initial_sync = InitialSync(bell.host, self._subject, f"node.eventlog({self.group!r})", self._answers)
         self._handover = handover or Handover(bell.host)
         self._limit = limit
-        self._runtime = runtime
         self._runner = runner
         self._replica = replica
         self._bell = bell
         self._clock = clock
         self._disk = disk
-        self._waits = not runtime.is_async
+        self._waits = waits
         """Whether ``append`` may block. False for an AsyncNode, where it would stall the event loop."""
         self._remove = remove
         self._max_batch_records = _INITIAL_BATCH_RECORDS
@@ -445,7 +444,7 @@ class EventLog[T = Any](SharedData):
         self._flush_now()
         reading = self._attach(Reading(self._bell.host, self._replica, since, "causal", self._runner, annotation))
         feed = RecordFeed(self._bell.host, reading)
-        callback = Callback(self._runtime, feed, function, f"the records of {self._subject}")
+        callback = Callback(runtime_of(self._bell.host.owner()), feed, function, f"the records of {self._subject}")
         callback.before_stop = self._flush_now
         definition = callback.definition
         with self._mutex:

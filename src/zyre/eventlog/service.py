@@ -127,9 +127,9 @@ class EventLogs:
             now = self._host.unadjusted_time()
             replica = machine.open(group, now, keep=keep.records, size=keep.size, age=keep.age, **hooks)
             replica.is_age_default = disk is None and limits.age is None
-            runtime = runtime_of(self._node)
+            waits = not runtime_of(self._node).is_async
             log = EventLog(
-                runtime, self._runner, replica, self._bell, self._clock, disk, self._remove, self._limit, self._handover
+                self._runner, replica, self._bell, self._clock, disk, waits, self._remove, self._limit, self._handover
             )
             self._logs[group] = log
         if disk is not None:
@@ -165,9 +165,9 @@ class EventLogs:
             machine.add(group, replica, now)
             if votes and replica.chosen and votes != replica.chosen:
                 _log.warning("the event log of %r began with size=%d; size=%d is ignored", group, replica.chosen, votes)
-            runtime = runtime_of(self._node)
+            waits = not runtime_of(self._node).is_async
             log = AgreedLog(
-                runtime, self._runner, replica, self._bell, self._clock, disk, self._remove, self._limit, self._handover
+                self._runner, replica, self._bell, self._clock, disk, waits, self._remove, self._limit, self._handover
             )
             if disk is not None:
                 replica.history.has_failed = lambda: bool(disk.failure)

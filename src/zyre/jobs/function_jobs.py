@@ -7,6 +7,8 @@ import typing
 from collections import abc
 from collections.abc import Callable, Iterable
 from contextlib import suppress
+from datetime import timedelta
+from numbers import Real
 from typing import Any, Final, TypedDict
 
 from zyre.conversion import check_annotation, from_frames
@@ -48,8 +50,8 @@ class JobOptions(TypedDict, total=False):
     priority: int
     tries: int
     id: str | None
-    delay: float
-    every: float | None
+    delay: float | timedelta
+    every: float | timedelta | None
     peer: object
     timeout: float | None
     name: str | None
@@ -68,8 +70,8 @@ class FunctionJobs[**P, R](Hinting):
         priority: int = 0,
         tries: int = 3,
         id: str | None = None,
-        delay: float = 0.0,
-        every: float | None = None,
+        delay: float | timedelta = 0.0,
+        every: float | timedelta | None = None,
         peer: object = None,
         timeout: float | None = None,
         name: str | None = None,
@@ -84,7 +86,7 @@ class FunctionJobs[**P, R](Hinting):
         self._priority, self._tries = priority, tries
         self._options = Options(
             "" if id is None else check_text("id", id, most=_MAX_ID_BYTES),
-            _seconds("delay", delay, 0.0),
+            max(0.0, _seconds("delay", delay, -_MAX_SECONDS)),  # a time that has just passed means now
             0.0 if every is None else _seconds("every", every, _MIN_PERIOD),
         )
         self._holder = _holder_of(node, check_group(group_of(self._name)), peer, timeout)
@@ -133,10 +135,9 @@ class FunctionJobs[**P, R](Hinting):
         return await self._holder.put(content, self._priority, self._tries, options, in_task)
 
     def _encode(self, args: tuple[object, ...], kwargs: dict[str, object]) -> bytes:
-        # Equal calls must have equal contents, or an id would not find its job: f(1) is the same job as f(x=1).
-        with suppress(TypeError):
-            bound = self._parameters.signature.bind(*args, **kwargs)
-            args, kwargs = bound.args, bound.kwargs
+        if self._options.key or self._options.every:
+            with suppress(TypeError):  # ``encode_call`` gives the better error
+                args, kwargs = _without_defaults(self._parameters.signature.bind(*args, **kwargs))
         return pack_values(self._parameters.encode_call(args, kwargs), "job")
 
     def _read(self, result: Result) -> R:
@@ -149,6 +150,17 @@ class FunctionJobs[**P, R](Hinting):
 
     def __repr__(self) -> str:
         return f"<Jobs of the function {self._name!r}>"
+
+
+def _without_defaults(call: inspect.BoundArguments) -> tuple[tuple[object, ...], dict[str, object]]:
+    """Leave out the arguments that only repeat a default, so that an id finds its job with or without them."""
+    parameters = call.signature.parameters
+    if all(one.kind not in (one.POSITIONAL_ONLY, one.VAR_POSITIONAL) for one in parameters.values()):
+        for name, value in list(call.arguments.items()):
+            default = parameters[name].default
+            if value is default or (type(value) is type(default) in (int, float, str) and value == default):
+                del call.arguments[name]
+    return call.args, call.kwargs
 
 
 def _name_of(node: ServiceNode, function: Callable[..., object]) -> str:
@@ -168,9 +180,9 @@ def _require_one_result(function: Callable[..., object], parameters: Parameters,
     check_annotation(annotation, f"the result of {name!r}")
 
 
-def _seconds(name: str, seconds: float, least: float) -> float:
-    require_seconds(seconds, name)
-    if not least <= seconds <= _MAX_SECONDS:
+def _seconds(name: str, span: float | timedelta, least: float) -> float:
+    seconds = span.total_seconds() if isinstance(span, timedelta) else span
+    if not (isinstance(seconds, Real) and least <= seconds <= _MAX_SECONDS):
         raise InvalidConfig(f"{name} is {seconds!r}; it must be a number of seconds from {least:g} to {_MAX_SECONDS:g}")
     return float(seconds)
 

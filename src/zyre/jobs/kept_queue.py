@@ -14,7 +14,7 @@ from zyre.jobs.keeper_client import Pending
 from zyre.jobs.schedule import Options
 from zyre.jobs.service import JobsService
 from zyre.jobs.store import OWN_KEY_PREFIX, State
-from zyre.jobs.values import NOT_LISTED, JobCancelled, JobFailed, JobInfo, JobTimeout, Result, id_of, info_of
+from zyre.jobs.values import NOT_LISTED, JobCancelled, JobFailed, JobInfo, JobTimeout, Result, id_of, info_of, result_of
 from zyre.jobs.waiting import wait_in_thread
 from zyre.jobs.wire import Action, Inquire, Submit, Tell, Verdict
 from zyre.services.trust import pairing_advice
@@ -137,7 +137,7 @@ class _KeptJob:
         if pending.result is None:
             raise JobCancelled(self.id) if rows[0].state == State.CANCELLED else JobFailed(self.id, rows[0].reason)
         assert pending.peer is not None
-        return Result(pending.result, pending.peer, rows[0].worker)
+        return result_of(pending.result, pending.peer, rows[0].worker)
 
     def _why_unfinished(self, pending: Pending) -> str:
         if pending.peer is None or pending.reply is None:

@@ -9,11 +9,11 @@ monotonic clock, so setting the computer's clock moves no job.
 
 from __future__ import annotations
 
-from hashlib import sha256
 from typing import NamedTuple
 
 from zyre.core.timers import NEVER
 from zyre.errors import InvalidConfig
+from zyre.jobs.digests import digest_of
 from zyre.jobs.store import JobStore, Plan, State
 
 __all__ = ["Options", "Schedule"]
@@ -55,7 +55,7 @@ class Schedule:
         """Add a job, unless one with its id is stored. Returns the job's number, and whether it is new. Raises
         InvalidConfig if the stored job differs."""
         key, delay, every = options
-        date, digest = now + self._offset, sha256(content).digest() if key or every else b""
+        date, digest = now + self._offset, digest_of(content) if key or every else b""
         if every and not key:  # or else each restart of the program would add another series
             key = digest.hex()
         plan = Plan(self._group, key, digest, date + delay if delay else 0.0, date + delay, max(delay, every), every)

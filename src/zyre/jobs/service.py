@@ -26,7 +26,7 @@ from zyre.jobs.store import MAX_MEMORY_BYTES, JobStore, State, Syncing
 from zyre.jobs.tables import LOST
 from zyre.jobs.ticket import Ticket
 from zyre.jobs.unreported import Unreported
-from zyre.jobs.values import JobInfo, Result, info_of
+from zyre.jobs.values import JobInfo, info_of, result_of
 from zyre.jobs.waiting import wait_in_thread
 from zyre.peer_versions import upgrade_advice
 from zyre.services.bell import Bell, BellWait
@@ -355,7 +355,7 @@ class GroupJobs:
         else:
             if progress is not None and outcome[2]:
                 _, _, peer, name, _ = outcome
-                ticket.progress = Result(progress, type(self.service.own).parse(peer), name)
+                ticket.progress = result_of(progress, type(self.service.own).parse(peer), name)
             ticket.settle(*outcome)
 
     # -- the issuer --------------------------------------------------------------------------------------------------

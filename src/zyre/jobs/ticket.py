@@ -11,7 +11,7 @@ from zyre.jobs.job import Job, begin_job
 from zyre.jobs.nested_jobs import freeing_thread, pieces
 from zyre.jobs.store import State
 from zyre.jobs.takers import current_taker
-from zyre.jobs.values import JobCancelled, JobFailed, JobInfo, JobTimeout, Result, id_of
+from zyre.jobs.values import JobCancelled, JobFailed, JobInfo, JobTimeout, Result, id_of, result_of
 from zyre.support.hints import Hinting
 from zyre.waiting.waits import explain_wait
 
@@ -152,7 +152,7 @@ class Ticket(Hinting):
     def settle(self, state: int, result: bytes, peer: bytes, name: str, reason: str) -> None:
         """Store the outcome of the job. ``GroupJobs`` calls this when the job has ended."""
         if state == State.DONE:
-            self._outcome = Result(result, PeerId.parse(peer), name)
+            self._outcome = result_of(result, PeerId.parse(peer), name)
         elif state == State.FAILED:
             self._outcome = JobFailed(self.id, reason)
         elif state == State.CANCELLED:

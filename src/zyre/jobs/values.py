@@ -24,6 +24,7 @@ __all__ = [
     "parse_id",
     "reason_of",
     "require_priority_and_tries",
+    "result_of",
 ]
 
 STATES: Final = {
@@ -73,8 +74,8 @@ class Result(Content):
 
     __slots__ = ("name", "peer")
 
-    def __init__(self, packed: bytes, peer: PeerId, name: str) -> None:
-        self.content, self._forms = unpack_with_forms(packed)
+    def __init__(self, content: tuple[bytes, ...], peer: PeerId, name: str, forms: bytes = b"") -> None:
+        self.content, self._forms = content, forms
         self.peer = peer
         """The worker."""
         self.name = name
@@ -117,6 +118,11 @@ class JobTimeout(RecvTimeout):
 
     def __str__(self) -> str:
         return f"the job {self.id} has no result after {self.timeout:g} s: {self.reason}"
+
+
+def result_of(packed: bytes, peer: PeerId, name: str) -> Result:
+    content, forms = unpack_with_forms(packed)
+    return Result(content, peer, name, forms)
 
 
 def require_priority_and_tries(priority: object, tries: object) -> None:

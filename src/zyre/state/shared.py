@@ -398,7 +398,7 @@ class State[T = Any](_Section[T], SharedData):
 class StateMap[T = Any](_Section[T]):
     """A dict within a state: see ``State.map``."""
 
-    def __init__(self, content: Content, name: str, until: float | None, annotation: Any) -> None:
+    def __init__(self, content: Content, name: str, until: float | None, annotation: Any = Any) -> None:
         super().__init__(content, MAP + name, annotation, until)
         self.name = name
 

@@ -17,7 +17,6 @@ ALLOWED = {
     "functions.parameters": "converts arguments to their annotated types",
     "topics.callback": "converts values to the type of a callback's parameter",
     "conversion.records": "builds the types of a class's fields, so they must exist; an error says so",
-    "conversion.unions": "reads the same fields",
 }
 NAMES = """
 import os

@@ -15,6 +15,7 @@ Elements: TypeAlias = tuple[str, str, tuple[int, ...], bytes | memoryview]
 #: Attributes of pandas, xarray, pint and Pillow objects that give the elements their meaning. An object with one of
 #: them is refused, because only its elements would arrive.
 _MEANINGS: Final = ("axes", "coords", "units", "palette")
+_ELEMENTS_ALONE: Final = "if the elements suffice, send numpy.asarray(value)"
 #: The longest last axis that counts as the channels of an image: red, green, blue and alpha.
 _MAX_CHANNELS: Final = 4
 
@@ -79,13 +80,14 @@ def _convert(value: Any) -> Any:
     numpy, name = _require_numpy(value), type(value).__name__
     for attribute in _MEANINGS:
         if not isinstance(value, numpy.ndarray) and getattr(value, attribute, None) is not None:
-            raise ValueError(f"a {name} would lose its {attribute}: if the elements suffice, send numpy.asarray(value)")
+            remedy = 'send value.to_dict("records")' if name == "DataFrame" else _ELEMENTS_ALONE
+            raise ValueError(f"a {name} would lose its {attribute}: {remedy}")
     array = numpy.asanyarray(value)
     if type(array) in (numpy.ndarray, numpy.memmap, numpy.recarray, numpy.matrix):
         return numpy.asarray(array)
     if isinstance(array, numpy.ma.MaskedArray):
         raise ValueError('a masked array would lose its mask: send {"data": array.data, "mask": array.mask}')
-    raise ValueError(f"a {name} would lose its attributes: if the elements suffice, send numpy.asarray(value)")
+    raise ValueError(f"a {name} would lose its attributes: {_ELEMENTS_ALONE}")
 
 
 def _convert_buffer(value: Any, view: memoryview) -> Any:
