@@ -48,6 +48,7 @@ def objects_of(node, other, keep, folder):
     for one in (node, other):
         yield from (one, group := one.group("G"), group.lock("door"), group.changes())
     yield from (node.clock, node.state("S"), node.jobs("empty"), node.jobs("J").put("x"))
+    yield node.jobs(never).put()
     yield from (log := node.eventlog("L", order="agreed", size=3), log.append("x"), log.read())
     yield from (node.whisper(other.uuid, "x", mode="reliable"), node.shout("G", "x", mode="reliable"))
     yield from (node.files.receive(folder / "in"), node.files.send(other.uuid, __file__))

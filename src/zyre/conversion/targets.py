@@ -6,9 +6,7 @@ the target is a custom type with a small reader.
 
 from __future__ import annotations
 
-import json
 from collections import Counter, OrderedDict, abc, defaultdict, deque
-from collections.abc import Callable
 from datetime import date, datetime, time, timedelta
 from enum import Enum
 from functools import partial
@@ -16,21 +14,19 @@ from typing import Annotated, Any, Final, Literal, NotRequired, TypedDict, Union
 
 import msgspec
 
-from zyre.conversion import leaves
+from zyre.conversion import leaves, parts
 from zyre.conversion.annotations import field_types, members_of, reduce, split
 from zyre.conversion.checking import convert, custom_type
-from zyre.conversion.faults import AmbiguousUnion, Fault, mismatch, refusal, shorten, step_to, type_name
+from zyre.conversion.faults import AmbiguousUnion, type_name
 from zyre.conversion.forms import is_plain
 from zyre.conversion.kinds import derives_from, is_array, is_written_as_text
-from zyre.conversion.marks import check_hashes, without_marks
+from zyre.conversion.marks import without_marks
 from zyre.conversion.models import ModelReader
 from zyre.conversion.records import fields_of, has_own_code, is_named_tuple, is_record, tag_of
 from zyre.conversion.times import read_duration, read_moment
 from zyre.conversion.unions import UnionReader
 
 __all__ = ["Translation"]
-
-type _Read = Callable[[Any], Any]
 
 _SCALARS: Final = (type(None), bool, int, float, str)
 #: The class that is built for each annotation.
@@ -89,7 +85,7 @@ class Translation:
     def _make(self, annotation: Any, kind: Any, arguments: tuple[Any, ...]) -> Any:
         """Return a type of msgspec, or a reader as a ``partial``."""
         if kind is Annotated:
-            return partial(_read_with_rules, self._translate(arguments[0]), arguments[1:])
+            return partial(parts.read_with_rules, self._translate(arguments[0]), arguments[1:])
         if kind is Union:
             return self._union(members_of(annotation))
         if kind is Literal:
@@ -101,7 +97,7 @@ class Translation:
         if kind in _MAPPINGS:
             key, item = (*arguments, Any, Any)[:2]
             self.is_native &= kind is dict and reduce(key) in (str, Any)
-            return partial(_read_mapping, _MAPPINGS[kind], self._translate(key), self._translate(item))
+            return partial(parts.read_mapping, _MAPPINGS[kind], self._translate(key), self._translate(item))
         if hasattr(kind, "__pydantic_validator__") or hasattr(kind, "__get_pydantic_core_schema__"):
             return self._model(annotation, kind)
         if is_record(kind) or is_named_tuple(kind) or hasattr(kind, "__required_keys__"):
@@ -125,7 +121,7 @@ class Translation:
         items = list[self._translate(element)]  # type: ignore[misc,valid-type]
         # Sets of numbers need the check against hash flooding.
         self.is_native &= kind in (list, tuple, abc.Sequence) or (kind in (set, frozenset) and reduce(element) is str)
-        return items if _COLLECTIONS[kind] is list else partial(_read_collection, _COLLECTIONS[kind], items)
+        return items if _COLLECTIONS[kind] is list else partial(parts.read_collection, _COLLECTIONS[kind], items)
 
     def _model(self, annotation: Any, kind: Any) -> Any:
         self.is_native = False
@@ -150,7 +146,7 @@ class Translation:
         targets |= {field.key: self._translate(types[field.name]) for field in fields}
         required = {field.key for field in fields if field.is_required}
         shape = {key: target if key in required else NotRequired[target] for key, target in targets.items()}
-        return partial(_read_record, kind, TypedDict(kind.__name__, shape), list(targets))  # type: ignore[operator]
+        return partial(parts.read_record, kind, TypedDict(kind.__name__, shape), list(targets))  # type: ignore[operator]
 
     def _leaf(self, annotation: Any, kind: Any) -> Any:
         if kind in (datetime, date, time):
@@ -171,81 +167,3 @@ class Translation:
         bases = (base for base in _SUGGESTED if isinstance(kind, type) and issubclass(kind, base))
         remedy = next((base.__name__ for base in bases), "a dataclass, or Any for plain data that is not checked")
         raise TypeError(f"{type_name(annotation)} is not a type that zyre can build; use {remedy}")
-
-
-def _read_with_rules(target: Any, rules: tuple[msgspec.Meta, ...], data: object) -> object:
-    value = convert(data, target)
-    convert(value, Annotated[type(value), *rules])
-    return value
-
-
-def _read_collection(kind: Any, items: Any, data: object) -> object:
-    elements = convert(data, items)
-    if kind in (set, frozenset):
-        _check_keys(elements)
-    return kind(elements)
-
-
-def _read_mapping(build: Any, key_target: Any, item_target: Any, data: object) -> object:
-    if not isinstance(data, dict):
-        raise mismatch("a dict", data)
-    keys = [key if type(key) is key_target else _read_key(key, key_target) for key in data]
-    _check_keys(keys)
-    items = []
-    for key, item in data.items():
-        try:
-            items.append(item if item_target in (Any, type(item)) else convert(item, item_target))
-        except Fault as fault:
-            fault.within(step_to(without_marks({key: 0}).popitem()[0]))
-            raise
-    mapping = build(zip(keys, items, strict=True))
-    if len(mapping) < len(data):
-        raise Fault("has two keys that mean the same")
-    return mapping
-
-
-def _read_key(key: Any, target: Any) -> object:
-    """JSON has only texts as keys. So a key may mean its text, or the number, boolean or None that it spells."""
-    meant = leaves.key_meant_by(key)
-    try:
-        return meant if type(meant) is target else convert(meant, target)
-    except Fault as fault:
-        problem = fault.problem
-    try:
-        return convert(json.loads(meant) if isinstance(meant, str) else json.dumps(meant), target)
-    except ValueError, TypeError:
-        raise Fault(f"has a wrong key: it {shorten(problem, 300)}") from None
-
-
-def _check_keys(keys: list[Any]) -> None:
-    try:
-        check_hashes(keys)
-        set(keys)
-    except TypeError as error:
-        raise Fault(f"has an element that cannot be in a set, or be a key ({error})") from None
-    except ValueError as error:
-        raise Fault(str(error)) from None
-
-
-def _read_record(kind: Any, shape: Any, keys: list[str], data: object) -> object:
-    config = getattr(kind, "__struct_config__", None)
-    is_list = is_named_tuple(kind) or (config is not None and config.array_like)
-    if is_list and isinstance(data, list):
-        data = dict(zip(keys, data, strict=False))
-    if not isinstance(data, dict):
-        raise mismatch(f"a {'list or ' * is_list}dict with the fields of {kind.__name__}", data)
-    if config is not None and config.forbid_unknown_fields and (unknown := data.keys() - keys):
-        raise Fault("is unknown").within(f".{shorten(str(unknown.pop()))}")
-    defaults = {field.key for field in fields_of(kind) if field.defaults_to_none and data.get(field.key) is None}
-    values = convert({key: data[key] for key in keys if key in data and key not in defaults}, shape)
-    fields = [field for field in fields_of(kind) if field.key in values]
-    try:
-        record = kind(**{field.parameter: values[field.key] for field in fields if field.parameter is not None})
-    except RecursionError:
-        raise
-    except Exception as error:  # the program's own __post_init__ or validator
-        raise refusal(kind, error) from None
-    for field in fields:
-        if field.parameter is None:
-            object.__setattr__(record, field.name, values[field.key])
-    return record

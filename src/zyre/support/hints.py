@@ -23,7 +23,7 @@ HINTS: Final[Mapping[str, Mapping[str, str]]] = {
         "get set hget hset kv get_parameter declare_parameter": "use node.state(GROUP), which works like a dict",
         "incr counter": "use node.state(GROUP).counter(NAME).add()",
         "xadd xread log": "use node.eventlog(GROUP), with append() and read()",
-        "spin loop_forever serve serve_forever run_forever requestLoop": "use node.run()",
+        "spin loop_forever serve serve_forever requestLoop": "use node.run()",
         "loop_start": "use node.start(), or a 'with' block",
         "close disconnect shutdown destroy_node loop_stop": "use node.stop(), or a 'with' block",
     },
