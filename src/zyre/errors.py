@@ -359,8 +359,8 @@ class MessagesLost(ZyreError):
 
 
 class Conflict(ZyreError):
-    """This program's update of ``key`` is lost, because another node or thread has changed the value that both had
-    read. ``subject`` names the shared data, as in "the state of 'HOME'".
+    """This program's update of ``key`` is lost, because the key was written after the read on which the update rests.
+    ``subject`` names the shared data, as in "the state of 'HOME'".
     """
 
     def __init__(self, subject: str, key: str) -> None:
@@ -369,9 +369,10 @@ class Conflict(ZyreError):
 
     def __str__(self) -> str:
         return (
-            f"an update of {self.key!r} in {self.subject} is lost, because another node or thread has changed it at "
-            "the same time. Catch zyre.Conflict and repeat the update, count with state.counter(name).add(1), or give "
-            "each item a key of its own"
+            f"an update of {self.key!r} in {self.subject} is lost, because the key was changed after it was read: by "
+            "another node or thread, or by this thread through another read or an assignment. Catch zyre.Conflict, "
+            "read the key again and repeat the update, count with state.counter(name).add(1), or give each item a key "
+            "of its own"
         )
 
 

@@ -22,7 +22,7 @@ import zyre
 from tests.state.test_updates import apart, nodes
 from zyre.devices.hello import Slot
 from zyre.devices.values import value_delivery
-from zyre.state import live_objects
+from zyre.state import live_objects, origins
 from zyre.state.guest_values import Packed, decode_for_guests, encode_guest_value
 from zyre.state.values import decode_value, encode_value
 
@@ -386,6 +386,136 @@ def test_another_member_of_a_union_gets_no_fields_of_the_former(lan):
     assert plain["arm"] == {"kind": "move", "speed": 3}
     old["arm"] = Stop()
     assert plain["arm"] == {"kind": "stop"}
+
+
+def over(lan, annotation, stored):
+    node = lan.node("desk")
+    plain = node.state("LAB")
+    plain["key"] = stored
+    return plain, node.state("LAB", annotation)
+
+
+class Aliased(pydantic.BaseModel):
+    limit: int = pydantic.Field(0, validation_alias=pydantic.AliasChoices("max", "limit"))
+
+
+class Migrated(pydantic.BaseModel):
+    limit: int = 0
+
+    @pydantic.model_validator(mode="before")
+    @classmethod
+    def rename(cls, data):
+        return data | {"limit": data["max"]} if "max" in data else data
+
+
+class Nested(pydantic.BaseModel):
+    limit: int = pydantic.Field(0, validation_alias=pydantic.AliasPath("range", "max"))
+
+
+class Closed(pydantic.BaseModel, extra="forbid"):
+    limit: int = 0
+
+
+class Open(pydantic.BaseModel, extra="allow"):
+    limit: int = 0
+
+
+@pytest.mark.parametrize(
+    ("kind", "stored"), [(Aliased, {"max": 1}), (Migrated, {"max": 1}), (Nested, {"range": {"max": 1}}), (Open, {})]
+)
+def test_a_former_key_does_not_override_a_write(lan, kind, stored):
+    plain, old = over(lan, kind, stored | {"fan": 3})
+    plain["other"] = plain["key"]
+    old["key"].limit = 5
+    old["other"] = kind.model_validate({"limit": 5}, by_name=True)
+    assert plain["key"] == plain["other"] == {"limit": 5, "fan": 3}
+
+
+class Card(pydantic.BaseModel):
+    number: str
+
+
+class Bank(pydantic.BaseModel):
+    iban: str
+
+
+class Drive(pydantic.BaseModel):
+    speed: float = 1.0
+
+
+class Brake(pydantic.BaseModel):
+    hard: bool = False
+
+
+class Order(pydantic.BaseModel):
+    pay: Card | Bank
+    steps: list[Drive | Brake] = []
+    note: str = ""
+
+
+def test_the_members_of_a_union_in_a_model_keep_their_fields(lan):
+    stored = {"pay": {"iban": "X", "bic": "B"}, "steps": [{"angle": 90}]}
+    plain, old = over(lan, Order, stored)
+    old["key"].note = "hi"
+    assert plain["key"] == stored | {"note": "hi"}
+    old["key"].pay.iban = "Y"
+    old["key"].steps.insert(0, Brake(hard=True))
+    old["key"] = old.copy()["key"]
+    with pytest.raises(zyre.StateError, match="cannot be kept"):
+        old["key"].steps[1].speed = 2
+    assert plain["key"] == {"pay": {"iban": "Y", "bic": "B"}, "steps": [{"hard": True}, {"angle": 90}], "note": "hi"}
+    old["key"].pay = Card(number="1")
+    assert plain["key"]["pay"] == {"number": "1"}
+
+
+@dataclass(frozen=True)
+class Item:
+    sku: str
+
+
+@pytest.mark.parametrize(
+    ("annotation", "stored", "value"),
+    [
+        (Item | Channel, {"sku": "a", "discount": 50}, Item("b")),
+        (Closed, {"limit": 1, "fan": 3}, Closed(limit=2)),
+        (Nested, {"range": {"min": 1, "max": 2}}, Nested()),
+        (list[Channel], [newer("a", "red")], [Channel("z")]),
+    ],
+)
+def test_a_write_raises_if_it_cannot_keep_a_newer_field(lan, annotation, stored, value):
+    plain, old = over(lan, annotation, stored)
+    with pytest.raises(zyre.StateError, match="fields that this program's class lacks"):
+        old["key"] = value
+    assert plain["key"] == stored
+
+
+def test_an_unrelated_element_gets_no_fields(lan):
+    plain, old = over(lan, list[Item], [{"sku": "a", "discount": 50}])
+    plain["other"] = plain["key"]
+    old["key"][0] = Item("z")
+    old["other"] = [Item("z")]
+    assert plain["key"] == plain["other"] == [{"sku": "z"}]
+
+
+@pytest.mark.parametrize(("kind", "stored"), [(Channel, newer("a", "red")), (Item, {"sku": "a", "discount": 50})])
+def test_newer_fields_follow_a_value_to_another_key(lan, kind, stored):
+    plain, old = over(lan, kind, stored)
+    held = old.pop("key")
+    for number in range(20):
+        old[str(number)] = held
+        old["moved"] = old.pop(str(number))
+    old["copied"] = old["moved"]
+    old.setdefault("default", held)
+    assert plain.copy() == dict.fromkeys(("moved", "copied", "default"), stored)
+    assert len(origins.detached._by_id) < 10
+
+
+def test_a_conflict_of_two_reads_in_one_thread_names_that_cause(lan):
+    _, state = over(lan, Psu, {})
+    first, second = state["key"], state["key"]
+    first.limit = 1
+    with pytest.raises(zyre.Conflict, match="by this thread through another read"):
+        second.limit = 2
 
 
 def test_a_program_without_a_type_keeps_zones_and_unset_fields(lan):

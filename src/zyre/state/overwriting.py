@@ -16,13 +16,15 @@ from zyre.conversion.kinds import cached_by_type, is_model
 from zyre.conversion.marks import ScalarKey, UnsetKey, ZonedText
 from zyre.conversion.records import fields_of, is_named_tuple, is_record, tag_of
 from zyre.conversion.survey import survey
+from zyre.errors import InvalidType
+from zyre.state.origins import Origins, pairs
 from zyre.state.values import StateError, encode_value, has_marks
+from zyre.support.live_values import LiveDict, LiveList, LiveSet
 
-__all__ = ["Origins", "encode_over", "has_fields", "origins_of", "restore_marks"]
+__all__ = ["encode_over", "has_fields", "restore_marks"]
 
-#: For the id of each part of a value that was read, that part and its stored data.
-type Origins = dict[int, tuple[Any, Any]]
-
+#: Values that we put in place of a stored one, to find out whether a class reads its key.
+_PROBES: Final = (None, [[None]])
 _INTEGER: Final = re.compile("0|-?[1-9][0-9]*")
 
 
@@ -48,9 +50,7 @@ def encode_over(
     try:
         new, old = read_plain((encoded,)), read_plain((stored,))
         if may_have_more:
-            origins = origins or {}
-            moved = {id(data): origins[id(part)][1] for part, data in _pairs(value, new) if id(part) in origins}
-            new = _Merge(key, moved, is_in_place).merge(annotation, new, old)
+            new = _with_unknown_fields(key, value, annotation, new, old, origins or {}, is_in_place)
         # A writer of models and times has written the marks itself.
         if has_marks(stored) and not _writes_marks(value):
             new = restore_marks(new, old, has_text_keys=False)
@@ -105,24 +105,76 @@ def _is_class(kind: Any) -> bool:
     return is_record(kind) or is_named_tuple(kind) or hasattr(kind, "__required_keys__")
 
 
+def _with_unknown_fields(
+    key: str, value: object, annotation: Any, new: Any, old: Any, origins: Origins, is_in_place: bool
+) -> Any:
+    """Return the data ``new`` of a value with the stored fields that its type lacks. Raises StateError if the result
+    would be read as another value."""
+    parts = list(pairs(value, new))
+    moved = {id(data): origins[id(part)] for part, data in parts if id(part) in origins}
+    classes = {id(data): type(part) for part, data in reversed(parts)}
+    seen: dict[int, Any] = {}
+    for whole in {id(one): one for one in (old, *(origin.whole for origin in moved.values()))}.values():
+        with suppress(WrongValue, UnsendableValue):
+            read = from_plain(whole, annotation)
+            written = {id(part): data for part, data in pairs(read, read_plain(to_frames(read)))}
+            for part, data in pairs(read, whole):
+                classes.setdefault(id(data), type(part))
+                seen.setdefault(id(data), written.get(id(part)))
+    wanted = _declared_part(annotation, new)
+    # A validator may read an unchanged field differently if another one has changed. In that case, write both.
+    for keeps_unchanged in (True, False):
+        merge = _Merge(key, {one: origin.data for one, origin in moved.items()}, classes, seen, is_in_place)
+        merge.keeps_unchanged = keeps_unchanged
+        merged = merge.merge(annotation, new, old, is_whole=True)
+        if _declared_part(annotation, merged) == wanted:
+            return merged
+    raise _cannot_keep(key)
+
+
+def _cannot_keep(key: str) -> StateError:
+    return StateError(
+        key,
+        "the stored value has fields that this program's class lacks, and they cannot be kept with the new value. Add "
+        "them to the class, give each class of a union a Literal field as a tag, or delete the key first",
+    )
+
+
 class _Merge:
-    """Adds unknown fields to new data. ``moved`` has the old data for the ids of those parts of the new data that have
-    come from the state, wherever they are now."""
+    """Adds unknown fields to new data. The keys of the dicts are the ids of lists and dicts within the data:
 
-    def __init__(self, key: str, moved: dict[int, Any], is_in_place: bool) -> None:
-        self._key, self._moved, self._is_in_place = key, moved, is_in_place
+    - ``moved`` has the old data of each new part that has come from the state, wherever it is now.
+    - ``classes`` has the class that a new part was written from, or that an old part is read as.
+    - ``seen`` has each old part as this program would write it after reading it.
+    """
 
-    def merge(self, annotation: Any, new: Any, old: Any) -> Any:
+    def __init__(
+        self, key: str, moved: dict[int, Any], classes: dict[int, type], seen: dict[int, Any], is_in_place: bool
+    ) -> None:
+        self._key, self._moved, self._classes, self._seen, self._is_in_place = key, moved, classes, seen, is_in_place
+        self.keeps_unchanged = True
+        """Whether the parts that the program has read and not changed stay exactly as they are stored."""
+
+    def merge(self, annotation: Any, new: Any, old: Any, *, is_whole: bool = False) -> Any:
         """Return a copy of ``new`` with the fields of ``old`` that the type doesn't know."""
         if type(new) not in (dict, list) or not has_fields(annotation):
             return new
-        old = self._moved.get(id(new), old)
+        is_moved, old = id(new) in self._moved, self._moved.get(id(new), old)
+        if is_moved and not is_whole and self.keeps_unchanged and self._is_unchanged(new, old):
+            return old
         if type(old) is not type(new):
             old = type(new)()  # a part within may have moved here
-        if (member := _member_for(annotation, new)) is None:
+        if (member := self._member_for(annotation, new)) is None or not has_fields(member):
             return new
-        if old and member != _member_for(annotation, old):
-            old = type(new)()
+        if old and len(_members_for(annotation, old)) > 1:
+            former = self._member_for(annotation, old)
+            if not (is_moved or member == former or (former is None and _fits(old, member))):
+                old = type(new)()
+            elif type(old) is dict and _is_class(split(member)[0]) and _types_by_key(member).keys().isdisjoint(old):
+                # Any class with defaults reads this data, so it may belong to a member that we don't know.
+                if self._is_unchanged(new, old):
+                    return old
+                raise _cannot_keep(self._key)
         kind, arguments = split(member)
         if _is_class(kind):
             return self._merge_class(member, new, old)
@@ -134,21 +186,73 @@ class _Merge:
             return self._merge_places(list(arguments), new, old)
         return self._merge_elements(arguments[0], new, old, is_ordered=not issubclass(kind, Set))
 
+    def _is_unchanged(self, new: Any, old: Any) -> bool:
+        seen = self._seen.get(id(old))
+        return (
+            seen is not None
+            and self._classes.get(id(new)) in _same_classes(self._classes[id(old)])
+            and (_frame_of(new) == _frame_of(seen))
+        )
+
+    def _member_for(self, annotation: Any, data: Any) -> Any:
+        """Return the member of a union that a list or dict stands for, or None if that is unclear."""
+        members = _members_for(annotation, data)
+        if len(members) > 1:
+            # Within a model, pydantic picks the member by its own rules, so prefer the class that it has picked.
+            kind = self._classes.get(id(data))
+            if not any(split(one)[0] is kind for one in members):
+                try:
+                    kind = type(from_plain(data, annotation))
+                except WrongValue, InvalidType:
+                    if kind is None:
+                        return None
+            members = [one for one in members if split(one)[0] is kind] or members
+            if len(members) > 1:
+                members = [one for one in members if _fits(data, one)]
+        return members[0] if members else None
+
     def _merge_class(self, annotation: Any, new: Any, old: Any) -> Any:
         kind, types = split(annotation)[0], field_types(annotation)
         if getattr(kind, "__pydantic_root_model__", False):
-            return self.merge(types["root"], new, old)
-        by_key = dict.fromkeys(tag_of(kind), Any) | {field.key: types[field.name] for field in fields_of(kind)}
+            return self.merge(types["root"], new, old, is_whole=True)
+        by_key = _types_by_key(annotation)
         if type(new) is list:
             return self._merge_places(list(by_key.values()), new, old) + old[len(by_key) :]
-        merged = {key: self.merge(by_key.get(key, Any), item, old.get(key)) for key, item in new.items()}
-        known = {*new, *by_key}
-        if is_model(kind):
-            if self._is_in_place and kind.model_config.get("extra") == "allow":
-                return merged  # the program has got all fields, so it has deleted the missing ones
-            aliases = (field.validation_alias for field in kind.model_fields.values())
-            known |= {*types, *(alias for alias in aliases if isinstance(alias, str))}
-        return merged | {key: item for key, item in old.items() if key not in known}
+        seen = self._seen.get(id(old)) if self.keeps_unchanged and id(new) in self._moved else None
+        aliases, merged = _aliases_of(kind), {}
+        for key, item in new.items():
+            stored = next((old[one] for one in (key, *aliases.get(key, ())) if one in old), None)
+            is_scalar = item is None or isinstance(item, (str, int, float))
+            if is_scalar and type(seen) is dict and key in old and key in seen and _is_same_data(item, seen[key]):
+                merged[key] = stored
+            else:
+                merged[key] = self.merge(by_key.get(key, Any), item, stored)
+        if is_model(kind) and self._is_in_place and kind.model_config.get("extra") == "allow":
+            return merged  # the program has got all fields, so it has deleted the missing ones
+        known = {*new, *by_key, *(alias for names in aliases.values() for alias in names)}
+        unknown = {key: item for key, item in old.items() if key not in known}
+        if unknown and hasattr(kind, "__pydantic_validator__"):
+            self._drop_former_keys(annotation, merged, unknown)
+        return merged | unknown
+
+    def _drop_former_keys(self, annotation: Any, fields: dict[Any, Any], unknown: dict[Any, Any]) -> None:
+        """Remove those keys from ``unknown`` that would override the fields, because a validator or an alias reads
+        them. Raises StateError if such a key also holds data that the class doesn't read."""
+        wanted = _declared_part(annotation, fields)
+        while (found := _declared_part(annotation, data := fields | unknown)) != wanted:
+
+            def is_read(place: dict[Any, Any], key: Any, data: Any = data, found: bytes | None = found) -> bool:
+                item = place[key]
+                try:
+                    return any(place.update({key: one}) or _declared_part(annotation, data) != found for one in _PROBES)
+                finally:
+                    place[key] = item
+
+            if not (former := [key for key in unknown if is_read(data, key)]):
+                return
+            for key in former:
+                if not all(is_read(inner, one) for inner in _dicts_in(unknown.pop(key)) for one in list(inner)):
+                    raise _cannot_keep(self._key)
 
     def _merge_places(self, types: list[Any], new: list[Any], old: list[Any]) -> list[Any]:
         return list(map(self.merge, types, new, [*old, *[None] * len(new)]))
@@ -158,7 +262,7 @@ class _Merge:
         taken = {_frame_of(self._moved[id(item)]) for item in new if id(item) in self._moved}
         left = [place for place, item in enumerate(old) if _frame_of(item) not in taken]
         open_places = [place for place, item in enumerate(new) if id(item) not in self._moved]
-        known = {place: _known_part(annotation, old[place]) for place in left} if open_places else {}
+        known = {place: self._known_part(annotation, old[place]) for place in left} if open_places else {}
         wanted = {place: _known_part(annotation, new[place]) for place in open_places} if left else {}
         # First pair the elements that are unchanged and in their place, and then those that have moved.
         partners = {place: place for place in wanted if known.get(place) == wanted[place]}
@@ -171,10 +275,12 @@ class _Merge:
                 partners[place] = equal[wanted[place]].popleft()
         added, removed = sorted(wanted.keys() - partners), sorted(known.keys() - set(partners.values()))
         if is_ordered and added == removed:
-            partners |= {place: place for place in added}
-        elif is_ordered and any(
-            (added or known[place] in wanted.values()) and self._has_more(annotation, old[place]) for place in removed
-        ):
+            related = {place: self._are_related(annotation, new[place], known[place]) for place in added}
+            partners |= {place: place for place in added if related[place]}
+            doubtful = [place for place in added if related[place] is None]
+        else:
+            doubtful = [place for place in removed if is_ordered and (added or known[place] in wanted.values())]
+        if any(self._has_more(annotation, old[place]) for place in doubtful):
             raise StateError(
                 self._key,
                 "the elements of a list in it have fields that this program's class lacks, and it is unclear which "
@@ -185,9 +291,61 @@ class _Merge:
             for place, item in enumerate(new)
         ]
 
+    def _are_related(self, annotation: Any, new: Any, known: bytes) -> bool | None:
+        """Whether a new element is a changed version of the old one in its place, judging by the fields in which they
+        agree. Returns None if these all have their defaults, as they do in many unrelated elements."""
+        member, old = self._member_for(annotation, new), read_plain((known,))
+        if type(new) not in (dict, list) or type(old) is not type(new) or member is None:
+            return False
+        kind = split(member)[0]
+        if not _is_class(kind) or getattr(kind, "__pydantic_root_model__", False):
+            return True  # ``merge`` compares the parts of a container
+        if type(new) is list:
+            return any(map(_is_same_data, new, old))
+        shared = [key for key in new if key in old and _is_same_data(new[key], old[key])]
+        for key in shared:
+            without = _declared_part(member, {one: item for one, item in new.items() if one != key})
+            if without is None or not _is_same_data(read_plain((without,)).get(key, new[key]), new[key]):
+                return True
+        return None if shared else False
+
+    def _known_part(self, annotation: Any, old: Any) -> bytes:
+        seen = self._seen.get(id(old))
+        return _known_part(annotation, old) if seen is None else _frame_of(seen)
+
     def _has_more(self, annotation: Any, old: Any) -> bool:
-        known = _known_part(annotation, old)
-        return _frame_of(_Merge(self._key, {}, False).merge(annotation, read_plain((known,)), old)) != known
+        known = self._known_part(annotation, old)
+        return _frame_of(self.merge(annotation, read_plain((known,)), old)) != known
+
+
+def _same_classes(kind: type) -> tuple[type, ...]:
+    """Return a class, and its subclass that writes through if there is one."""
+    return {list: (list, LiveList), dict: (dict, LiveDict), set: (set, LiveSet)}.get(kind, (kind,))
+
+
+def _types_by_key(annotation: Any) -> dict[str, Any]:
+    kind, types = split(annotation)[0], field_types(annotation)
+    return dict.fromkeys(tag_of(kind), Any) | {field.key: types[field.name] for field in fields_of(kind)}
+
+
+def _aliases_of(kind: Any) -> dict[str, list[str]]:
+    """For the key of each field of a model, return the other keys under which the model reads that field."""
+    aliases = {}
+    for field in fields_of(kind) if is_model(kind) else ():
+        alias = kind.model_fields[field.name].validation_alias
+        aliases[field.key] = [one for one in (*getattr(alias, "choices", [alias]), field.name) if isinstance(one, str)]
+    return aliases
+
+
+def _dicts_in(data: Any) -> Iterator[dict[Any, Any]]:
+    if type(data) is dict:
+        yield data
+    for item in list(data.values()) if type(data) is dict else data if type(data) is list else ():
+        yield from _dicts_in(item)
+
+
+def _is_same_data(one: Any, other: Any) -> bool:
+    return _frame_of([one]) == _frame_of([other])
 
 
 def _frame_of(data: Any) -> bytes:
@@ -196,22 +354,26 @@ def _frame_of(data: Any) -> bytes:
 
 def _known_part(annotation: Any, data: Any) -> bytes:
     """Return the frame of what this program reads from the data."""
-    with suppress(WrongValue, UnsendableValue):
+    with suppress(WrongValue, UnsendableValue, InvalidType):
         return _frame_of(from_plain(data, annotation))
     return _frame_of(data)
 
 
-def _member_for(annotation: Any, data: Any) -> Any:
-    """Return the member of a union that a list or dict stands for, or None if it has no fields or is unclear."""
-    members = [one for one in _members(annotation) if _is_written_as(split(one)[0], type(data))]
-    if len(members) > 1:
-        try:
-            kind = type(from_plain(data, annotation))
-        except WrongValue:
-            return None
-        members = [one for one in members if split(one)[0] is kind] or members
-        members = [one for one in members if _fits(data, one)]
-    return members[0] if members and has_fields(members[0]) else None
+def _declared_part(annotation: Any, data: Any) -> bytes | None:
+    """Like ``_known_part``, but without the extra fields that a model allows. Returns None if the data doesn't fit."""
+    with suppress(WrongValue, UnsendableValue, InvalidType):
+        value = from_plain(data, annotation)
+        written = read_plain(to_frames(value))
+        for part, fields in list(pairs(value, written)):
+            for name in getattr(part, "__pydantic_extra__", None) or ():
+                fields.pop(name, None)
+        return _frame_of(written)
+    return None
+
+
+def _members_for(annotation: Any, data: Any) -> list[Any]:
+    """Return the members of a union that are written as a list, or as a dict, as the data is."""
+    return [one for one in _members(annotation) if _is_written_as(split(one)[0], type(data))]
 
 
 def _is_written_as(kind: Any, container: type) -> bool:
@@ -225,36 +387,10 @@ def _is_written_as(kind: Any, container: type) -> bool:
 
 
 def _fits(data: Any, annotation: Any) -> bool:
-    with suppress(WrongValue):
+    with suppress(WrongValue, InvalidType):
         from_plain(data, annotation)
         return True
     return False
-
-
-def origins_of(value: object, stored: bytes) -> Origins:
-    """Return the stored data of each part of a value that was read from ``stored``, or saved as that."""
-    with suppress(WrongValue, RecursionError):
-        return {id(part): (part, data) for part, data in _pairs(value, read_plain((stored,)))}
-    return {}
-
-
-def _pairs(value: Any, data: Any) -> Iterator[tuple[Any, Any]]:
-    """Yield each part of a value that is written as a list or dict, together with that list or dict."""
-    if type(data) not in (dict, list):
-        return
-    yield value, data
-    parts: Iterable[tuple[Any, Any]] = ()
-    if getattr(value, "__pydantic_root_model__", False):
-        parts = [(value.root, data)]
-    elif is_record(type(value)) and type(data) is dict:
-        parts = ((getattr(value, field.name, None), data.get(field.key)) for field in fields_of(value.__class__))
-    elif isinstance(value, Mapping) and type(data) is dict:
-        is_by_key = all(key in data for key in value)
-        parts = zip(value.values(), map(data.get, value) if is_by_key else data.values(), strict=False)
-    elif isinstance(value, (list, tuple, deque)) and type(data) is list:
-        parts = zip(value, data, strict=False)
-    for part, item in parts:
-        yield from _pairs(part, item)
 
 
 # -- marks -------------------------------------------------------------------------------------------------------------

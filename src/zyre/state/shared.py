@@ -15,6 +15,7 @@ from zyre.state import counters
 from zyre.state.content import Content
 from zyre.state.guest_notes import author_of
 from zyre.state.live_objects import can_change, source_of
+from zyre.state.origins import detached
 from zyre.state.overwriting import encode_over, has_fields
 from zyre.state.replica import COUNTER, MAP, Replica, Slot, Update
 from zyre.state.sources import CounterTotals, KeySource, ObjectSource, check_open
@@ -105,8 +106,12 @@ class _Section[T](MutableMapping[str, T]):
         if annotation is Any or not has_fields(annotation):
             return encode_over(key, value, annotation, self._content.known(slot))
         # The stored value may have fields that we must keep, so a new node has to wait for it.
-        origins = source.origins if isinstance(source, ObjectSource) else None
-        return encode_over(key, value, annotation, self._content.peek(slot), origins, is_in_place=source is not None)
+        origins = source.origins if isinstance(source, ObjectSource) else detached.get(value)
+        is_in_place = source is not None or origins is not None
+        return encode_over(key, value, annotation, self._content.peek(slot), origins, is_in_place=is_in_place)
+
+    def _decode_popped(self, key: str, encoded: bytes) -> Any:
+        return _detach(decode_value(encoded, self._annotation, key), self._annotation, encoded)
 
     def _decode_all(self, encoded: dict[str, bytes]) -> dict[str, T]:
         return decode_values(encoded, self._annotation)
@@ -204,7 +209,7 @@ class _Section[T](MutableMapping[str, T]):
         slot = self._section, check_key(key)
         if self.get(key, _MISSING) is _MISSING:
             self._check_open(key)
-            self._content.write_default(slot, encode_value(key, default, self._annotation))
+            self._content.write_default(slot, self._encode(key, default, source_of(default)))
         return self.get(key, default)
 
     def clear(self) -> None:
@@ -225,7 +230,7 @@ class _Section[T](MutableMapping[str, T]):
         threads pop the same key at once, only one gets the value."""
         if key in self:
             self._check_open(key)
-            decode = partial(decode_value, annotation=self._annotation, key=key)
+            decode = partial(self._decode_popped, key)
             value = self._content.take((self._section, key), decode, _MISSING, is_blind=self._is_blind)
             if value is not _MISSING:
                 return value
@@ -475,8 +480,15 @@ def _lend(content: Content, until: float | None, annotation: Any, slot: Slot, va
     if annotation is Any and not is_packed(encoded):
         return content.lent.lend(value, KeySource(content, slot, encoded, until))
     if not can_change(value):
-        return value
+        return _detach(value, annotation, encoded)
     return content.lent.lend(value, ObjectSource(content, slot, encoded, until).begin(annotation))
+
+
+def _detach(value: Any, annotation: Any, encoded: bytes) -> Any:
+    """Return a value that doesn't write through. If the program assigns it to a key, its unknown fields follow it."""
+    if annotation is not Any and has_fields(annotation):
+        detached.add(value, encoded)
+    return value
 
 
 def _change(content: Content, until: float | None, annotation: Any, replica: Replica, update: Update) -> Change:

@@ -10,7 +10,8 @@ from zyre.conversion import UnsendableValue, to_frames
 from zyre.errors import StoreError
 from zyre.state.content import Content
 from zyre.state.live_objects import adopt, connect, unwatch
-from zyre.state.overwriting import Origins, encode_over, has_fields, origins_of
+from zyre.state.origins import Origins, origins_of
+from zyre.state.overwriting import encode_over, has_fields
 from zyre.state.replica import MAP, Slot
 from zyre.state.values import MapClosed, StateError
 from zyre.support.live_values import LiveDict, LiveList, Source
@@ -111,7 +112,7 @@ class ObjectSource(KeySource):
             snapshot = _snapshot_of(whole)
         has_more = snapshot != self.saved and has_fields(self._annotation)
         self._origins = origins_of(whole, self.saved) if has_more else {}, self._origins[0]
-        kept = [part for origins in self._origins for part, _ in origins.values()]
+        kept = [origin.part for origins in self._origins for origin in origins.values()]
         self._parts, self._links, self._records = connect(self, whole, self._parts, self._records, kept)
         self._snapshot = snapshot
 
