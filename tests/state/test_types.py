@@ -492,9 +492,12 @@ def test_a_write_raises_if_it_cannot_keep_a_newer_field(lan, annotation, stored,
 def test_an_unrelated_element_gets_no_fields(lan):
     plain, old = over(lan, list[Item], [{"sku": "a", "discount": 50}])
     plain["other"] = plain["key"]
-    old["key"][0] = Item("z")
+    lines = old["key"]
+    lines[0] = Item("z")
     old["other"] = [Item("z")]
     assert plain["key"] == plain["other"] == [{"sku": "z"}]
+    lines.append(Item("a"))
+    assert plain["key"] == [{"sku": "z"}, {"sku": "a"}]
 
 
 @pytest.mark.parametrize(("kind", "stored"), [(Channel, newer("a", "red")), (Item, {"sku": "a", "discount": 50})])
@@ -507,7 +510,15 @@ def test_newer_fields_follow_a_value_to_another_key(lan, kind, stored):
     old["copied"] = old["moved"]
     old.setdefault("default", held)
     assert plain.copy() == dict.fromkeys(("moved", "copied", "default"), stored)
-    assert len(origins.detached._by_id) < 10
+    assert len(origins.registry._by_id) < 10
+
+
+def test_newer_fields_follow_a_part_to_another_key(lan):
+    stored = [newer("a", "red"), newer("b", "blue")]
+    plain, old = over(lan, list[Channel], stored)
+    old["done"] = [old["key"][0]]
+    old["done"].append(old["key"].pop())
+    assert plain.copy() == {"key": stored[:1], "done": stored}
 
 
 def test_a_conflict_of_two_reads_in_one_thread_names_that_cause(lan):

@@ -7,12 +7,13 @@ from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from sys import getrefcount
 from threading import RLock
-from typing import Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple, Protocol
+from weakref import WeakValueDictionary
 
 from zyre.conversion import UnsendableValue, WrongValue, read_plain, to_frames
 from zyre.conversion.records import fields_of, is_record
 
-__all__ = ["Origin", "Origins", "detached", "origins_of", "pairs"]
+__all__ = ["Origin", "Origins", "origins_of", "pairs", "registry"]
 
 
 class Origin(NamedTuple):
@@ -54,16 +55,28 @@ def pairs(value: Any, data: Any) -> Iterator[tuple[Any, Any]]:
         yield from pairs(part, item)
 
 
-class _Detached:
-    """Keeps the origins of values that don't write through, because they are immutable or their key was popped."""
+class _Holder(Protocol):
+    @property
+    def origins(self) -> Origins: ...
+
+
+class _Registry:
+    """Finds the origins of values that a program moves from one key to another."""
 
     def __init__(self) -> None:
+        self._holders: WeakValueDictionary[int, _Holder] = WeakValueDictionary()
+        """For the id of each part of a value that writes through, the source of that value."""
         self._by_id: dict[int, Origins] = {}
+        """The origins for each value that doesn't write through, because it is immutable or its key was popped."""
         self._next_sweep = 0
         self._lock = RLock()
 
+    def add_holder(self, holder: _Holder, origins: Origins) -> None:
+        """Note that a value that writes through has these origins."""
+        self._holders.update(dict.fromkeys(origins, holder))
+
     def add(self, value: object, stored: bytes) -> None:
-        """Note that a value was read from ``stored``."""
+        """Note that a value that doesn't write through was read from ``stored``."""
         with suppress(UnsendableValue):
             if to_frames(value) == (stored,):
                 return
@@ -77,8 +90,17 @@ class _Detached:
                 self._next_sweep = 2 * len(self._by_id)
             self._by_id[id(value)] = origins
 
-    def get(self, value: object) -> Origins | None:
-        return self._by_id.get(id(value))
+    def find(self, value: object, encoded: bytes) -> Origins:
+        """Return the origins of all parts of a value that have come from a state."""
+        found: Origins = {}
+        if self._by_id or self._holders:
+            with suppress(WrongValue, RecursionError):
+                for part, _ in pairs(value, read_plain((encoded,))):
+                    if id(part) not in found:
+                        holder = self._holders.get(id(part))
+                        origins = self._by_id.get(id(part)) or (holder.origins if holder else {})
+                        found |= origins if id(part) in origins else {}
+        return found
 
 
-detached: Final = _Detached()
+registry: Final = _Registry()

@@ -17,9 +17,8 @@ from zyre.conversion.marks import ScalarKey, UnsetKey, ZonedText
 from zyre.conversion.records import fields_of, is_named_tuple, is_record, tag_of
 from zyre.conversion.survey import survey
 from zyre.errors import InvalidType
-from zyre.state.origins import Origins, pairs
+from zyre.state.origins import Origins, pairs, registry
 from zyre.state.values import StateError, encode_value, has_marks
-from zyre.support.live_values import LiveDict, LiveList, LiveSet
 
 __all__ = ["encode_over", "has_fields", "restore_marks"]
 
@@ -28,19 +27,13 @@ _PROBES: Final = (None, [[None]])
 _INTEGER: Final = re.compile("0|-?[1-9][0-9]*")
 
 
-def encode_over(
-    key: str,
-    value: object,
-    annotation: Any,
-    stored: bytes | None,
-    origins: Origins | None = None,
-    *,
-    is_in_place: bool = False,
-) -> bytes:
+def encode_over(key: str, value: object, annotation: Any, stored: bytes | None, *, is_in_place: bool = False) -> bytes:
     """Encode a value that replaces the ``stored`` one. ``is_in_place`` says that the program has read this very value
     from the state. Raises StateError."""
     encoded = encode_value(key, value, annotation)
     may_have_more = annotation is not Any and has_fields(annotation)
+    origins = registry.find(value, encoded) if may_have_more else {}
+    is_in_place = is_in_place or id(value) in origins
     if stored is None or stored == encoded or not (may_have_more or has_marks(stored)):
         if not origins:
             return encoded
@@ -50,7 +43,7 @@ def encode_over(
     try:
         new, old = read_plain((encoded,)), read_plain((stored,))
         if may_have_more:
-            new = _with_unknown_fields(key, value, annotation, new, old, origins or {}, is_in_place)
+            new = _with_unknown_fields(key, value, annotation, new, old, origins, is_in_place)
         # A writer of models and times has written the marks itself.
         if has_marks(stored) and not _writes_marks(value):
             new = restore_marks(new, old, has_text_keys=False)
@@ -187,12 +180,11 @@ class _Merge:
         return self._merge_elements(arguments[0], new, old, is_ordered=not issubclass(kind, Set))
 
     def _is_unchanged(self, new: Any, old: Any) -> bool:
-        seen = self._seen.get(id(old))
-        return (
-            seen is not None
-            and self._classes.get(id(new)) in _same_classes(self._classes[id(old)])
-            and (_frame_of(new) == _frame_of(seen))
-        )
+        if (seen := self._seen.get(id(old))) is None:
+            return False
+        kinds = {self._classes.get(id(new)), self._classes[id(old)]}
+        # A list or dict that writes through has a subclass, so only the classes of records must be the same.
+        return (len(kinds) == 1 or not any(map(is_record, kinds))) and _is_same_data(new, seen)
 
     def _member_for(self, annotation: Any, data: Any) -> Any:
         """Return the member of a union that a list or dict stands for, or None if that is unclear."""
@@ -316,11 +308,6 @@ class _Merge:
     def _has_more(self, annotation: Any, old: Any) -> bool:
         known = self._known_part(annotation, old)
         return _frame_of(self.merge(annotation, read_plain((known,)), old)) != known
-
-
-def _same_classes(kind: type) -> tuple[type, ...]:
-    """Return a class, and its subclass that writes through if there is one."""
-    return {list: (list, LiveList), dict: (dict, LiveDict), set: (set, LiveSet)}.get(kind, (kind,))
 
 
 def _types_by_key(annotation: Any) -> dict[str, Any]:

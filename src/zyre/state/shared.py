@@ -15,7 +15,7 @@ from zyre.state import counters
 from zyre.state.content import Content
 from zyre.state.guest_notes import author_of
 from zyre.state.live_objects import can_change, source_of
-from zyre.state.origins import detached
+from zyre.state.origins import registry
 from zyre.state.overwriting import encode_over, has_fields
 from zyre.state.replica import COUNTER, MAP, Replica, Slot, Update
 from zyre.state.sources import CounterTotals, KeySource, ObjectSource, check_open
@@ -106,9 +106,7 @@ class _Section[T](MutableMapping[str, T]):
         if annotation is Any or not has_fields(annotation):
             return encode_over(key, value, annotation, self._content.known(slot))
         # The stored value may have fields that we must keep, so a new node has to wait for it.
-        origins = source.origins if isinstance(source, ObjectSource) else detached.get(value)
-        is_in_place = source is not None or origins is not None
-        return encode_over(key, value, annotation, self._content.peek(slot), origins, is_in_place=is_in_place)
+        return encode_over(key, value, annotation, self._content.peek(slot), is_in_place=source is not None)
 
     def _decode_popped(self, key: str, encoded: bytes) -> Any:
         return _detach(decode_value(encoded, self._annotation, key), self._annotation, encoded)
@@ -487,7 +485,7 @@ def _lend(content: Content, until: float | None, annotation: Any, slot: Slot, va
 def _detach(value: Any, annotation: Any, encoded: bytes) -> Any:
     """Return a value that doesn't write through. If the program assigns it to a key, its unknown fields follow it."""
     if annotation is not Any and has_fields(annotation):
-        detached.add(value, encoded)
+        registry.add(value, encoded)
     return value
 
 

@@ -10,7 +10,7 @@ from zyre.conversion import UnsendableValue, to_frames
 from zyre.errors import StoreError
 from zyre.state.content import Content
 from zyre.state.live_objects import adopt, connect, unwatch
-from zyre.state.origins import Origins, origins_of
+from zyre.state.origins import Origins, origins_of, registry
 from zyre.state.overwriting import encode_over, has_fields
 from zyre.state.replica import MAP, Slot
 from zyre.state.values import MapClosed, StateError
@@ -72,7 +72,7 @@ class ObjectSource(KeySource):
     __slots__ = ()
 
     _origins: tuple[Origins, Origins]
-    """For the present parts and for those before the last change, what the state has stored of them."""
+    """For the present parts and for those that the last change has removed, what the state has stored of them."""
     _records: list[int]
     """The ids of the objects that report the assignments to their fields."""
 
@@ -102,7 +102,7 @@ class ObjectSource(KeySource):
         super().release()
 
     def _encode(self, value: Any) -> bytes:
-        return encode_over(self._slot[1], value, self._annotation, self.saved, self.origins, is_in_place=True)
+        return encode_over(self._slot[1], value, self._annotation, self.saved, is_in_place=True)
 
     def _note_change(self, whole: Any, *, adopts: bool) -> None:
         snapshot = None
@@ -111,7 +111,10 @@ class ObjectSource(KeySource):
                 adopt(self, whole)
             snapshot = _snapshot_of(whole)
         has_more = snapshot != self.saved and has_fields(self._annotation)
-        self._origins = origins_of(whole, self.saved) if has_more else {}, self._origins[0]
+        before = self._origins[0]
+        present = origins_of(whole, self.saved) if has_more or before else {}
+        self._origins = present if has_more else {}, {one: before[one] for one in before.keys() - present}
+        registry.add_holder(self, self._origins[0])
         kept = [origin.part for origins in self._origins for origin in origins.values()]
         self._parts, self._links, self._records = connect(self, whole, self._parts, self._records, kept)
         self._snapshot = snapshot
