@@ -15,7 +15,7 @@ from zyre.services import on_demand
 from zyre.web.access.invitation import Invitation
 from zyre.web.access.link_validity import Access, Grant
 from zyre.web.access.received_links import Right
-from zyre.wire.services import DIAGNOSIS, FILES, RECORDING, VITALS
+from zyre.wire.services import DIAGNOSIS, FILES, RECORDING, SUMMONS, VITALS
 
 TEXTS = {"whisper": "Ann earns 4711", "shout": "staff only", "warning": "password=sesame"}
 
@@ -55,7 +55,8 @@ def test_each_service_that_answers_by_itself_is_checked(monkeypatch):
         on_demand.OnDemand, "__init__", lambda self, node, service, start, **options: services.add(service)
     )
     zyre.Node(port=0)
-    assert services == VIEWS.keys()
+    # A summons has no answer with data. tests/jobs/test_functions.py checks which peers may put and do jobs.
+    assert services == {*VIEWS, SUMMONS}
 
 
 def memberships(folder, groups="public"):

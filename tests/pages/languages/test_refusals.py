@@ -21,7 +21,7 @@ from zyre.web.site.app import PAGES
 EXEMPT = {
     "the terminal shows it": ("web/stores/lineage.py", "No phone yet", "guests= gives more", "process has no more"),
     "the page reconnects, and does not show it": ("too slow", "another gateway serves", "no hello in time"),
-    "only the console shows it": ("skips a message", "zyre-elements.js"),
+    "only the console shows it": ("skips a message", "zyre-elements.js", "zyre-read-only.js"),
     "the answer has begun, so it just breaks off": ("it has changed while it was sent",),
     "the page says it in its own words": ("has no link for guests", "not the address of a page"),
     "a page gets false, and only a device gets the text": ("was changed by another writer",),
@@ -45,7 +45,8 @@ EXEMPT = {
 BY_WHY = {
     "store": ("A page has at most", "There is no store", "shares no files"),
     "barrier": (" barriers ",),
-    "value": ("neither a map nor a counter", "was not written", "In a crowd, the function"),
+    "value": ("neither a map nor a counter", "was not written", "In a crowd, the function", "guest_values.py"),
+    "disk": ("the disk of the host is nearly full",),
 }
 SCRIPT = (CLIENT / "zyre-refusals.js").read_text("utf-8")
 GENERAL_TEXTS = dict(re.findall(r'^  (\w+): "(said-[\w-]+)",$', SCRIPT, re.MULTILINE))
