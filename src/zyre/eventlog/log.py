@@ -8,7 +8,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 from itertools import groupby
-from typing import TYPE_CHECKING, Any, Final, overload
+from typing import TYPE_CHECKING, Any, Final, cast, overload
 
 from zyre.core.host import why_not
 from zyre.core.timers import NEVER
@@ -31,7 +31,7 @@ from zyre.services.machine import REPLY_TIMEOUT
 from zyre.services.meeting.answers import SyncProgress
 from zyre.services.meeting.handover import Handover, Writes
 from zyre.services.meeting.initial_sync import InitialSync, SharedData
-from zyre.services.runtime import runtime_of
+from zyre.services.runtime import ServiceNode, runtime_of
 from zyre.support.signals import ShieldedLock
 from zyre.waiting.parkers import NewParker, blocking, run
 from zyre.waiting.waits import SILENCE, new_async_parker
@@ -444,7 +444,8 @@ class EventLog[T = Any](SharedData):
         self._flush_now()
         reading = self._attach(Reading(self._bell.host, self._replica, since, "causal", self._runner, annotation))
         feed = RecordFeed(self._bell.host, reading)
-        callback = Callback(runtime_of(self._bell.host.owner()), feed, function, f"the records of {self._subject}")
+        runtime = runtime_of(cast("ServiceNode", self._bell.host.owner()))
+        callback = Callback(runtime, feed, function, f"the records of {self._subject}")
         callback.before_stop = self._flush_now
         definition = callback.definition
         with self._mutex:

@@ -8,7 +8,6 @@ from collections import abc
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from datetime import timedelta
-from numbers import Real
 from typing import Any, Final, TypedDict
 
 from zyre.conversion import check_annotation, from_frames
@@ -182,7 +181,7 @@ def _require_one_result(function: Callable[..., object], parameters: Parameters,
 
 def _seconds(name: str, span: float | timedelta, least: float) -> float:
     seconds = span.total_seconds() if isinstance(span, timedelta) else span
-    if not (isinstance(seconds, Real) and least <= seconds <= _MAX_SECONDS):
+    if not (isinstance(seconds, (int, float)) and least <= seconds <= _MAX_SECONDS):
         raise InvalidConfig(f"{name} is {seconds!r}; it must be a number of seconds from {least:g} to {_MAX_SECONDS:g}")
     return float(seconds)
 
