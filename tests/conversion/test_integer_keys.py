@@ -9,6 +9,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 import zyre
+from zyre.cli.common.event_lines import shown
 from zyre.conversion import from_frames, to_frames, to_plain
 
 TEXTS = st.text('01-"\\\t:{,a', max_size=6)
@@ -44,6 +45,10 @@ def test_keys_stay_in_a_class_and_beside_bytes():
 
 def test_a_receiver_may_ask_for_texts():
     assert from_frames(to_frames({7: 1}), dict[str, int]) == {"7": 1} == to_plain({7: 1})
+
+
+def test_a_command_shows_no_marks():
+    assert shown(to_frames({7: 1})) == '{"7":1}'
 
 
 def test_two_keys_with_one_text_are_refused():

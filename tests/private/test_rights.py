@@ -55,7 +55,7 @@ def test_each_service_that_answers_by_itself_is_checked(monkeypatch):
         on_demand.OnDemand, "__init__", lambda self, node, service, start, **options: services.add(service)
     )
     zyre.Node(port=0)
-    # A summons has no answer with data. tests/jobs/test_functions.py checks which peers may put and do jobs.
+    # A summons has no answer with data. tests/strangers/test_jobs.py checks which peers may put and do jobs.
     assert services == {*VIEWS, SUMMONS}
 
 

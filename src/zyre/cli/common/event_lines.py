@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 
 import zyre
 from zyre.conversion.arrays.summary import summarize
+from zyre.conversion.marks import MARK_END
 from zyre.support.plain_text import safe
 from zyre.wire.guests import ROUTE_HEADER
 
@@ -40,6 +41,8 @@ def shown(content: Sequence[bytes]) -> str:
 def _shown_frame(frame: bytes) -> str:
     if (summary := summarize(frame)) is not None:
         return f"{safe(summary[:_MAX_FRAME_CHARS])}{'…' * (len(summary) > _MAX_FRAME_CHARS)} ({len(frame):,} bytes)"
+    if frame.startswith((b"{", b"[")):
+        frame = frame.replace(MARK_END, b'"')  # the marks of a value are white space, which would be shown as "\t"
     piece = frame[: 4 * _MAX_FRAME_CHARS]
     try:
         text = safe(piece.decode("utf-8", "strict" if piece is frame else "ignore"))
