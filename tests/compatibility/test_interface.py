@@ -29,7 +29,7 @@ def changed(description, *path, value=None):
 
 
 NODE = ("python", "zyre", "Node")
-WHISPER = "(peer, *frames, codec=None, mode=None, ttl=None, at=None)"
+WHISPER = "(peer, *frames, codec=None, mode=None, ttl=None, at=None, **unknown)"
 
 
 @pytest.mark.parametrize(

@@ -11,7 +11,7 @@ from collections import deque
 from collections.abc import AsyncIterator, Callable, Coroutine
 from functools import partial
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, Self, overload
+from typing import TYPE_CHECKING, Any, Never, Self, overload
 
 # Import these now. They take time, and would block the event loop if the first node imported them.
 import zyre.engine.discovery.join_addresses
@@ -154,7 +154,7 @@ class AsyncNode(BaseNode, AsyncBulk, AsyncCaller, AsyncTopics, AsyncFunctions):
         mode: str | None = None,
         ttl: float | None = None,
         at: float | None = None,
-        reliable: None = None,
+        **unknown: Never,
     ) -> Receipt:
         """Send a message to one peer. Messages from one task to one peer arrive once and in order.
 
@@ -173,8 +173,8 @@ class AsyncNode(BaseNode, AsyncBulk, AsyncCaller, AsyncTopics, AsyncFunctions):
         The receipt can be awaited: ``fate = await (await node.whisper(peer, "hello", mode="reliable"))``. Raises the
         exceptions of ``Node.whisper``.
         """
-        if reliable is not None:  # the usual guess; catching all with ``**unknown`` would slow each message
-            refuse_keywords("send", self.whisper, ["reliable"])
+        if unknown:
+            refuse_keywords("send", self.whisper, unknown)
         self._turns += 1
         if self._turns % TURN == 0:
             await checkpoint()
@@ -248,7 +248,7 @@ class AsyncNode(BaseNode, AsyncBulk, AsyncCaller, AsyncTopics, AsyncFunctions):
         mode: str | None = None,
         ttl: float | None = None,
         at: float | None = None,
-        reliable: None = None,
+        **unknown: Never,
     ) -> Receipts:
         """Send a message to all members of a group except this node, which need not be a member.
 
@@ -259,8 +259,8 @@ class AsyncNode(BaseNode, AsyncBulk, AsyncCaller, AsyncTopics, AsyncFunctions):
         result also has their ``receipts``. Members that do not support the ``mode`` count as refused; PlainPeer is
         raised only if no member supports it.
         """
-        if reliable is not None:  # the usual guess; catching all with ``**unknown`` would slow each message
-            refuse_keywords("send", self.shout, ["reliable"])
+        if unknown:
+            refuse_keywords("send", self.shout, unknown)
         self._turns += 1
         if self._turns % TURN == 0:
             await checkpoint()

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, Final, Self, overload
+from typing import TYPE_CHECKING, Any, Final, Never, Self, overload
 
 from zyre.core.host import Closed, Empty, Lifecycle, identify, require_started, why_ended
 from zyre.errors import NodeNotStarted, NodeStopped, RecvTimeout
@@ -184,7 +184,7 @@ class Node(BaseNode, Bulk, Caller, Topics, Functions):
         mode: str | None = None,
         ttl: float | None = None,
         at: float | None = None,
-        reliable: None = None,
+        **unknown: Never,
     ) -> Receipt:
         """Send a message to one peer, which gets it as a Whisper event.
 
@@ -218,8 +218,8 @@ class Node(BaseNode, Bulk, Caller, Topics, Functions):
             InvalidPayload: if an array, a dict or an object for the codec cannot be encoded.
             NodeNotStarted, NodeStopped: if the node is not running.
         """
-        if reliable is not None:  # the usual guess; catching all with ``**unknown`` would slow each message
-            refuse_keywords("send", self.whisper, ["reliable"])
+        if unknown:
+            refuse_keywords("send", self.whisper, unknown)
         # Fast path for many whispers to one peer: the first message of the batch has passed the checks below.
         batch = self._host.driver.flooded
         if batch and codec is mode is None and ttl is at is None and peer is batch.alias and batch.take_frames(frames):
@@ -276,7 +276,7 @@ class Node(BaseNode, Bulk, Caller, Topics, Functions):
         mode: str | None = None,
         ttl: float | None = None,
         at: float | None = None,
-        reliable: None = None,
+        **unknown: Never,
     ) -> Receipts:
         """Send a message to all members of a group except this node, which need not be a member.
 
@@ -292,8 +292,8 @@ class Node(BaseNode, Bulk, Caller, Topics, Functions):
         Raises InvalidName, and the exceptions of ``whisper``. Members that do not support the ``mode`` count as
         refused; PlainPeer is raised only if no member supports it.
         """
-        if reliable is not None:  # the usual guess; catching all with ``**unknown`` would slow each message
-            refuse_keywords("send", self.shout, ["reliable"])
+        if unknown:
+            refuse_keywords("send", self.shout, unknown)
         # A group gets a batch only after its name was validated, so the check can be skipped if there is one.
         send_batch = self._sending.group_batches.get(group) if type(group) is str else None
         if send_batch is None and group is not self._checked_group:
