@@ -129,7 +129,7 @@ def test_an_assignment_throws_also_outside_strict_mode(browser, node, site):
     values = {"cast": ["Ann"], "light": {"level": 0}}
     node.state("CLASS").update(values)
     mia = open_phone(browser, site.url)
-    for target in ("light", "other", "light.level", "light.color", "cast[0]", "cast[1]"):
+    for target in ("light", "light.level", "cast[0]"):
         sloppy = f"Function('data', 'try {{ data.{target} = 1 }} catch (error) {{ return error.message }}')"
         assert "read-only" in mia.run(f"{sloppy}(game.data)")
         assert "read-only" in mia.run(f"new Promise((go) => game.set((now) => void go({sloppy}(now))))")

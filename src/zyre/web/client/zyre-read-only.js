@@ -1,8 +1,8 @@
 // The values of a shared state, which throw if a page assigns to them.
 //
-// A frozen object ignores an assignment in a script outside strict mode, and structuredClone() refuses a Proxy. So
-// existing properties have setters that throw, and a Proxy in the chain of prototypes refuses new properties.
-import { freeze, GUARDS } from "./zyre-values.js";
+// A frozen object ignores an assignment in a script outside strict mode, and structuredClone() refuses a Proxy. So each
+// property has a setter that throws. The prototypes stay the usual ones, because libraries take only plain objects.
+import { freeze } from "./zyre-values.js";
 
 // A setter takes about 150 bytes. A longer array of numbers or arrays, such as the points of a drawing, is only frozen.
 const LONGEST_SERIES = 32;
@@ -11,40 +11,6 @@ const LONGEST_SERIES = 32;
 export function refuse() {
   throw new TypeError("Shared data is read-only. Change a copy from structuredClone(), and write it with set().");
 }
-
-/**
- * Returns a prototype that refuses new properties.
- * @param {ObjectConstructor | ArrayConstructor} type
- * @param {(key: string) => void} [onMissing] is called if a script looks for a property that the object lacks
- * @returns {object}
- */
-export function guardOf(type, onMissing) {
-  const target = Object.create(type.prototype, {
-    constructor: { value: type }, // libraries recognise a plain object by this
-    [Symbol.for("nodejs.util.inspect.custom")]: {
-      value() {
-        return Array.isArray(this) ? [...this] : { ...this };
-      },
-    },
-  });
-  /** @type {ProxyHandler<object>} */
-  const traps = { set: refuse };
-  if (onMissing) {
-    /** @param {string | symbol} key */
-    const noted = (key) => {
-      if (typeof key === "string") onMissing(key);
-      return key;
-    };
-    traps.get = (_, key, receiver) => Reflect.get(target, noted(key), receiver);
-    traps.has = (_, key) => noted(key) in target;
-  }
-  const guard = new Proxy(target, traps);
-  GUARDS.add(guard);
-  return guard;
-}
-
-const OBJECT = guardOf(Object);
-const ARRAY = guardOf(Array);
 
 /**
  * Returns the descriptor of a property that refuses assignments.
@@ -66,7 +32,7 @@ export function readOnly(value) {
   if (!value || typeof value !== "object") return value;
   const isArray = Array.isArray(value);
   if (isArray && isSeries(value)) return freeze(value);
-  const guarded = isArray ? Object.setPrototypeOf([], ARRAY) : Object.create(OBJECT);
+  const guarded = isArray ? [] : {};
   for (const key of Object.keys(value)) {
     const part = readOnly(value[key]);
     const property = readOnlyProperty(() => part);

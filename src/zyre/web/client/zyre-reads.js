@@ -41,6 +41,8 @@ export class Reads {
   #lasting = new Map();
   #isInStep = false;
   #hasTakenData = false;
+  /** @type {{ data: object, written: Set<string> } | undefined} the last `data` that the script has taken */
+  #taken;
 
   #beginStep() {
     if (this.#isInStep) return;
@@ -51,16 +53,21 @@ export class Reads {
     });
   }
 
-  /** Notes that the script takes `data` from the store. */
-  noteData() {
+  /**
+   * Notes that the script takes `data` from the store.
+   * @param {object} data
+   */
+  noteData(data) {
     if (listenerCall()) return;
     this.#beginStep();
     this.#hasTakenData = true;
+    if (this.#taken?.data !== data) this.#taken = { data, written: new Set() };
   }
 
   /** Notes a new listener. A framework takes `data`, subscribes, and then reads the keys for its first display. */
   noteListener() {
     this.#hasTakenData = false;
+    this.#taken = undefined;
   }
 
   /**
@@ -90,18 +97,28 @@ export class Reads {
   /**
    * Returns the version on which a write rests, if any, and forgets the read for later steps.
    * @param {Pair} pair
-   * @param {Version} [missing] if the key is missing now
+   * @param {Version} missing the version of the key if it was missing
    */
   take(pair, missing) {
     const [key] = pair;
     const version = pair.length > 1 ? this.#versionFor(pair, missing) : undefined;
     this.#lasting.delete(key); // a second write in this step may replace the first one, so it needs the same base
+    this.#taken?.written.add(key);
     return version;
   }
 
   /**
+   * Whether the script may have looked for a key that its `data` lacked. A plain object doesn't tell us.
+   * @param {string} key
+   */
+  #mayHaveMissed(key) {
+    if (!this.#taken || Object.hasOwn(this.#taken.data, key)) return false;
+    return this.#hasTakenData || !(this.#taken.written.has(key) || isUserInput());
+  }
+
+  /**
    * @param {Pair} pair
-   * @param {Version} [missing]
+   * @param {Version} missing
    */
   #versionFor(pair, missing) {
     const [key] = pair;
@@ -109,8 +126,7 @@ export class Reads {
     const recent = (call && call === this.#call && this.#ofListener.get(key)) || this.#ofStep.get(key);
     if (recent) return recent;
     const read = this.#lasting.get(key);
-    // We cannot see that Object.keys() or Object.hasOwn() has found a key missing.
-    if (!read) return this.#hasTakenData && isRewrite(undefined, pair) ? missing : undefined;
+    if (!read) return this.#mayHaveMissed(key) && isRewrite(undefined, pair) ? missing : undefined;
     // A function that draws often runs as a listener and also directly. Its direct read must not refuse a later input.
     if (read.hasShownNewer && isUserInput()) return undefined;
     return performance.now() < read.at + MOMENT || isRewrite(read.version.value, pair) ? read.version : undefined;

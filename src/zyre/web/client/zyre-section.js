@@ -3,7 +3,7 @@
 // A page shows the gateway's items, and above them its own writes that are not answered yet.
 import { LentBytes } from "./zyre-bytes.js";
 import { toJson } from "./zyre-json.js";
-import { guardOf, readOnlyProperty } from "./zyre-read-only.js";
+import { readOnlyProperty } from "./zyre-read-only.js";
 import { Reads } from "./zyre-reads.js";
 import { Snapshots } from "./zyre-snapshots.js";
 import { makeStore } from "./zyre-store.js";
@@ -30,7 +30,6 @@ export class Section {
   #sorted;
   #version = 0;
   #reads = new Reads();
-  #guard = guardOf(Object, (key) => this.#reads.note(key, this.#missing(key)));
   #touch;
   #onChange;
   /** @type {Tally | undefined} */
@@ -81,8 +80,9 @@ export class Section {
 
   /** Returns the data for the page's script. */
   read() {
-    this.#reads.noteData();
-    return this.store.data;
+    const { data } = this.store;
+    this.#reads.noteData(data);
+    return data;
   }
 
   /** @param {(data: any, changes: any[]) => void} listener */
@@ -100,7 +100,7 @@ export class Section {
     this.bytes.forget(values.map(([key]) => key));
     const bases = values.flatMap((pair) => {
       const [key] = pair;
-      const version = this.#reads.take(pair, this.get(key) === undefined ? this.#missing(key) : undefined);
+      const version = this.#reads.take(pair, this.#missing(key));
       return version ? [[key, version.time]] : [];
     });
     return bases.length ? Object.fromEntries(bases) : undefined;
@@ -118,7 +118,8 @@ export class Section {
   }
 
   #data() {
-    const data = Object.create(this.#guard);
+    /** @type {Record<string, unknown>} */
+    const data = {};
     for (const key of this.#sortedKeys()) {
       const item = this.#own.get(key) ?? this.items.get(key);
       if (item?.value === undefined) continue;

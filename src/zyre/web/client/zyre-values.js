@@ -6,9 +6,6 @@ import { RoomError } from "./zyre-store.js";
 const DEEPEST = 100; // levels of a value; Python reads JSON recursively
 const KINDS = "texts, numbers, true, false, null, arrays and plain objects";
 
-/** @type {WeakSet<object>} the prototypes of read-only values, which are no classes: see zyre-read-only.js */
-export const GUARDS = new WeakSet();
-
 /**
  * Like `object[key] = value`, but "__proto__" is a key like any other.
  * @param {Record<string, unknown>} object
@@ -40,7 +37,7 @@ export function freeze(value) {
 export function isPlain(value) {
   if (value === null || typeof value !== "object") return false;
   const prototype = Object.getPrototypeOf(value);
-  return !prototype || GUARDS.has(prototype) || !Object.getPrototypeOf(prototype);
+  return !prototype || !Object.getPrototypeOf(prototype);
 }
 
 /** @param {any} value */
