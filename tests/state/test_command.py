@@ -31,6 +31,7 @@ def stage():
         options = ("--interface", "lo", "--port", port, "--timeout", PATIENCE)
         run("state", "SHOW", *options)  # with its first peer, a node opens a descriptor that it keeps
         yield show, options
+        run("state", "SHOW", *options)  # takes the last writes of the tests, without which the node's end raises
 
 
 def test_show_prints_everything(stage):

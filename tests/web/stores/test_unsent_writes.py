@@ -210,7 +210,7 @@ def test_a_new_record_follows_those_from_before_the_clock_went_back(browser, nod
     log = node.eventlog("CLASS")
     with monkeypatch.context() as patch:
         patch.setattr(log, "_next_time", lambda: int((node.clock.now() + 3600) * 1e6))
-        log.append("0")
+        log.append(0)
     mia = open_phone(browser, site.url)
     mia.run("room.log().then((log) => void (window.log = log))")
     mia.until("log.data.length")
