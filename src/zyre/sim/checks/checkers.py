@@ -391,6 +391,10 @@ def check_leaders(world: World, unheard: Mapping[PeerId, Collection[str]] = _NOT
     for group, standing in sorted(candidates.items()):
         if group in unsure or not all(within_reach(node, world.alive).issuperset(standing) for node in standing):
             continue
+        members = {node for node in world.alive if group in node.machine.own_groups and node.grant.everything}
+        reached = members.intersection(within_reach(standing[0], world.alive))
+        if len(members) > 2 and 2 * len(reached) <= len(members):
+            continue  # of three or more members, only a majority has a leader
         named = {node.name: node.machine.leases.leader(group) for node in standing}
         if len(set(named.values())) != 1 or named[standing[0].name] not in {node.uuid for node in standing}:
             raise CheckFailed("one leader once the network is quiet", f"in {group}: {named}", world.seed, world.now())
