@@ -26,9 +26,7 @@ from zyre.files.names import free_name
 from zyre.files.trash.batches import (
     BY_RESTORE,
     FOLDER_MODES,
-    IN_CONTROL,
     LIST,
-    PLAIN,
     RESTORED,
     WAS_RESTORED,
     Batch,
@@ -36,7 +34,7 @@ from zyre.files.trash.batches import (
     encode_note,
 )
 from zyre.files.trash.nesting import has_trash, is_trusted, own_batches, related_batches
-from zyre.files.trash.trash_bin import TrashBin
+from zyre.files.trash.trash_bin import TrashBin, place_of_trash
 from zyre.support.disk.busy_files import FileBusy, remove_file, rename_file, replace_file
 from zyre.support.disk.file_attributes import copy_file
 from zyre.support.disk.modes import decode_modes, make_folders, mode_of, narrow, narrow_to_replaced
@@ -147,7 +145,7 @@ class Trash:
             chosen = self._choose_at(path, time, to is not None, result.problems)
         root = self.folder if to is None else Path(user_path(to)).absolute()
         returning = {folder for folder in _folders_above(chosen) if not (root / folder).is_dir()}
-        trash_bin = TrashBin(self.folder, IN_CONTROL if (self.folder / CONTROL).is_dir() else PLAIN, loses_nothing=True)
+        trash_bin = TrashBin(self.folder, place_of_trash(self.folder), loses_nothing=True)
         try:
             for file in chosen:
                 try:

@@ -17,6 +17,7 @@ from typing import Final
 from zyre.files.trash import space
 from zyre.files.trash.batches import (
     FOLDER_MODES,
+    IN_CONTROL,
     LIST,
     PLAIN,
     Batch,
@@ -35,9 +36,10 @@ from zyre.support.disk.holes import occupied_bytes
 from zyre.support.disk.modes import encode_modes, folder_modes
 from zyre.support.disk.syncing import sync
 from zyre.support.folders.in_use import UseWatch, is_in_use, must_wait
+from zyre.support.folders.marks import CONTROL
 from zyre.support.folders.names import OWN
 
-__all__ = ["TrashBin"]
+__all__ = ["TrashBin", "place_of_trash"]
 
 #: Seconds for which a file is kept in the trash. They are measured on the trash's own clock (see ``LivedTime``).
 _RETENTION_SECONDS: Final = 30 * 86400
@@ -62,6 +64,17 @@ _APPEND: Final = os.O_WRONLY | os.O_APPEND | os.O_CREAT | getattr(os, "O_BINARY"
 _FULL: Final = (errno.ENOSPC, getattr(errno, "EDQUOT", errno.ENOSPC))
 
 _log = logging.getLogger("zyre")
+
+
+def place_of_trash(folder: Path) -> str:
+    """Return the relative path of a folder's trash, which depends on whether the folder is shared."""
+    return IN_CONTROL if (folder / CONTROL).is_dir() else PLAIN
+
+
+def _delete_expired(batches: list[Batch], now: float) -> None:
+    for batch in batches:
+        if batch.began + _BATCH_SECONDS < now - _RETENTION_SECONDS:
+            batch.delete()
 
 
 class TrashBin:
@@ -275,11 +288,14 @@ class TrashBin:
                 if batches := batches_in(self._trash):
                     self._expire(batches)
 
+    def expire(self) -> None:
+        """Evict only the files that are expired, even with ``loses_nothing``."""
+        with self._guard:
+            if batches := batches_in(self._trash):
+                _delete_expired(batches, self._now())
+
     def _expire(self, batches: list[Batch]) -> None:
-        now = self._now()
-        for batch in batches:
-            if batch.began + _BATCH_SECONDS < now - _RETENTION_SECONDS:
-                batch.delete()
+        _delete_expired(batches, now := self._now())
         if time.monotonic() >= self._count_at:
             self._size, self._count_at = None, time.monotonic() + _BATCH_SECONDS
             with suppress(OSError):

@@ -31,9 +31,12 @@ if TYPE_CHECKING:
     from starlette.types import ASGIApp
 
     from zyre.state.shared import State
+    from zyre.web.site.page_trash import PageTrash
 
 __all__ = ["Caller", "Obstacle", "Page", "Refusal", "Surroundings"]
 
+#: Seconds between two checks for expired files in a page's trash.
+_TRASH_EXPIRY_INTERVAL = 600.0
 
 _log = logging.getLogger("zyre")
 
@@ -205,6 +208,14 @@ class Page:
         """Let the page read and add the files in a folder: ``room.files``. Raises InvalidConfig."""
         self.files = SharedFolder(folder, WebLimits(), sharing or Sharing())
         return self.files
+
+    def trash(self, folder: Path) -> PageTrash:
+        """Return the trash for the files that people remove from a folder. Call this once for each folder."""
+        from zyre.web.site.page_trash import PageTrash
+
+        trash = PageTrash(folder)
+        self.every(_TRASH_EXPIRY_INTERVAL, trash.expire)
+        return trash
 
     def file(self, name: str) -> Path:
         """Return the path of a file that pages see in the shared folder. Raises Refusal if there is none."""
