@@ -156,7 +156,8 @@ class Page:
     def touch(self, selector: str, *points: tuple[float, float]) -> None:
         """Tap the middle of an element, or move a finger over it. Points are parts of its width and height."""
         element = f"document.querySelector({selector!r})"
-        self.until(f"{element}?.checkVisibility()")
+        # A control that has just changed ignores taps for a moment.
+        self.until(f"{element}?.checkVisibility() && !{element}.closest('[data-settling]')")
         self.run(f"{element}.scrollIntoView({{ block: 'center', inline: 'nearest' }})")
         box = self.run(f"{element}.getBoundingClientRect().toJSON()")
         self._stroke([(box["x"] + x * box["width"], box["y"] + y * box["height"]) for x, y in points or [(0.5, 0.5)]])

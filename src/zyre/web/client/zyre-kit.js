@@ -8,6 +8,7 @@ export { recognize } from "./zyre-refusals.js";
 export { sendFiles } from "./zyre-sending.js";
 export { fillStage, isStage, Stage, useStage } from "./zyre-stage.js";
 export { useKeptLanguages } from "./zyre-switch.js";
+export { actsOn, hasSettled } from "./zyre-taps.js";
 export { borrowTexts, isWrittenAlike, partsOf } from "./zyre-texts.js";
 
 export const counted = (number, noun) => `${number.toLocaleString("en")} ${noun}${number === 1 ? "" : "s"}`;
