@@ -97,13 +97,13 @@ class SiteSettings:
     tls_key: str | None
     events: bool
 
-    def keeps_link(self, default: bool) -> bool:
-        """Whether the site's link uses stored keys, and so survives a restart. ``default`` is the page's own
-        preference.
+    @property
+    def keeps_link(self) -> bool:
+        """Whether the site's link uses stored keys, and so survives a restart.
 
         ``--new-link`` needs no case here, because it has already replaced the stored keys.
         """
-        return bool(self.keep_link) or self.key is not None or (default and self.seconds is None)
+        return bool(self.keep_link) or self.key is not None or self.seconds is None
 
     @contextmanager
     def network(self, radio: str = "") -> Iterator[Wifi | None]:

@@ -18,9 +18,6 @@ from zyre.cli.start.web.options import SiteSettings, function_option, site_optio
 
 __all__ = ["COMMANDS"]
 
-#: Pages that keep their link across restarts by default, because people return to them, or their QR code hangs on a
-#: wall.
-_LASTING: Final = ("films", "music", "game", "review", "door", "camera", "inbox", "notes", "talk")
 _CAMERA: Final = AddressWithSecret("password of the camera")
 
 
@@ -45,9 +42,7 @@ def _run(
     # Import this late, so that help and completion work without the optional web packages.
     from zyre.cli.start.web.run import run_pages
 
-    # A site with the user's own pages, or with several pages behind a home page, keeps its link, too.
-    is_lasting = bool(own) or len(ready) != 1 or next(iter(ready)) in _LASTING
-    run_pages(site, ready, own, is_named, is_lasting, functions)
+    run_pages(site, ready, own, is_named, functions)
 
 
 def _inbox_options(folder: Path | None, to: str | None, cable: bool, interface: str) -> dict[str, Any]:

@@ -219,9 +219,9 @@ def run_folder(
         if kept.data and options["documents"]:
             # Save the site's edition now, so that a later run with --fresh can recognize this run's edits as old.
             Edition(kept.data).try_to_save()
-        is_kept = settings.keeps_link(path.is_file() or bool(app_groups(path)))
+        is_kept = settings.keeps_link
         key = kept.chosen_key if kept.chosen_key is not None else kept.guest_key if is_kept else new_key()
-        host_key = kept.host_key if settings.seconds is None or is_kept else new_key()
+        host_key = kept.host_key if is_kept else new_key()
         history = stack.enter_context(_links(settings, kept, (key, host_key), files is not None))
         wifi = stack.enter_context(settings.network())
         node = _new_node(settings, groups, None if kept.data is None else str(kept.data / "node.db"))
@@ -267,14 +267,13 @@ def run_pages(
     ready: Mapping[str, Mapping[str, Any]],
     own: Sequence[Path],
     is_named: bool,
-    is_lasting: bool,
     functions: Sequence[str] = (),
 ) -> None:
     """Serve built-in pages and the user's own pages, with a home page in front if there are several.
 
     ``ready`` maps the name of each built-in page to the arguments for its server-side program. ``own`` has the paths of
-    the user's pages. ``is_named`` says that the user has chosen the group's name. If ``is_lasting`` is true, the link
-    survives a restart by default. Guests may call ``functions`` besides those of the pages' programs.
+    the user's pages. ``is_named`` says that the user has chosen the group's name. Guests may call ``functions``
+    besides those of the pages' programs.
     """
     is_direct = len(ready) + len(own) == 1
     name = next(iter(ready), "page") if is_direct else "home"
@@ -292,11 +291,9 @@ def run_pages(
         )
         data = kept.data or Path(stack.enter_context(TemporaryDirectory(prefix="zyre-", dir=temporary_place())))
         data.mkdir(exist_ok=True)
-        guest_key, host_key = (
-            (kept.guest_key, kept.host_key) if settings.keeps_link(is_lasting) else (new_key(), new_key())
-        )
+        guest_key, host_key = (kept.guest_key, kept.host_key) if settings.keeps_link else (new_key(), new_key())
         key = guest_key if kept.chosen_key is None else kept.chosen_key
-        history = stack.enter_context(_links(settings, kept, (key, host_key), is_lasting or name == "photos"))
+        history = stack.enter_context(_links(settings, kept, (key, host_key), True))
         wifi = stack.enter_context(settings.network(*interfaces))
         node = settings.node(name, (), str(data / "node.db") if own else None)
         announce_pages(node, ready)
